@@ -29,10 +29,7 @@ pub fn is_command(first: &OsStr) -> bool {
 pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
     match generate(args) {
         Ok(out) => Answer { out, ..Answer::default() },
-        Err(why) => {
-            let err = format!("quorumgate: error: {why}, try quorumgate completion --help\n");
-            Answer { out: String::new(), err, code: 2 }
-        }
+        Err(why) => Answer::error(2, &format!("{why}, try quorumgate completion --help")),
     }
 }
 

@@ -23,8 +23,8 @@ pub(crate) fn attach_credentials(
 ) -> Result<(), String> {
     let merged = flags.with_environment(environment)?;
     let authorization = authorization(flags, &merged, environment)?;
-    let proof = merged.cluster.validate()?.map(|settings| settings.credentials);
-    let proof = proof.or_else(|| server?.proof.clone());
+    let peer_credentials = merged.cluster.validate()?.map(|settings| settings.credentials);
+    let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
     let wants_tls =
         if server.is_some() { server_cert.is_some() } else { merged.tls != ClientFlags::default() };
@@ -40,7 +40,7 @@ pub(crate) fn attach_credentials(
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
     let tls = needs_tls.then(|| ClientTls::load(&merged.tls, server_cert)).transpose()?;
-    let access = Access { tls, authorization, proof };
+    let access = Access { tls, authorization, peer_credentials };
     for endpoint in endpoints {
         endpoint.access = access.clone();
     }
@@ -54,13 +54,10 @@ fn authorization(
     merged: &Credentials,
     environment: &Environment,
 ) -> Result<Option<HeaderValue>, String> {
-    let kinds = |credentials: &Credentials| {
-        (
-            !credentials.user.is_empty() || !credentials.password_file.is_empty(),
-            !credentials.token_file.is_empty(),
-        )
+    let methods = |from: &Credentials| {
+        (!from.user.is_empty() || !from.password_file.is_empty(), !from.token_file.is_empty())
     };
-    let (basic, bearer) = match (kinds(flags), kinds(merged)) {
+    let (basic, bearer) = match (methods(flags), methods(merged)) {
         ((false, false), (basic, bearer)) => (
             basic || environment.get(PASSWORD)?.is_some(),
             bearer || environment.get(TOKEN)?.is_some(),
@@ -99,10 +96,8 @@ fn authorization(
 /// Reads a secret from `file`, or from the environment variable if `file` is empty.
 fn secret(file: &str, variable: &str, environment: &Environment) -> Result<Option<String>, String> {
     if file.is_empty() {
-        return environment
-            .get(variable)?
-            .map(|value| read_line(value.as_bytes(), variable))
-            .transpose();
+        let value = environment.get(variable)?;
+        return value.map(|value| read_line(value.as_bytes(), variable)).transpose();
     }
     read_line_from_file(file).map(Some)
 }

@@ -1,14 +1,13 @@
 //! Parses the command line of `ctl` and `recover` against the subcommand and flag tables.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use super::container::ContainerServer;
-use super::credentials::{Credentials, Environment};
+use super::credentials::Environment;
 use super::endpoint::Endpoint;
 use super::flags::{self, FlagValue, Split};
-use super::invocation::{CertRequest, Invocation, all_flags};
+use super::invocation::{Invocation, all_flags};
 use super::subcommands::{Action, Operand, SUBCOMMANDS, Subcommand};
 use super::{help, tree};
 
@@ -47,18 +46,15 @@ pub(super) fn parse(
         flags::split(args, &all_flags()).map_err(|text| usage(text, "ctl"))?;
     let subcommand = SUBCOMMANDS.iter().find(|subcommand| is_prefix(subcommand.words, &words));
     let Some(subcommand) = subcommand else {
-        let known = SUBCOMMANDS
-            .iter()
-            .any(|subcommand| is_prefix(&words.join(" "), &split_words(subcommand.words)));
-        let known = known.then(|| words.join(" "));
+        let given = words.join(" ");
+        let is_group = SUBCOMMANDS.iter().any(|known| is_prefix(&given, known.words.split(' ')));
         if help {
-            return Ok(ParsedArgs::Help(help::for_group(known.as_deref().unwrap_or("ctl"))));
+            return Ok(ParsedArgs::Help(help::for_group(if is_group { &given } else { "ctl" })));
         }
-        let text = match known {
-            Some(group) => format!("{group:?} needs a command"),
-            None => {
-                format!("unknown command {:?}{}", words.join(" "), tree::suggest_subcommand(&words))
-            }
+        let text = if is_group {
+            format!("{given:?} needs a command")
+        } else {
+            format!("unknown command {given:?}{}", tree::suggest_subcommand(&words))
         };
         return Err(usage(text, "ctl"));
     };
@@ -70,14 +66,10 @@ pub(super) fn parse(
     Ok(ParsedArgs::Run(Box::new(invocation)))
 }
 
-fn split_words(words: &str) -> Vec<String> {
-    words.split(' ').map(str::to_owned).collect()
-}
-
 /// Whether `words` starts with the space-separated words of `prefix`.
-fn is_prefix(prefix: &str, words: &[String]) -> bool {
-    let mut words = words.iter();
-    prefix.split(' ').all(|word| words.next().is_some_and(|given| given == word))
+fn is_prefix(prefix: &str, words: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
+    let mut words = words.into_iter();
+    prefix.split(' ').all(|word| words.next().is_some_and(|given| given.as_ref() == word))
 }
 
 fn invocation(
@@ -99,29 +91,9 @@ fn invocation(
     let mut invocation = Invocation {
         action: subcommand.action,
         operand,
-        endpoints: Vec::new(),
-        credentials: Credentials::default(),
-        container_server: None,
-        cert_request: CertRequest::default(),
         timeout: DEFAULT_TIMEOUT,
-        metrics_path: None,
         drain: DEFAULT_DRAIN,
-        keep: None,
-        json: false,
-        storage_path: PathBuf::new(),
-        name: None,
-        force: false,
-        if_new: false,
-        replace_cluster: false,
-        force_new_cluster: false,
-        allow_absent: false,
-        replace: false,
-        selectors: Vec::new(),
-        older_than: None,
-        keep_scheduled: false,
-        dry_run: false,
-        check: false,
-        stale: false,
+        ..Invocation::default()
     };
     for (flag, value) in flags {
         if !subcommand.accepts(flag.name) {
@@ -132,10 +104,8 @@ fn invocation(
     // Probably an unset shell variable. The default endpoint may belong to another cluster.
     let names_endpoint = flags.iter().any(|(flag, _)| flag.name == "--endpoint");
     if names_endpoint && invocation.endpoints.is_empty() && subcommand.accepts("--dry-run") {
-        return Err(format!(
-            "--endpoint contains no URL, and `{}` does not guess one",
-            subcommand.words
-        ));
+        let command = subcommand.words;
+        return Err(format!("--endpoint contains no URL, and `{command}` does not guess one"));
     }
     let is_offline = !invocation.storage_path.as_os_str().is_empty();
     match (is_offline, subcommand.accepts("--endpoint")) {

@@ -75,11 +75,8 @@ async fn stream_to(
     if !offline::is_snapshot_end(&trailer) {
         return Err(Failure::Local("the snapshot is truncated".to_owned()));
     }
-    Ok(Output::with_notice(
-        String::new(),
-        0,
-        &format!("wrote a complete snapshot of {length} bytes"),
-    ))
+    let notice = format!("wrote a complete snapshot of {length} bytes");
+    Ok(Output::with_notice(String::new(), 0, &notice))
 }
 
 /// Where the snapshot is read from.

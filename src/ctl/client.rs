@@ -131,15 +131,9 @@ impl Client {
             let sent = timeout.run("answer", connection.sender.try_send_request(request)).await;
             let mut err = match sent.map_err(Unanswered)? {
                 Ok(response) => {
-                    let endpoint = self.endpoint.url.clone();
+                    let url = self.endpoint.url.clone();
                     let auth_hint = self.endpoint.auth_hint(response.status());
-                    return Ok(ResponseStream {
-                        endpoint,
-                        response,
-                        auth_hint,
-                        timeout,
-                        connection,
-                    });
+                    return Ok(ResponseStream { url, response, auth_hint, timeout, connection });
                 }
                 Err(err) => err,
             };
@@ -157,7 +151,7 @@ impl Client {
 /// A response whose body has not been read yet.
 pub(super) struct ResponseStream {
     /// The endpoint's URL, for messages.
-    pub(super) endpoint: String,
+    pub(super) url: String,
     pub(super) response: http::Response<Incoming>,
     auth_hint: Option<&'static str>,
     timeout: Timeout,
@@ -175,9 +169,17 @@ impl ResponseStream {
         Ok(None)
     }
 
+    /// Turns a response without a success status into a failure.
+    pub(super) async fn error_for_status(self) -> Result<ResponseStream, Failure> {
+        if self.response.status().is_success() {
+            return Ok(self);
+        }
+        Err(self.read().await.map_err(Failure::NoResponse)?.to_failure())
+    }
+
     /// Reads the rest of the body. An error names the endpoint.
     pub(super) async fn read(mut self) -> Result<Response, String> {
-        self.read_up_to(BODY_BYTES_MAX).await.map_err(|why| format!("{}: {why}", self.endpoint))
+        self.read_up_to(BODY_BYTES_MAX).await.map_err(|why| format!("{}: {why}", self.url))
     }
 
     pub(super) async fn read_up_to(&mut self, bytes: usize) -> Result<Response, String> {
@@ -185,15 +187,14 @@ impl ResponseStream {
         while let Some(data) = self.next().await? {
             body.extend_from_slice(&data);
             if body.len() > bytes {
-                return Err(format!("its answer has more than {bytes} bytes"));
+                return Err(format!("the response has more than {bytes} bytes"));
             }
         }
         if let Some(hint) = self.auth_hint {
             body = format!("{}: {hint}", String::from_utf8_lossy(&body).trim_end()).into_bytes();
         }
-        let (status, headers) =
-            (self.response.status(), std::mem::take(self.response.headers_mut()));
-        Ok(Response { endpoint: self.endpoint.clone(), status, headers, body })
+        let headers = std::mem::take(self.response.headers_mut());
+        Ok(Response { endpoint: self.url.clone(), status: self.response.status(), headers, body })
     }
 
     /// Reads the body line by line, without buffering all of it, until a line matches.
@@ -325,14 +326,13 @@ pub(super) async fn get(
         let is_last = index + 1 == args.endpoints.len();
         match open(endpoint, &Method::GET, path, headers, Bytes::new(), args.timeout).await {
             Ok(stream)
-                if is_last || stream.response.status() != StatusCode::SERVICE_UNAVAILABLE =>
+                if !is_last && stream.response.status() == StatusCode::SERVICE_UNAVAILABLE =>
             {
-                return Ok(stream);
+                let describe =
+                    |response: Response| format!("{}: {}", endpoint.url, response.first_line());
+                errors.push(stream.read().await.map_or_else(|why| why, describe));
             }
-            Ok(stream) => errors.push(match stream.read().await {
-                Ok(response) => format!("{}: {}", endpoint.url, response.first_line()),
-                Err(why) => why,
-            }),
+            Ok(stream) => return Ok(stream),
             Err(err) => errors.push(err.to_string()),
         }
     }

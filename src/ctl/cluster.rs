@@ -4,13 +4,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::invocation::Invocation;
-use super::table::{cell, columns, or_dash, pairs};
+use super::table::{cell, columns, or_dash, pairs, yes_no};
 use super::{Failure, Output, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
-pub(super) fn format_voters(voters: usize, wanted: usize) -> String {
-    if wanted == 0 { voters.to_string() } else { format!("{voters} of {wanted}") }
+pub(super) fn format_voters(voters: usize, target: usize) -> String {
+    if target == 0 { voters.to_string() } else { format!("{voters} of {target}") }
 }
 
 pub(super) async fn status(args: &Invocation) -> Result<Output, Failure> {
@@ -19,12 +19,8 @@ pub(super) async fn status(args: &Invocation) -> Result<Output, Failure> {
     let out = if args.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
-        return Ok(match worst.filter(|_| args.check) {
-            Some(text) => {
-                Output::with_notice(out, 5, &format!("the cluster needs attention: {text}"))
-            }
-            None => Output::ok(out),
-        });
+        let Some(text) = worst.filter(|_| args.check) else { return Ok(Output::ok(out)) };
+        return Ok(Output::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
     }
     let why = match (&cluster.waits_for, worst) {
         (Some(waits_for), _) => format!("the replica is not part of a cluster yet: {waits_for}"),
@@ -32,10 +28,6 @@ pub(super) async fn status(args: &Invocation) -> Result<Output, Failure> {
         (None, None) => "the cluster is not healthy".to_owned(),
     };
     Ok(Output::with_notice(out, 3, &why))
-}
-
-fn yes_no(value: bool) -> String {
-    if value { "yes" } else { "no" }.to_owned()
 }
 
 fn status_text(cluster: &ClusterInfo) -> String {

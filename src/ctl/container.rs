@@ -27,8 +27,8 @@ pub(crate) struct ContainerServer {
     /// Whether `url` is the internal listener, which requires no credentials.
     pub(super) is_internal: bool,
     /// The credentials that the server uses on the peer port.
-    pub(super) proof: Option<PeerCredentials>,
-    internal: Option<String>,
+    pub(super) peer_credentials: Option<PeerCredentials>,
+    internal_url: Option<String>,
     web_file: Option<PathBuf>,
 }
 
@@ -53,10 +53,10 @@ impl ContainerServer {
         Some(ContainerServer {
             url: local_address(config.web.listen_addresses.first()?)? + &config.web.route_prefix,
             is_internal: false,
-            proof: tls
+            peer_credentials: tls
                 .filter(|tls| tls.mode != Mode::Accept)
                 .map(|tls| tls.credentials.resolve_in(Path::new(PID1_CWD))),
-            internal: flag("web.internal-listen-address")
+            internal_url: flag("web.internal-listen-address")
                 .and_then(|address| local_address(address)),
             web_file: flag("web.config.file").map(|file| Path::new(PID1_CWD).join(file)),
         })
@@ -64,7 +64,7 @@ impl ContainerServer {
 
     /// Switches to the internal listener, if the server has one.
     pub(super) fn for_probes(mut self) -> ContainerServer {
-        if let Some(internal) = self.internal.take() {
+        if let Some(internal) = self.internal_url.take() {
             (self.url, self.is_internal) = (internal, true);
         }
         self
@@ -75,9 +75,8 @@ impl ContainerServer {
         let Some(path) = &self.web_file else { return Ok(None) };
         let mut sources = Sources::default();
         let tls_config = sources.first_yaml::<WebFile>(path)?.tls_server_config.unwrap_or_default();
-        let chain = match [tls_config.cert_file, tls_config.cert]
-            .map(|text| text.filter(|text| !text.is_empty()))
-        {
+        let settings = [tls_config.cert_file, tls_config.cert];
+        let chain = match settings.map(|text| text.filter(|text| !text.is_empty())) {
             [Some(file), _] => {
                 files::certificates(&mut sources, &path.with_file_name("").join(file))?
             }

@@ -50,14 +50,11 @@ impl AsMut<Credentials> for Credentials {
 
 impl Credentials {
     /// Returns a copy in which environment variables fill in the unset flags.
-    pub(super) fn with_environment(
-        &self,
-        environment: &Environment,
-    ) -> Result<Credentials, String> {
+    pub(super) fn with_environment(&self, env: &Environment) -> Result<Credentials, String> {
         let mut from_env = Credentials::default();
         for flag in flags::<Credentials>() {
             let name = flag.name.trim_start_matches('-').replace(['.', '-'], "_").to_uppercase();
-            if let Some(value) = environment.get(&format!("QUORUMGATE_{name}"))? {
+            if let Some(value) = env.get(&format!("QUORUMGATE_{name}"))? {
                 flag.apply(&mut from_env, value)?;
             }
         }

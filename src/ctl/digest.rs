@@ -135,63 +135,44 @@ pub(super) async fn digest(args: &Invocation) -> Result<Output, Failure> {
             Verdict::Incomplete(_) => rounds >= ROUNDS_MIN && samples.all_reachable_compared(),
         };
         if is_done || Instant::now() + POLL_INTERVAL > deadline {
-            return Ok(render_output(args, &samples, &verdict, &errors));
+            return Ok(report(args, &samples, &verdict, &errors));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn render_output(
-    args: &Invocation,
-    samples: &Samples,
-    verdict: &Verdict,
-    errors: &[String],
-) -> Output {
-    let digests = match verdict {
-        Verdict::Disagree(index) => {
-            samples.digests.get_key_value(index).map(|(i, digests)| (*i, digests))
-        }
-        _ => samples.best(),
+fn report(args: &Invocation, samples: &Samples, verdict: &Verdict, errors: &[String]) -> Output {
+    let index = match verdict {
+        Verdict::Disagree(index) => *index,
+        _ => samples.best().map_or(0, |(index, _)| index),
     };
-    let (index, digests) =
-        digests.map_or((0, BTreeMap::new()), |(index, digests)| (index, digests.clone()));
-    let name = |id: &str| samples.names.get(id).cloned().unwrap_or_else(|| id.to_owned());
-    let mut digests: Vec<(String, String, String)> =
-        digests.into_iter().map(|(id, digest)| (name(&id), id, digest)).collect();
+    let digests = samples.digests.get(&index).into_iter().flatten();
+    let mut digests: Vec<_> =
+        digests.map(|(id, digest)| (samples.names.get(id).unwrap_or(id), id, digest)).collect();
     digests.sort();
+    let (compared, all) = (digests.len(), samples.names.len());
     let (code, text) = match verdict {
-        Verdict::Agree => {
-            (0, format!("all {} replicas agree at index {index}", samples.names.len()))
+        Verdict::Agree => (0, format!("all {all} replicas agree at index {index}")),
+        Verdict::Disagree(_) => {
+            (4, format!("replicas disagree at index {index}: keep all of their data directories"))
         }
-        Verdict::Disagree(index) => {
-            (4, format!("replicas disagree at index {index}: keep all of their folders"))
+        Verdict::Incomplete(missing) => {
+            let agreement = format!("{compared} of {all} replicas agree at index {index}");
+            (3, format!("{agreement}; not compared: {}", missing.join(", ")))
         }
-        Verdict::Incomplete(missing) => (
-            3,
-            format!(
-                "{} of {} replicas agree at index {index}; not compared: {}",
-                digests.len(),
-                samples.names.len(),
-                missing.join(", ")
-            ),
-        ),
     };
     let out = if args.json {
-        let rows: Vec<Value> = digests
-            .iter()
-            .map(|(name, id, digest)| json!({ "id": id, "name": name, "digest": digest }))
-            .collect();
+        let row = |(name, id, digest)| json!({ "id": id, "name": name, "digest": digest });
+        let rows: Vec<Value> = digests.into_iter().map(row).collect();
         let agree = *verdict == Verdict::Agree;
-        let document = json!({
+        table::json(&json!({
             "agree": agree, "index": index, "replicas": rows, "summary": text, "silent": errors,
-        });
-        table::json(&document)
+        }))
     } else {
-        let rows: Vec<Vec<String>> = digests
-            .iter()
-            .map(|(name, _, digest)| vec![name.clone(), index.to_string(), digest.clone()])
-            .collect();
-        let listed = columns(&["NAME", "INDEX", "DIGEST"], &rows);
+        let rows = digests
+            .into_iter()
+            .map(|(name, _, digest)| vec![name.clone(), index.to_string(), digest.clone()]);
+        let listed = columns(&["NAME", "INDEX", "DIGEST"], &rows.collect::<Vec<_>>());
         if code == 0 { format!("{listed}\n{text}\n") } else { listed }
     };
     if code == 0 { Output::ok(out) } else { Output::with_notice(out, code, &text) }

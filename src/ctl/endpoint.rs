@@ -16,7 +16,7 @@ use crate::tls::peers::PeerCredentials;
 use crate::tls::{BoxedIo, client};
 
 /// The environment variable that is used when `--endpoint` is not given.
-const VARIABLE: &str = "QUORUMGATE_ENDPOINT";
+const ENDPOINT_VARIABLE: &str = "QUORUMGATE_ENDPOINT";
 /// How long to wait for the task of a failed connection to return its error.
 const DRIVER_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,7 @@ pub(super) struct Access {
     /// Marked as sensitive, which keeps it out of `Debug`.
     pub(super) authorization: Option<HeaderValue>,
     /// Credentials for the peer port. Their files are read only when that port is used.
-    pub(super) proof: Option<PeerCredentials>,
+    pub(super) peer_credentials: Option<PeerCredentials>,
 }
 
 /// The HTTP address of a replica, with the credentials to use there.
@@ -87,11 +87,13 @@ impl Endpoint {
     /// The endpoints in `QUORUMGATE_ENDPOINT`; none if it is unset or empty. Any other value without a
     /// valid URL is an error, because the default endpoint may belong to another cluster.
     pub(crate) fn from_environment(environment: &Environment) -> Result<Vec<Endpoint>, String> {
-        let Some(urls) = environment.get(VARIABLE)? else { return Ok(Vec::new()) };
+        let Some(urls) = environment.get(ENDPOINT_VARIABLE)? else { return Ok(Vec::new()) };
         // The value is not shown: it may contain a password.
         match Endpoint::parse_list(urls) {
-            Ok(endpoints) if endpoints.is_empty() => Err(format!("{VARIABLE} contains no URL")),
-            parsed => parsed.map_err(|why| format!("invalid value for {VARIABLE}: {why}")),
+            Ok(endpoints) if endpoints.is_empty() => {
+                Err(format!("{ENDPOINT_VARIABLE} contains no URL"))
+            }
+            parsed => parsed.map_err(|why| format!("invalid value for {ENDPOINT_VARIABLE}: {why}")),
         }
     }
 
@@ -120,10 +122,8 @@ impl Endpoint {
 
     /// Starts a request, with the route prefix and the `Host` and `Authorization` headers.
     pub(super) fn request(&self, method: &Method, path: &str) -> request::Builder {
-        let request = Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.prefix))
-            .header(HOST, &self.authority);
+        let uri = format!("{}{path}", self.prefix);
+        let request = Request::builder().method(method).uri(uri).header(HOST, &self.authority);
         match &self.access.authorization {
             Some(value) => request.header(AUTHORIZATION, value),
             None => request,

@@ -121,10 +121,8 @@ fn error_line<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> Stri
     let name = invalid.split(' ').next().unwrap_or_default().trim_end_matches('.');
     match (err.kind(), known.iter().find(|flag| flag.name == name)) {
         (ErrorKind::UnknownArgument, _) if invalid.starts_with("--") => {
-            format!(
-                "unknown flag {invalid:?}{}",
-                did_you_mean(context(err, ContextKind::SuggestedArg))
-            )
+            let hint = did_you_mean(context(err, ContextKind::SuggestedArg));
+            format!("unknown flag {invalid:?}{hint}")
         }
         // For a long flag written with one dash, clap reports only a single letter.
         (ErrorKind::UnknownArgument, _) => {
@@ -132,11 +130,8 @@ fn error_line<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> Stri
             let mut short = names.filter(|name| name.starts_with('-') && !name.starts_with("--"));
             let name = short.find(|name| name.contains(invalid.trim_start_matches('-')));
             let long = known.iter().find(|flag| flag.name.strip_prefix('-') == name);
-            format!(
-                "unknown flag {:?}{}",
-                name.unwrap_or(invalid),
-                did_you_mean(long.map(|flag| flag.name))
-            )
+            let hint = did_you_mean(long.map(|flag| flag.name));
+            format!("unknown flag {:?}{hint}", name.unwrap_or(invalid))
         }
         (ErrorKind::TooManyValues, _) => format!("flag {name} takes no value"),
         (ErrorKind::InvalidValue, Some(flag)) => {

@@ -35,10 +35,8 @@ pub(super) async fn list(args: &Invocation) -> Result<Output, Failure> {
         ]
     };
     let rows: Vec<_> = response.data::<GroupList>()?.groups.iter().flatten().map(row).collect();
-    Ok(Output::ok(table::columns(
-        &["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"],
-        &rows,
-    )))
+    let header = ["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"];
+    Ok(Output::ok(table::columns(&header, &rows)))
 }
 
 pub(super) async fn delete(args: &Invocation) -> Result<Output, Failure> {
@@ -60,7 +58,7 @@ pub(super) async fn delete(args: &Invocation) -> Result<Output, Failure> {
     });
     let out = lines.join("\n") + "\n";
     Ok(match schedule_note(&list) {
-        Some(schedule_note) => Output::with_notice(out, 0, &schedule_note),
+        Some(note) => Output::with_notice(out, 0, &note),
         None => Output::ok(out),
     })
 }
@@ -104,7 +102,7 @@ async fn read(
     incomplete: fn(String) -> Failure,
 ) -> Result<Response, Failure> {
     let response = stream.read_up_to(LIST_BYTES_MAX).await;
-    let response = response.map_err(|why| incomplete(format!("{}: {why}", stream.endpoint)))?;
+    let response = response.map_err(|why| incomplete(format!("{}: {why}", stream.url)))?;
     let error = match response.status {
         StatusCode::OK => None,
         StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(

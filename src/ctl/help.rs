@@ -1,7 +1,5 @@
 //! Generates `--help` from the subcommand and flag tables.
 
-use std::fmt::Write as _;
-
 use super::credentials::VARIABLES_HELP;
 use super::flags::{Flag, first_sentence};
 use super::invocation::all_flags;
@@ -26,9 +24,7 @@ pub(super) fn for_group(words: &str) -> String {
             entry(&mut text, &synopsis(subcommand), first_sentence(subcommand.help));
         }
     }
-    text.push_str("\nRun a command with --help for its flags and examples.\n\n");
-    text.push_str(EXIT_CODES);
-    text
+    text + "\nRun a command with --help for its flags and examples.\n\n" + EXIT_CODES
 }
 
 /// Help for one subcommand.
@@ -41,15 +37,8 @@ pub(super) fn for_subcommand(subcommand: &Subcommand) -> String {
         text.push('\n');
         wrap(&mut text, VARIABLES_HELP, 0);
     }
-    text.push_str("\nExamples:\n");
-    for example in subcommand.examples {
-        text.push_str("  quorumgate ");
-        text.push_str(example);
-        text.push('\n');
-    }
-    text.push('\n');
-    text.push_str(EXIT_CODES);
-    text
+    examples(&mut text, subcommand.examples);
+    text + "\n" + EXIT_CODES
 }
 
 /// Appends an entry for each flag, and one for `--help`.
@@ -62,6 +51,12 @@ pub(crate) fn flags<T: 'static>(text: &mut String, flags: impl Iterator<Item = &
     entry(text, "-h, --help", "Show this help.");
 }
 
+/// Appends the examples section. Each of `lines` is a command line without the binary's name.
+pub(crate) fn examples(text: &mut String, lines: &[&str]) {
+    text.push_str("\nExamples:\n");
+    text.extend(lines.iter().flat_map(|line| ["  quorumgate ", line, "\n"]));
+}
+
 fn synopsis(subcommand: &Subcommand) -> String {
     match subcommand.operand {
         Operand::None => subcommand.words.to_owned(),
@@ -71,8 +66,7 @@ fn synopsis(subcommand: &Subcommand) -> String {
 }
 
 fn entry(text: &mut String, form: &str, help: &str) {
-    // Writing to a string cannot fail.
-    writeln!(text, "  {form}").unwrap_or_default();
+    text.extend(["  ", form, "\n"]);
     wrap(text, help, 8);
 }
 
@@ -85,7 +79,7 @@ pub(crate) fn wrap(text: &mut String, words: &str, indent: usize) {
             column = 0;
         }
         if column == 0 {
-            write!(text, "{:indent$}", "").unwrap_or_default();
+            text.push_str(&" ".repeat(indent));
             column = indent;
         } else {
             text.push(' ');

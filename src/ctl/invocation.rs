@@ -28,10 +28,7 @@ static FLAGS: &[Flag<Invocation>] = &[
                Repeat the flag or separate URLs with commas to fail over to the next one. Default: \
                QUORUMGATE_ENDPOINT, else the server's address in a container, else \
                http://localhost:9091.",
-        set: |to, value| {
-            to.endpoints.extend(Endpoint::parse_list(value)?);
-            Ok(())
-        },
+        set: |to, value| Endpoint::parse_list(value).map(|list| to.endpoints.extend(list)),
     },
     Flag {
         name: "--timeout",
@@ -199,10 +196,8 @@ static FLAGS: &[Flag<Invocation>] = &[
         help: "Create client-NAME.crt for a client with this name.",
         set: |to, value| {
             DnsName::try_from(value).map_err(|_| "must be a valid DNS name, such as ci-runner")?;
-            match std::mem::replace(
-                &mut to.cert_request.holder,
-                CertificateRole::Client(value.to_owned()),
-            ) {
+            let client = CertificateRole::Client(value.to_owned());
+            match std::mem::replace(&mut to.cert_request.holder, client) {
                 CertificateRole::Cluster => Ok(()),
                 _ => Err("only one certificate can be created at a time".to_owned()),
             }
@@ -229,7 +224,7 @@ pub(super) struct CertRequest {
 }
 
 /// A subcommand with its operand and flags.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
 pub(super) struct Invocation {
     pub(super) action: Action,

@@ -43,20 +43,18 @@ pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
         return Ok(plan.dry_run(args));
     }
     if plan.remove.is_empty() {
-        let remark = set_target_voters(&cluster, &names).await;
-        return Ok(Output {
-            notice: remark,
-            ..plan.done(args, "no members to remove", json!({ "removed": [] }))
-        });
+        let notice = set_target_voters(&cluster, &names).await;
+        let output = plan.done(args, "no members to remove", json!({ "removed": [] }));
+        return Ok(Output { notice, ..output });
     }
     // Call only members that stay: a removed member could not forward to the leader.
     cluster.restrict_to(&plan.keep);
     // Before any removal, or a learner would be promoted to fill the gap.
-    let remark = set_target_voters(&cluster, &names).await;
+    let notice = set_target_voters(&cluster, &names).await;
     drain_and_remove(&cluster, &plan, args.drain).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
-    Ok(Output { notice: remark, ..plan.done(args, &text, json!({ "removed": removed })) })
+    Ok(Output { notice, ..plan.done(args, &text, json!({ "removed": removed })) })
 }
 
 async fn drain_and_remove(

@@ -122,11 +122,11 @@ fn path(change: &ClusterChange, operand: &str) -> String {
 /// Converts a change to its peer protocol form.
 async fn peer_change(
     cluster: &Cluster,
-    what: ChangeKind,
+    kind: ChangeKind,
     operand: &str,
 ) -> Result<MemberChange, PeerError> {
     let member = || cluster.member(operand).map(|member| member.id).map_err(PeerError::Failed);
-    Ok(match what {
+    Ok(match kind {
         ChangeKind::Add => MemberChange::Join(identify_joiner(cluster, operand).await?),
         ChangeKind::Remove => MemberChange::Remove(member()?),
         ChangeKind::Promote => MemberChange::Promote(member()?),
@@ -144,10 +144,8 @@ async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member,
     let peer = cluster.connect(Lane::Control, address);
     let identity = peer.identify(cluster.call(), v1::IdentifyRequest::default()).await;
     let identity = identity.map_err(|err| {
-        PeerError::Unreachable(format!(
-            "no replica responds at {address} ({})",
-            err.describe_first_call()
-        ))
+        let why = err.describe_first_call();
+        PeerError::Unreachable(format!("no replica responds at {address} ({why})"))
     })?;
     if identity.initialized {
         let text = format!("{} at {address} already belongs to a cluster", identity.name);

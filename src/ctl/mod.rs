@@ -66,6 +66,13 @@ pub struct Answer {
     pub code: u8,
 }
 
+impl Answer {
+    /// An error message for standard error, with this exit code.
+    pub(crate) fn error(code: u8, text: &str) -> Answer {
+        Answer { out: String::new(), err: format!("quorumgate: error: {text}\n"), code }
+    }
+}
+
 /// Whether the first argument is `ctl` or `recover`.
 pub fn is_command(first: &OsStr) -> bool {
     first == "ctl" || first == "recover"
@@ -82,28 +89,19 @@ pub fn run(
     match args::parse(args, container::ContainerServer::from_cmdline(pid1_cmdline), environment) {
         Ok(ParsedArgs::Help(out)) => Answer { out, err: String::new(), code: 0 },
         Ok(ParsedArgs::Run(mut invocation)) => execute(&mut invocation, environment, out),
-        Err(usage) => {
-            let err = format!("quorumgate: error: {}, try {}\n", usage.text, usage.help);
-            Answer { out: String::new(), err, code: 2 }
-        }
+        Err(usage) => Answer::error(2, &format!("{}, try {}", usage.text, usage.help)),
     }
 }
 
 fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
     match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
-        Ok(Output { out, notice: remark }) => {
-            let (err, code) = match remark {
-                None => (String::new(), 0),
-                Some((code, text)) => (format!("quorumgate: {text}\n"), code),
-            };
-            Answer { out, err, code }
+        Ok(Output { out, notice: None }) => Answer { out, ..Answer::default() },
+        Ok(Output { out, notice: Some((code, text)) }) => {
+            Answer { out, err: format!("quorumgate: {text}\n"), code }
         }
         // A reader such as `head` closed the pipe; that is not an error.
         Err(Failure::Stdout(err)) if err.kind() == io::ErrorKind::BrokenPipe => Answer::default(),
-        Err(failure) => {
-            let err = format!("quorumgate: error: {}\n", one_line(&failure.to_string()));
-            Answer { out: String::new(), err, code: 1 }
-        }
+        Err(failure) => Answer::error(1, &one_line(&failure.to_string())),
     }
 }
 
@@ -197,8 +195,12 @@ pub(crate) enum Failure {
 
 /// Joins the lines of `text` with spaces.
 pub(crate) fn one_line(text: &str) -> String {
-    let words: Vec<&str> = text.split(['\n', '\r']).map(str::trim).collect();
-    words.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+    let lines = text.split(['\n', '\r']).map(str::trim);
+    lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 /// Formats a cluster id as 32 hex digits, as the API does.

@@ -20,17 +20,13 @@ pub(super) struct Overwrite {
 }
 
 impl Overwrite {
-    /// Plans to save to `target`, which is in `directory` if the operator named one.
-    pub(super) fn plan(
-        args: &Invocation,
-        target: &Path,
-        directory: Option<&Path>,
-    ) -> io::Result<Overwrite> {
+    /// Plans to save to `target`, which is in `dir` if the operator named one.
+    pub(super) fn plan(args: &Invocation, target: &Path, dir: Option<&Path>) -> io::Result<Self> {
         if !args.force && offline::is_pushgateway_file(target) {
             return Err(not_replaced("it is the persistence file of a Pushgateway"));
         }
-        let delete = match directory.zip(args.keep) {
-            Some((directory, count)) => timestamped::surplus(directory, target, count)?,
+        let delete = match dir.zip(args.keep) {
+            Some((dir, count)) => timestamped::surplus(dir, target, count)?,
             None => Vec::new(),
         };
         Ok(Overwrite { replace: target.exists().then(|| target.to_path_buf()), delete, spared: 0 })
@@ -81,14 +77,10 @@ impl Overwrite {
         if self.spared == 0 {
             return Output::ok(out);
         }
+        let (count, noun) = (self.spared, if self.spared == 1 { "backup" } else { "backups" });
         let why = format!(
-            "the new snapshot is empty, so --keep did not delete {} with groups of another cluster; \
-             --force deletes them",
-            if self.spared == 1 {
-                "1 backup".to_owned()
-            } else {
-                format!("{} backups", self.spared)
-            }
+            "the new snapshot is empty, so --keep did not delete {count} {noun} with groups of \
+             another cluster; --force deletes them"
         );
         Output::with_notice(out, 0, &why)
     }

@@ -22,8 +22,7 @@ pub(super) struct Cluster {
     id: [u8; 16],
     /// The peer addresses to try, the leader's first.
     peer_addrs: Vec<String>,
-    /// The credentials for the peer port.
-    proof: Option<PeerCredentials>,
+    credentials: Option<PeerCredentials>,
     /// The timeout of each call.
     timeout: Duration,
 }
@@ -38,28 +37,22 @@ pub(super) enum PeerError {
 
 impl Cluster {
     /// Fetches the cluster status from the first endpoint that responds and belongs to a cluster.
-    pub(super) async fn find(
-        endpoints: &[Endpoint],
-        timeout: Duration,
-    ) -> Result<Cluster, Failure> {
+    pub(super) async fn find(endpoints: &[Endpoint], timeout: Duration) -> Result<Self, Failure> {
         let (mut errors, mut waiting) = (Vec::new(), Vec::new());
         for endpoint in endpoints {
-            let response = match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
+            match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
                 Ok(response) if response.status == StatusCode::SERVICE_UNAVAILABLE => {
                     errors.push(format!("{}: {}", endpoint.url, response.first_line()));
-                    continue;
                 }
-                Ok(response) => response,
-                Err(why) => {
-                    errors.push(why);
-                    continue;
+                Ok(response) => {
+                    let info: ClusterInfo = response.data()?;
+                    if !info.members.is_empty() {
+                        return Ok(Cluster::new(info, endpoint, timeout));
+                    }
+                    waiting.push(format!("{}: {}", endpoint.url, cell(info.waits_for)));
                 }
-            };
-            let info: ClusterInfo = response.data()?;
-            if !info.members.is_empty() {
-                return Ok(Cluster::new(info, endpoint, timeout));
+                Err(why) => errors.push(why),
             }
-            waiting.push(format!("{}: {}", endpoint.url, cell(info.waits_for)));
         }
         if waiting.is_empty() {
             return Err(Failure::NoResponse(errors.join("; ")));
@@ -74,13 +67,13 @@ impl Cluster {
             Some(socket) => vec![format!("unix:{socket}")],
             None => peer_addrs(&info),
         };
-        let proof = endpoint.access.proof.clone();
-        Cluster { info, endpoint: endpoint.url.clone(), id, peer_addrs, proof, timeout }
+        let credentials = endpoint.access.peer_credentials.clone();
+        Cluster { info, endpoint: endpoint.url.clone(), id, peer_addrs, credentials, timeout }
     }
 
     /// Returns a connection to the peer port at `address`.
     pub(super) fn connect(&self, lane: Lane, address: &str) -> Connection {
-        Connection::for_tool(lane, address, self.proof.as_ref())
+        Connection::for_tool(lane, address, self.credentials.as_ref())
     }
 
     /// Restricts later calls to the reachable ones of `members`.
@@ -96,20 +89,21 @@ impl Cluster {
     }
 
     /// Finds a member by name or id. Fails unless exactly one matches.
-    pub(super) fn member(&self, wanted: &str) -> Result<&Member, Failure> {
+    pub(super) fn member(&self, name_or_id: &str) -> Result<&Member, Failure> {
         let rejected = |text| Failure::Rejected { endpoint: self.endpoint.clone(), text };
         let members = self.info.members.iter();
         let names: Vec<_> = members.clone().map(|member| member.name.as_str()).collect();
-        let is_wanted =
-            |member: &&Member| member.name == wanted || format!("{:016x}", member.id) == wanted;
-        let mut matching = members.filter(is_wanted);
+        let is_match = |member: &&Member| {
+            member.name == name_or_id || format!("{:016x}", member.id) == name_or_id
+        };
+        let mut matching = members.filter(is_match);
         match (matching.next(), matching.next()) {
             (Some(one), None) => Ok(one),
             (None, _) => Err(rejected(format!(
-                "{wanted}: no member has this name or id; the members are: {}",
+                "{name_or_id}: no member has this name or id; the members are: {}",
                 names.join(", ")
             ))),
-            _ => Err(rejected(format!("{wanted}: several members have this name; use an id"))),
+            _ => Err(rejected(format!("{name_or_id}: several members have this name; use an id"))),
         }
     }
 
@@ -163,6 +157,6 @@ fn peer_addrs(info: &ClusterInfo) -> Vec<String> {
     members.retain(|member| member.reachable && !member.address.is_empty());
     members.sort_by_key(|member| member.name != info.leader);
     // A fenced replica lists no members.
-    let own = info.fence.as_ref().map(|fence| &fence.address);
-    members.into_iter().map(|member| &member.address).chain(own).cloned().collect()
+    let fenced = info.fence.as_ref().map(|fence| &fence.address);
+    members.into_iter().map(|member| &member.address).chain(fenced).cloned().collect()
 }

@@ -7,11 +7,10 @@ use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use super::client;
 use super::endpoint::Endpoint;
 use super::invocation::Invocation;
 use super::table::{columns, or_dash};
-use super::{Failure, Output, table};
+use super::{Failure, Output, client, host_name, table};
 use crate::api::ServerStatus;
 use crate::time::clock::Clock;
 
@@ -31,11 +30,8 @@ pub(super) async fn metrics(args: &Invocation, out: &mut dyn Write) -> Result<Ou
         Some(path) => path.to_owned(),
         None => server_status(args).await?.telemetry_path().to_owned(),
     };
-    let mut stream = client::get(args, &path, &[]).await?;
-    if !stream.response.status().is_success() {
-        return Err(stream.read().await.map_err(Failure::NoResponse)?.to_failure());
-    }
-    let url = stream.endpoint.clone();
+    let mut stream = client::get(args, &path, &[]).await?.error_for_status().await?;
+    let url = stream.url.clone();
     let read_error = |why| Failure::NoResponse(format!("{url}: {why}"));
     while let Some(text) = stream.next().await.map_err(read_error)? {
         out.write_all(&text).map_err(Failure::Stdout)?;
@@ -53,9 +49,8 @@ const JOB: &str = "quorumgate_check";
 /// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
 pub(super) async fn check(args: &Invocation) -> Result<Output, Failure> {
     let Some(first) = args.endpoints.first() else { return Ok(Output::ok(String::new())) };
-    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
     // Unique to this run, so that concurrent checks do not interfere.
-    let instance = format!("{hostname}-{}-{}", std::process::id(), Clock::System.now().0);
+    let instance = format!("{}-{}-{}", host_name(), std::process::id(), Clock::System.now().0);
     let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
     let group = format!("/metrics/job/{JOB}/instance/{escaped}");
     let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
@@ -90,49 +85,45 @@ async fn send_change(
 struct ReadBack {
     endpoint: String,
     replica: String,
-    /// The error, or `None` if the push was found.
-    fault: Option<String>,
+    /// `None` if the push was found.
+    error: Option<String>,
 }
 
 async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocation) -> ReadBack {
-    let found = |replica, fault| ReadBack { endpoint: endpoint.url.clone(), replica, fault };
+    let result = |replica, error| ReadBack { endpoint: endpoint.url.clone(), replica, error };
     let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.timeout);
     let mut stream = match stream.await {
         Ok(stream) => stream,
-        Err(err) => return found(String::new(), Some(err.to_string())),
+        Err(err) => return result(String::new(), Some(err.to_string())),
     };
     let (replica, status) = (stream.replica(), stream.response.status());
     if !status.is_success() {
-        return found(replica, Some(format!("answered {status}")));
+        return result(replica, Some(format!("answered {status}")));
     }
-    let fault = match stream.has_line(|line| line == sample.as_bytes()).await {
+    let error = match stream.has_line(|line| line == sample.as_bytes()).await {
         Ok(true) => None,
         Ok(false) => Some("the push is not there".to_owned()),
         Err(why) => Some(why),
     };
-    found(replica, fault)
+    result(replica, error)
 }
 
 fn render_output(args: &Invocation, rows: &[ReadBack]) -> Output {
     let out = if args.json {
         let rows = rows.iter().map(|result| {
-            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.fault })
+            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.error })
         });
         table::json(&Value::Array(rows.collect()))
     } else {
         let row = |result: &ReadBack| {
-            let fault = result.fault.clone().unwrap_or_else(|| "ok".to_owned());
-            vec![result.endpoint.clone(), or_dash(&result.replica), fault]
+            let error = result.error.clone().unwrap_or_else(|| "ok".to_owned());
+            vec![result.endpoint.clone(), or_dash(&result.replica), error]
         };
         columns(&["ENDPOINT", "REPLICA", "PUSH"], &rows.iter().map(row).collect::<Vec<_>>())
     };
-    let faulty = rows.iter().filter(|result| result.fault.is_some()).count();
-    match faulty {
-        0 => Output::ok(out),
-        _ => Output::with_notice(
-            out,
-            3,
-            &format!("{faulty} of {} endpoints lack the push", rows.len()),
-        ),
+    let failed = rows.iter().filter(|result| result.error.is_some()).count();
+    if failed == 0 {
+        return Output::ok(out);
     }
+    Output::with_notice(out, 3, &format!("{failed} of {} endpoints lack the push", rows.len()))
 }

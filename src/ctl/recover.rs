@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::snapshot::{document, facts_rows, members, render_new_replica};
+use super::snapshot::{member_table, render_new_replica, summary_json, summary_rows};
 use super::table::pairs;
 use super::{DRY_RUN, Failure, Output, table};
 use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
@@ -30,40 +30,36 @@ pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
         let why = "nothing was changed: add --force-new-cluster to create the new cluster";
         return Ok(Output::with_notice(render_plan(args, data_dir.replica()), 2, why));
     }
-    let remains = OfflineReplica::read(&args.storage_path)?;
-    let plan = render_plan(args, &remains);
-    let made = remains.force_new_cluster()?;
-    let made = render_new_replica(args, &made, None);
-    Ok(Output::ok(if args.json { made } else { format!("{plan}\n{made}") }))
+    let replica = OfflineReplica::read(&args.storage_path)?;
+    let plan = render_plan(args, &replica);
+    let result = render_new_replica(args, &replica.force_new_cluster()?, None);
+    Ok(Output::ok(if args.json { result } else { format!("{plan}\n{result}") }))
 }
 
-fn render_plan(args: &Invocation, remains: &OfflineReplica) -> String {
-    let OfflineReplica { identity, summary: facts, committed, term, .. } = remains;
-    let others = facts.members.iter().filter(|member| member.id != identity.node);
+fn render_plan(args: &Invocation, replica: &OfflineReplica) -> String {
+    let OfflineReplica { identity, summary, committed, term, .. } = replica;
+    let others = summary.members.iter().filter(|member| member.id != identity.node);
     let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
     if args.json {
-        let document = table::with_fields(
-            document(facts),
-            [
-                ("name", json!(identity.name)),
-                ("node", json!(format!("{:016x}", identity.node))),
-                ("committed_index", json!(committed)),
-                ("voted_term", json!(term)),
-                ("plan", json!({ "keep": [identity.name], "remove": others })),
-            ],
-        );
-        return table::json(&document);
+        let fields = [
+            ("name", json!(identity.name)),
+            ("node", json!(format!("{:016x}", identity.node))),
+            ("committed_index", json!(committed)),
+            ("voted_term", json!(term)),
+            ("plan", json!({ "keep": [identity.name], "remove": others })),
+        ];
+        return table::json(&table::with_fields(summary_json(summary), fields));
     }
     let mut rows = vec![
         ("storage path", args.storage_path.display().to_string()),
         ("replica", format!("{} (node {:016x})", identity.name, identity.node)),
     ];
-    rows.extend(facts_rows(facts));
+    rows.extend(summary_rows(summary));
     rows.push(("known committed", committed.to_string()));
     rows.push(("voted term", term.to_string()));
     let mut plan =
         vec![("keep", format!("{}, as the only member of a new cluster", identity.name))];
     plan.extend(others.into_iter().map(|name| ("remove", name.to_owned())));
     plan.push(("move", "the current data to set-aside-N".to_owned()));
-    format!("{WARNING}\n{}\n{}\n{}", pairs(&rows), members(facts), pairs(&plan))
+    format!("{WARNING}\n{}\n{}\n{}", pairs(&rows), member_table(summary), pairs(&plan))
 }

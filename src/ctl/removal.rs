@@ -20,7 +20,7 @@ pub(super) struct RemovalPlan {
     /// Names that the operator wants to keep and that no member has.
     unknown: Vec<String>,
     /// The target voter count afterwards; 0 if there is none or the replica does not report it.
-    wanted: usize,
+    target_voters: usize,
 }
 
 impl RemovalPlan {
@@ -34,7 +34,7 @@ impl RemovalPlan {
         let plan = RemovalPlan::new(cluster, |member| names.contains(member.name.as_str()));
         let unknown = names.iter().filter(|name| plan.keep.iter().all(|kept| kept.name != **name));
         let unknown = unknown.map(|name| (*name).to_owned()).collect();
-        RemovalPlan { unknown, wanted: names.len(), ..plan }
+        RemovalPlan { unknown, target_voters: names.len(), ..plan }
     }
 
     fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> RemovalPlan {
@@ -48,7 +48,7 @@ impl RemovalPlan {
             keep,
             remove,
             unknown: Vec::new(),
-            wanted: cluster.info.voters_wanted,
+            target_voters: cluster.info.voters_wanted,
         }
     }
 
@@ -86,14 +86,15 @@ impl RemovalPlan {
 
     /// Rejects removing reachable voters if the list of names looks mistyped.
     pub(super) fn check_names(&self) -> Result<(), Failure> {
-        let (known, removed) = (self.wanted - self.unknown.len(), self.reachable_voters_removed());
-        if removed.is_empty() || known > self.wanted / 2 {
+        let (known, removed) =
+            (self.target_voters - self.unknown.len(), self.reachable_voters_removed());
+        if removed.is_empty() || known > self.target_voters / 2 {
             return Ok(());
         }
         self.reject(format!(
             "only {known} of the {} names are members (unknown: {}), and reachable voters would be \
              removed ({}); correct the names, or use --force",
-            self.wanted,
+            self.target_voters,
             self.unknown.join(", "),
             removed.join(", ")
         ))
@@ -129,9 +130,9 @@ impl RemovalPlan {
         rows.extend(self.remove.iter().map(|member| ("remove", describe_member(member))));
         rows.extend(self.unknown.iter().map(|name| ("not a member", name.clone())));
         let (_, voters) = self.voters_left();
-        rows.push(("voters afterwards", super::cluster::format_voters(voters, self.wanted)));
+        rows.push(("voters afterwards", super::cluster::format_voters(voters, self.target_voters)));
         let mut text = table::pairs(&rows);
-        if voters < self.wanted && self.unknown.is_empty() && !self.remove.is_empty() {
+        if voters < self.target_voters && self.unknown.is_empty() && !self.remove.is_empty() {
             text.push_str(
                 "The cluster warns until it reaches its target voter count; `ctl member keep` sets that \
                  number.\n",
@@ -156,7 +157,7 @@ impl RemovalPlan {
             "remove": self.removed_names(),
             "not_members": self.unknown,
             "voters": self.voters_left().1,
-            "voters_wanted": self.wanted,
+            "voters_wanted": self.target_voters,
         });
         Output::ok(table::json(&table::with_fields(document, [("plan", plan)])))
     }
@@ -189,7 +190,7 @@ mod tests {
             keep: members(keep),
             remove: members(remove),
             unknown: vec![String::new(); unknown],
-            wanted: keep.len() + unknown,
+            target_voters: keep.len() + unknown,
         }
     }
 

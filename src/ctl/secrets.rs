@@ -42,9 +42,8 @@ pub(super) fn token(args: &Invocation) -> Result<Output, String> {
 pub(super) fn password(args: &Invocation) -> Result<Output, String> {
     let password = match args.credentials.password_file.as_str() {
         "" if stdin().is_terminal() => {
-            return Err(
-                "a terminal would show the password: use --password-file, or a pipe".to_owned()
-            );
+            let why = "a terminal would show the password: use --password-file, or a pipe";
+            return Err(why.to_owned());
         }
         "" => access::read_line(stdin(), "standard input")?,
         file => access::read_line_from_file(file)?,

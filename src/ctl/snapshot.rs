@@ -5,117 +5,86 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::invocation::Invocation;
-use super::table::{columns, pairs};
-use super::{DRY_RUN, Failure, Output, cluster_id, table, timestamped};
+use super::table::{columns, or_dash, pairs, yes_no};
+use super::{DRY_RUN, Failure, Output, cluster_id, host_name, table, timestamped};
 use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
 pub(super) fn inspect(args: &Invocation) -> Result<Output, Failure> {
     let file = Path::new(&args.operand);
     let inspected = offline::inspect(file)?;
-    Ok(Output::ok(if args.json {
-        table::json(&file_document(file, &inspected))
-    } else {
-        file_table(file, &inspected)
-    }))
+    if args.json {
+        return Ok(Output::ok(table::json(&file_document(file, &inspected))));
+    }
+    Ok(Output::ok(file_table(file, &inspected)))
 }
 
 /// The summary of a snapshot file, as JSON.
-pub(super) fn file_document(
-    file: &Path,
-    InspectedSnapshot { summary: facts, bytes, .. }: &InspectedSnapshot,
-) -> Value {
-    table::with_fields(
-        document(facts),
-        [("file", json!(file.display().to_string())), ("bytes", json!(bytes))],
-    )
+pub(super) fn file_document(file: &Path, snapshot: &InspectedSnapshot) -> Value {
+    let fields = [("file", json!(file.display().to_string())), ("bytes", json!(snapshot.bytes))];
+    table::with_fields(summary_json(&snapshot.summary), fields)
 }
 
 /// The summary of a snapshot file, as a table.
-pub(super) fn file_table(
-    file: &Path,
-    InspectedSnapshot { summary: facts, bytes, .. }: &InspectedSnapshot,
-) -> String {
+pub(super) fn file_table(file: &Path, snapshot: &InspectedSnapshot) -> String {
+    let InspectedSnapshot { summary, bytes, .. } = snapshot;
     let mut rows = vec![("file", file.display().to_string()), ("bytes", bytes.to_string())];
-    rows.extend(facts_rows(facts));
-    format!("{}\n{}", pairs(&rows), members(facts))
+    rows.extend(summary_rows(summary));
+    format!("{}\n{}", pairs(&rows), member_table(summary))
 }
 
 /// The summary of a state, as rows of name and value.
-pub(super) fn facts_rows(facts: &StateSummary) -> Vec<(&'static str, String)> {
+pub(super) fn summary_rows(summary: &StateSummary) -> Vec<(&'static str, String)> {
     let unknown = || "unknown, so the digest was not compared".to_owned();
     vec![
-        ("cluster", facts.cluster.map_or_else(unknown, cluster_id)),
-        ("index", facts.index.to_string()),
-        ("term", facts.term.to_string()),
-        ("groups", facts.groups.to_string()),
-        ("series", facts.series.to_string()),
-        ("digest", format!("{:032x}", facts.digest)),
+        ("cluster", summary.cluster.map_or_else(unknown, cluster_id)),
+        ("index", summary.index.to_string()),
+        ("term", summary.term.to_string()),
+        ("groups", summary.groups.to_string()),
+        ("series", summary.series.to_string()),
+        ("digest", format!("{:032x}", summary.digest)),
     ]
 }
 
-/// The members as a table.
-pub(super) fn members(facts: &StateSummary) -> String {
-    let rows: Vec<Vec<String>> = facts
-        .members
-        .iter()
-        .map(|member| {
-            let voter = if member.voter { "yes" } else { "no" };
-            let id = format!("{:016x}", member.id);
-            let address = Some(&member.address).filter(|address| !address.is_empty());
-            let address = address.map_or("-", String::as_str);
-            vec![member.name.clone(), id, voter.to_owned(), address.to_owned()]
-        })
-        .collect();
-    columns(&["NAME", "ID", "VOTER", "ADDRESS"], &rows)
+pub(super) fn member_table(summary: &StateSummary) -> String {
+    let rows = summary.members.iter().map(|member| {
+        let id = format!("{:016x}", member.id);
+        vec![member.name.clone(), id, yes_no(member.voter), or_dash(&member.address)]
+    });
+    columns(&["NAME", "ID", "VOTER", "ADDRESS"], &rows.collect::<Vec<_>>())
 }
 
-/// The summary of a state, as JSON.
-pub(super) fn document(facts: &StateSummary) -> Value {
-    let members: Vec<Value> = facts
-        .members
-        .iter()
-        .map(|member| {
-            json!({
-                "name": member.name,
-                "id": format!("{:016x}", member.id),
-                "address": member.address,
-                "voter": member.voter,
-            })
-        })
-        .collect();
+pub(super) fn summary_json(summary: &StateSummary) -> Value {
+    let members = summary.members.iter().map(|member| {
+        let id = format!("{:016x}", member.id);
+        json!({ "name": member.name, "id": id, "address": member.address, "voter": member.voter })
+    });
     json!({
-        "cluster_id": facts.cluster.map(cluster_id),
-        "index": facts.index,
-        "term": facts.term,
-        "groups": facts.groups,
-        "series": facts.series,
-        "digest": format!("{:032x}", facts.digest),
-        "members": members,
+        "cluster_id": summary.cluster.map(cluster_id),
+        "index": summary.index,
+        "term": summary.term,
+        "groups": summary.groups,
+        "series": summary.series,
+        "digest": format!("{:032x}", summary.digest),
+        "members": members.collect::<Vec<_>>(),
     })
 }
 
 pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
-    let name = args.name.clone();
-    let name =
-        name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
+    let name = args.name.clone().unwrap_or_else(host_name);
     let is_used = |path| {
         if args.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
     };
     if args.if_new && is_used(&args.storage_path)? {
-        let path = args.storage_path.display();
-        return Ok(Output::with_notice(
-            String::new(),
-            0,
-            &format!("{path} already holds data: nothing to do"),
-        ));
+        let notice = format!("{} already holds data: nothing to do", args.storage_path.display());
+        return Ok(Output::with_notice(String::new(), 0, &notice));
     }
-    let file = file(args)?;
+    let file = source_file(args)?;
     if args.dry_run {
         return plan_restore(args, &file, &name);
     }
     let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
-    let made = offline::restore(&file, &args.storage_path, &name, options)?;
-    let out = render_new_replica(args, &made, Some(&file));
+    let new = offline::restore(&file, &args.storage_path, &name, options)?;
+    let out = render_new_replica(args, &new, Some(&file));
     if args.json || args.name.is_some() {
         return Ok(Output::ok(out));
     }
@@ -156,51 +125,42 @@ fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Fa
 }
 
 /// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.
-fn file(args: &Invocation) -> Result<PathBuf, Failure> {
+fn source_file(args: &Invocation) -> Result<PathBuf, Failure> {
     let path = PathBuf::from(&args.operand);
     if !path.is_dir() {
         return Ok(path);
     }
-    let newest = timestamped::newest(&path).map_err(|err| err.to_string());
-    let newest = newest.and_then(|newest| {
-        newest.ok_or_else(|| {
-            "the directory has no timestamped snapshot from `ctl snapshot save`".to_owned()
-        })
-    });
-    newest.map_err(|why| Failure::Local(format!("{}: {why}", path.display())))
+    let failure = |why: &str| Failure::Local(format!("{}: {why}", path.display()));
+    let newest = timestamped::newest(&path).map_err(|err| failure(&err.to_string()))?;
+    newest.ok_or_else(|| {
+        failure("the directory has no timestamped snapshot from `ctl snapshot save`")
+    })
 }
 
 /// Formats the result of a restore or recovery. `file` is the restored snapshot, if any.
 pub(super) fn render_new_replica(
     args: &Invocation,
-    made: &NewReplica,
+    new: &NewReplica,
     file: Option<&Path>,
 ) -> String {
     let file = file.map(|file| file.display().to_string());
     let path = args.storage_path.display().to_string();
-    let aside = made.set_aside.as_ref().map(|aside| aside.display().to_string());
+    let aside = new.set_aside.as_ref().map(|aside| aside.display().to_string());
     if args.json {
-        let document = table::with_fields(
-            document(&made.summary),
-            [
-                ("storage_path", json!(path)),
-                ("name", json!(made.name)),
-                ("node", json!(format!("{:016x}", made.node))),
-                ("set_aside", json!(aside)),
-                ("file", json!(file)),
-            ],
-        );
-        return table::json(&document);
+        let fields = [
+            ("storage_path", json!(path)),
+            ("name", json!(new.name)),
+            ("node", json!(format!("{:016x}", new.node))),
+            ("set_aside", json!(aside)),
+            ("file", json!(file)),
+        ];
+        return table::json(&table::with_fields(summary_json(&new.summary), fields));
     }
-    let mut rows = vec![
-        ("storage path", path),
-        ("replica", format!("{} (node {:016x})", made.name, made.node)),
-    ];
-    rows.extend(facts_rows(&made.summary));
+    let mut rows =
+        vec![("storage path", path), ("replica", format!("{} (node {:016x})", new.name, new.node))];
+    rows.extend(summary_rows(&new.summary));
     rows.extend(file.map(|file| ("file", file)));
-    if let Some(aside) = aside {
-        rows.push(("old data", aside));
-    }
+    rows.extend(aside.map(|aside| ("old data", aside)));
     format!(
         "{}\nThis is the only member of a new cluster. Start it with the usual flags, and let others\n\
          join it with empty data directories.\n",

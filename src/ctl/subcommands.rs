@@ -1,8 +1,9 @@
 //! The table of subcommands, with their flags, help texts and examples.
 
 /// What a subcommand does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Action {
+    #[default]
     Status,
     /// Queries the health endpoint at this path.
     Health(&'static str),
@@ -57,7 +58,6 @@ pub(super) struct ClusterChange {
     pub(super) message_without_operand: &'static str,
 }
 
-/// Transfers leadership.
 pub(super) const TRANSFER_LEADER: ClusterChange = ClusterChange {
     kind: ChangeKind::TransferLeader,
     path: "/api/v1/admin/leader/transfer",
@@ -66,7 +66,6 @@ pub(super) const TRANSFER_LEADER: ClusterChange = ClusterChange {
     message_without_operand: "another voter leads",
 };
 
-/// Removes a member.
 pub(super) const REMOVE: ClusterChange = ClusterChange {
     kind: ChangeKind::Remove,
     path: "/api/v1/admin/member/remove",
@@ -75,7 +74,6 @@ pub(super) const REMOVE: ClusterChange = ClusterChange {
     message_without_operand: "",
 };
 
-/// Ends the downgrade window.
 pub(super) const FINISH_UPGRADE: ClusterChange = ClusterChange {
     kind: ChangeKind::FinishUpgrade,
     path: "/api/v1/admin/upgrade/finish",
@@ -84,7 +82,6 @@ pub(super) const FINISH_UPGRADE: ClusterChange = ClusterChange {
     message_without_operand: "the upgrade has finished",
 };
 
-/// Lifts a fence.
 pub(super) const UNFENCE: ClusterChange = ClusterChange {
     kind: ChangeKind::Unfence,
     path: "/api/v1/admin/unfence",

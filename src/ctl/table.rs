@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// Formats rows as aligned columns under a header.
 pub(crate) fn columns(header: &[&str], rows: &[Vec<String>]) -> String {
-    let header: Vec<String> = header.iter().map(|name| (*name).to_owned()).collect();
+    let header = header.iter().map(|name| (*name).to_owned()).collect();
     aligned(std::iter::once(&header).chain(rows))
 }
 
@@ -49,6 +49,10 @@ pub(crate) fn with_fields<const N: usize>(mut object: Value, more: [(&str, Value
 pub(crate) fn cell(value: Option<impl ToString>) -> String {
     let text = value.map(|value| value.to_string()).filter(|text| !text.is_empty());
     text.unwrap_or_else(|| "-".to_owned())
+}
+
+pub(super) fn yes_no(value: bool) -> String {
+    if value { "yes" } else { "no" }.to_owned()
 }
 
 /// Replaces an empty text with `-`.

@@ -8,12 +8,10 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::timestamped;
 
-/// The path that means standard output.
-const OUTPUT: &str = "-";
 /// The longest symlink chain to follow; the same limit as in Linux.
 const LINKS_MAX: usize = 40;
 /// A temporary file that has not been written for this long counts as abandoned.
@@ -50,14 +48,12 @@ impl Target {
 /// Whether `path` is this process's standard output: `-`, `/dev/stdout`, or the file that it is
 /// redirected to.
 pub(crate) fn is_stdout(path: &Path) -> bool {
-    let both_metadata = |path| Ok::<_, io::Error>((fs::metadata(path)?, output()?));
-    path == OsStr::new(OUTPUT)
-        || both_metadata(path)
-            .is_ok_and(|(named, output)| [named.dev(), named.ino()] == [output.dev(), output.ino()])
-}
-
-fn output() -> io::Result<Metadata> {
-    File::from(io::stdout().as_fd().try_clone_to_owned()?).metadata()
+    let is_same_file = || {
+        let named = fs::metadata(path)?;
+        let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?).metadata()?;
+        io::Result::Ok([named.dev(), named.ino()] == [stdout.dev(), stdout.ino()])
+    };
+    path == OsStr::new("-") || is_same_file().unwrap_or(false)
 }
 
 /// Follows symlinks to the final path, which need not exist, so that a rename keeps the links intact.
@@ -73,14 +69,10 @@ pub(super) fn resolve_symlinks(path: &Path) -> io::Result<PathBuf> {
 /// The temporary file that is being written, to be removed if a signal ends the process.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
-fn unfinished() -> MutexGuard<'static, Option<PathBuf>> {
-    UNFINISHED.lock()
-}
-
 /// Removes this process's unfinished temporary files. Call it before exiting on a signal.
 pub fn drop_unfinished() {
     crate::raft::offline::remove_temp_copies();
-    if let Some(path) = unfinished().take() {
+    if let Some(path) = UNFINISHED.lock().take() {
         fs::remove_file(path).unwrap_or(());
     }
 }
@@ -105,7 +97,7 @@ impl PartialFile {
         if let Some(replaced) = &replaced {
             options.mode(replaced.mode());
         }
-        let mut unfinished = unfinished();
+        let mut unfinished = UNFINISHED.lock();
         let file = options.open(&path)?;
         *unfinished = Some(path.clone());
         drop(unfinished);
@@ -113,13 +105,13 @@ impl PartialFile {
         if let Some(replaced) = replaced {
             copy_owner_and_mode(&part.file, &replaced)?;
         }
-        part.drop_abandoned(name).unwrap_or(());
+        part.remove_abandoned(name).unwrap_or(());
         Ok(part)
     }
 
     /// Removes temporary files left by killed processes, since each can be as large as a snapshot:
     /// those for `name` and, if `name` is timestamped, those for any timestamped snapshot.
-    fn drop_abandoned(&self, name: &OsStr) -> io::Result<()> {
+    fn remove_abandoned(&self, name: &OsStr) -> io::Result<()> {
         let now = self.file.metadata()?.modified()?;
         let timestamped = timestamped::is_timestamped(name);
         for entry in fs::read_dir(parent_dir(&self.path))? {

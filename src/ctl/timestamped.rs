@@ -1,9 +1,8 @@
 //! Timestamped snapshot files in a backup directory: naming and retention.
 
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use jiff::Timestamp;
 

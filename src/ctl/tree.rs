@@ -42,7 +42,6 @@ fn leaf(word: &'static str, subcommand: &Subcommand) -> Command {
 /// The "did you mean" suffix for an unknown subcommand, or an empty string.
 pub(super) fn suggest_subcommand(words: &[String]) -> String {
     let err = tree().no_binary_name(true).try_get_matches_from(words).err();
-    flags::did_you_mean(
-        err.as_ref().and_then(|err| flags::context(err, ContextKind::SuggestedSubcommand)),
-    )
+    let suggestion = |err| flags::context(err, ContextKind::SuggestedSubcommand);
+    flags::did_you_mean(err.as_ref().and_then(suggestion))
 }

@@ -67,11 +67,8 @@ fn parse_sample(line: &str) -> Option<(u64, u64)> {
     let (_, rest) = line.split_once(",push=\"")?;
     let (group, rest) = rest.split_once('"')?;
     let value: f64 = rest.rsplit_once(' ')?.1.parse().ok()?;
-    #[expect(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "pushed values are integers far below 2^53, so they convert exactly"
-    )]
+    // Pushed values are integers far below 2^53.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "converts exactly")]
     let value = value as u64;
     Some((group.parse().ok()?, value))
 }

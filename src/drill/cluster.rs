@@ -34,10 +34,8 @@ pub(super) struct HealthyCluster {
 /// Fetches the cluster status from each endpoint.
 pub(super) async fn fetch_statuses(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
     let requests = endpoints.iter().map(|endpoint| async {
-        fetch(endpoint, CLUSTER_PATH, STATUS_TIMEOUT)
-            .await?
-            .data()
-            .map_err(|failure| failure.to_string())
+        let response = fetch(endpoint, CLUSTER_PATH, STATUS_TIMEOUT).await?;
+        response.data().map_err(|failure| failure.to_string())
     });
     join_all(requests).await
 }
@@ -72,10 +70,8 @@ pub(super) fn check_healthy(
             return Err("the endpoints belong to different clusters".to_owned());
         }
         if (&first.leader, &first.term) != (&current.leader, &current.term) {
-            return Err(format!(
-                "{name} follows leader {}, but others follow {}",
-                current.leader, first.leader
-            ));
+            let (leader, other) = (&current.leader, &first.leader);
+            return Err(format!("{name} follows leader {leader}, but others follow {other}"));
         }
         first.names.push(name);
     }
@@ -122,12 +118,8 @@ pub(super) async fn wait_for_new_leader(
     leader: &str,
     limit: Duration,
 ) -> Result<(), String> {
-    let survivors: Vec<Endpoint> = endpoints
-        .iter()
-        .enumerate()
-        .filter(|(at, _)| *at != victim)
-        .map(|(_, endpoint)| endpoint.clone())
-        .collect();
+    let survivors = endpoints.iter().enumerate().filter(|(index, _)| *index != victim);
+    let survivors: Vec<Endpoint> = survivors.map(|(_, endpoint)| endpoint.clone()).collect();
     let deadline = Instant::now() + limit;
     loop {
         let statuses = fetch_statuses(&survivors).await;
@@ -150,6 +142,12 @@ pub(super) enum Comparison {
     Different(String),
     /// They could not be compared, for this reason.
     Unknown(String),
+}
+
+impl Default for Comparison {
+    fn default() -> Comparison {
+        Comparison::Unknown(String::new())
+    }
 }
 
 impl Comparison {
@@ -226,9 +224,7 @@ pub(super) fn compare_scrapes(scrapes: &[Result<Response, String>]) -> Compariso
         };
         let first = *first.get_or_insert(response);
         if response.index().is_none() || first.index() != response.index() {
-            return Comparison::Unknown(
-                "the scrapes were taken at different log indexes".to_owned(),
-            );
+            return Comparison::Unknown("the scrapes were taken at different log indexes".into());
         }
         if first.body != response.body {
             let index = response.index().unwrap_or_default();

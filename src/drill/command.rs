@@ -20,7 +20,7 @@ use crate::ctl::one_line;
 #[derive(Clone)]
 pub(super) struct FaultCommands {
     /// The heal command of the active fault.
-    undo: Arc<Mutex<Option<Command>>>,
+    pending_heal: Arc<Mutex<Option<Command>>>,
     lock: Arc<tokio::sync::Mutex<()>>,
     progress: Progress,
 }
@@ -30,21 +30,21 @@ type CommandGuard = OwnedMutexGuard<()>;
 
 impl FaultCommands {
     pub(super) fn new(progress: Progress) -> FaultCommands {
-        FaultCommands { undo: Arc::default(), lock: Arc::default(), progress }
+        FaultCommands { pending_heal: Arc::default(), lock: Arc::default(), progress }
     }
 
     async fn acquire(&self) -> CommandGuard {
         Arc::clone(&self.lock).lock_owned().await
     }
 
-    /// Runs the fault command. `undo` is registered first, so a partial fault is healed too.
+    /// Runs the fault command. `heal` is registered first, so a partial fault is healed too.
     pub(super) async fn inject(
         &self,
         mut fault: Command,
-        undo: Option<Command>,
+        heal: Option<Command>,
     ) -> Result<(), String> {
         let (guard, progress) = (self.acquire().await, self.progress);
-        *self.undo.lock() = undo;
+        *self.pending_heal.lock() = heal;
         run_blocking(Some(guard), move || run("fault", &mut fault, progress)).await
     }
 
@@ -55,14 +55,14 @@ impl FaultCommands {
     }
 
     async fn heal_with_guard(&self, guard: Option<CommandGuard>) -> Result<(), String> {
-        let Some(mut heal) = self.undo.lock().take() else { return Ok(()) };
+        let Some(mut heal) = self.pending_heal.lock().take() else { return Ok(()) };
         // A separate process group keeps Ctrl-C from killing the heal command.
         heal.process_group(0);
         let commands = self.clone();
         let healing = move || {
             let healed = run("heal", &mut heal, commands.progress);
             if healed.is_err() {
-                *commands.undo.lock() = Some(heal);
+                *commands.pending_heal.lock() = Some(heal);
             }
             healed
         };

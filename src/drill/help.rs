@@ -2,7 +2,7 @@
 
 use super::settings::all_flags;
 use crate::ctl::credentials::VARIABLES_HELP;
-use crate::ctl::help::{flags, wrap};
+use crate::ctl::help::{examples, flags, wrap};
 
 const ABOUT: &str = "\
 Rehearse a failover: push and scrape at a steady rate, take a replica down or transfer leadership, \
@@ -40,14 +40,6 @@ pub(super) fn text() -> String {
     flags(&mut text, all_flags().into_iter());
     text.push('\n');
     wrap(&mut text, VARIABLES_HELP, 0);
-    text.push_str("\nExamples:\n");
-    for example in EXAMPLES {
-        text.push_str("  quorumgate ");
-        text.push_str(example);
-        text.push('\n');
-    }
-    text.push_str(FAULT_COMMAND_EXAMPLE.trim_start_matches('\n'));
-    text.push('\n');
-    text.push_str(EXIT_CODES);
-    text
+    examples(&mut text, EXAMPLES);
+    text + FAULT_COMMAND_EXAMPLE.trim_start_matches('\n') + "\n" + EXIT_CODES
 }

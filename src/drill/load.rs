@@ -24,7 +24,8 @@ pub(super) struct Load {
 /// Generates the load for one endpoint.
 #[derive(Clone)]
 struct Worker {
-    at: usize,
+    /// The index of `endpoint`.
+    index: usize,
     endpoint: Endpoint,
     run: Arc<str>,
     settings: LoadSettings,
@@ -43,9 +44,9 @@ impl Load {
         let (mut workers, stop) = (JoinSet::new(), CancellationToken::new());
         let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
         let period = Duration::from_secs(1) * count / settings.rate;
-        for (at, endpoint) in endpoints.iter().enumerate() {
+        for (index, endpoint) in endpoints.iter().enumerate() {
             let worker = Worker {
-                at,
+                index,
                 endpoint: endpoint.clone(),
                 run: Arc::from(run),
                 settings,
@@ -53,11 +54,11 @@ impl Load {
                 stop: stop.clone(),
             };
             // Stagger the endpoints, so that their pushes interleave.
-            let offset = period * u32::try_from(at).unwrap_or(0) / count;
+            let offset = period * u32::try_from(index).unwrap_or(0) / count;
             workers.spawn(worker.clone().push(ticks(offset, period)));
             if settings.scrapes > 0 {
                 let period = Duration::from_secs(1) / settings.scrapes;
-                let offset = period * u32::try_from(at).unwrap_or(0) / count;
+                let offset = period * u32::try_from(index).unwrap_or(0) / count;
                 workers.spawn(worker.scrape(ticks(offset, period)));
             }
         }
@@ -109,13 +110,8 @@ impl Worker {
         let value = self.ledger.value(group);
         let deadline = Instant::now() + self.settings.timeout;
         let (outcome, reason) = client.push(&self.run, (group, value), deadline).await;
-        let push = Push {
-            endpoint: self.at,
-            group,
-            due: self.ledger.elapsed_at(due),
-            ended: self.ledger.now(),
-            outcome,
-        };
+        let (due, ended) = (self.ledger.elapsed_at(due), self.ledger.now());
+        let push = Push { endpoint: self.index, group, due, ended, outcome };
         self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", self.endpoint.url)));
     }
 
@@ -134,19 +130,11 @@ impl Worker {
         let count = self.ledger.acknowledged_count();
         let scraped = client.scrape(Instant::now() + self.settings.timeout).await;
         let ended = self.ledger.now();
-        let stale = match &scraped {
-            Ok(response) => {
-                self.ledger.count_missing(count, &parse_group_values(&response.body, &self.run))
-            }
-            Err(_) => 0,
-        };
-        let scrape = Scrape {
-            endpoint: self.at,
-            due: self.ledger.elapsed_at(due),
-            ended,
-            succeeded: scraped.is_ok(),
-            stale,
-        };
+        let stale = scraped.as_ref().map_or(0, |response| {
+            self.ledger.count_missing(count, &parse_group_values(&response.body, &self.run))
+        });
+        let due = self.ledger.elapsed_at(due);
+        let scrape = Scrape { endpoint: self.index, due, ended, succeeded: scraped.is_ok(), stale };
         let reason = scraped.err().map(|why| format!("{}: scrape: {why}", self.endpoint.url));
         self.ledger.record_scrape(scrape, reason);
     }

@@ -29,6 +29,8 @@ mod tests;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
+use tokio::runtime::Builder;
+
 use self::args::Invocation;
 pub(crate) use self::args::command;
 use self::command::FaultCommands;
@@ -54,16 +56,12 @@ pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> A
         Err(text) => return setup_error(&format!("{text}, try quorumgate drill --help")),
     };
     let start = Clock::System.now();
-    let granted = match settings.local {
+    let Settings { endpoints, credentials, local, .. } = &mut *settings;
+    let attached = match local {
         Some(_) => Ok(()),
-        None => access::attach_credentials(
-            &mut settings.endpoints,
-            &settings.credentials,
-            environment,
-            None,
-        ),
+        None => access::attach_credentials(endpoints, credentials, environment, None),
     };
-    match granted.and_then(|()| run_drill(&settings, start)) {
+    match attached.and_then(|()| run_drill(&settings, start)) {
         Ok(report) => write_reports(&settings, &report),
         Err(text) => {
             no_result::write(&settings, start, &format!("the drill could not be run: {text}"));
@@ -73,8 +71,7 @@ pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> A
 }
 
 fn setup_error(text: &str) -> Answer {
-    let err = format!("quorumgate: error: {}\n", one_line(text));
-    Answer { out: String::new(), err, code: 2 }
+    Answer::error(2, &one_line(text))
 }
 
 fn run_drill(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
@@ -82,11 +79,8 @@ fn run_drill(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
         check_writable(path)?;
     }
     no_result::write(settings, start, "the drill is still running, or was killed");
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .map_err(|err| err.to_string())?;
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = runtime.map_err(|err| err.to_string())?;
     let result = runtime.block_on(run_until_interrupted(settings, start));
     // Do not wait for a hung command; the result already reports it.
     runtime.shutdown_background();

@@ -31,6 +31,7 @@ pub(super) struct HealthMonitor {
 
 /// The state that the probe tasks share.
 struct Shared {
+    /// The cluster before the fault.
     before: HealthyCluster,
     fault_detected: Notify,
     inner: Mutex<Inner>,
@@ -68,8 +69,8 @@ impl HealthMonitor {
             down: BTreeSet::new(),
             signals: Vec::new(),
         };
-        let (before, noticed) = (before.clone(), Notify::new());
-        let shared = Arc::new(Shared { before, fault_detected: noticed, inner: Mutex::new(inner) });
+        let (before, inner) = (before.clone(), Mutex::new(inner));
+        let shared = Arc::new(Shared { before, fault_detected: Notify::new(), inner });
         let mut tasks = JoinSet::new();
         for (at, (client, first)) in clients.into_iter().zip(first).enumerate() {
             tasks.spawn(Arc::clone(&shared).probe_loop(at, client, first));
@@ -100,14 +101,14 @@ impl HealthMonitor {
     /// The health signals that fired, in chronological order.
     pub(super) fn signals(&self, ledger: &Ledger) -> Vec<SignalEvent> {
         let inner = self.shared.inner.lock();
-        let to_event = |(endpoint, at, sign): &(usize, Instant, HealthSignal)| SignalEvent {
+        let to_event = |(endpoint, at, signal): &(usize, Instant, HealthSignal)| SignalEvent {
             endpoint: *endpoint,
             at: ledger.elapsed_at(*at),
-            signal: sign.clone(),
+            signal: signal.clone(),
         };
-        let mut signs: Vec<SignalEvent> = inner.signals.iter().map(to_event).collect();
-        signs.sort_by_key(|event| event.at);
-        signs
+        let mut signals: Vec<SignalEvent> = inner.signals.iter().map(to_event).collect();
+        signals.sort_by_key(|event| event.at);
+        signals
     }
 }
 
@@ -123,10 +124,11 @@ impl Shared {
 
     fn record(&self, at: usize, now: &Probe, before: &Probe) {
         let mut inner = self.inner.lock();
-        let is_new =
-            |(_, sign): &&(Instant, HealthSignal)| !before.signals.iter().any(|(_, s)| s == sign);
+        let is_new = |(_, signal): &&(Instant, HealthSignal)| {
+            !before.signals.iter().any(|(_, s)| s == signal)
+        };
         let new = now.signals.iter().filter(is_new);
-        inner.signals.extend(new.map(|(when, sign)| (at, *when, sign.clone())));
+        inner.signals.extend(new.map(|(when, signal)| (at, *when, signal.clone())));
         let Inner { statuses, probed_at, .. } = &mut *inner;
         if let (Some(status), Some(time)) = (statuses.get_mut(at), probed_at.get_mut(at)) {
             status.clone_from(&now.status);
@@ -134,8 +136,8 @@ impl Shared {
         }
         // A single endpoint may be a load balancer, so it does not identify a replica.
         if inner.statuses.len() > 1 {
-            let away = down_endpoints(&inner.statuses, &self.before.names);
-            inner.down.extend(away);
+            let down = down_endpoints(&inner.statuses, &self.before.names);
+            inner.down.extend(down);
         }
         if check_healthy(&inner.statuses).is_ok_and(|now| now.term == self.before.term) {
             if !inner.has_changed {
@@ -151,18 +153,18 @@ impl Shared {
 /// Reads a replica's readiness, self-metrics and cluster status.
 async fn probe(client: &mut Client) -> Probe {
     let start = Instant::now();
-    let mut signs = Vec::new();
-    let status = read(client, &mut signs).await.map_err(|err| err.to_string());
-    Probe { start, status, signals: signs }
+    let mut signals = Vec::new();
+    let status = read(client, &mut signals).await.map_err(|err| err.to_string());
+    Probe { start, status, signals }
 }
 
 async fn read(
     client: &mut Client,
-    signs: &mut Vec<(Instant, HealthSignal)>,
+    signals: &mut Vec<(Instant, HealthSignal)>,
 ) -> Result<ClusterInfo, RequestError> {
     let mut add = |found: Vec<HealthSignal>| {
         let now = Instant::now();
-        signs.extend(found.into_iter().map(|sign| (now, sign)));
+        signals.extend(found.into_iter().map(|signal| (now, signal)));
     };
     let ready = get(client, "/-/ready").await;
     let status = ready.as_ref().ok().map(|response| response.status);
@@ -184,9 +186,9 @@ fn down_endpoints(statuses: &[Result<ClusterInfo, String>], names: &[String]) ->
     let members =
         statuses.iter().flatten().filter(|info| info.healthy).flat_map(|info| &info.members);
     let unreached: Vec<_> = members.filter(|m| !m.reachable).map(|m| &m.name).collect();
-    let away = |at: &usize| {
+    let is_down = |at: &usize| {
         let silent = statuses.get(*at).is_some_and(Result::is_err);
         silent || names.get(*at).is_some_and(|name| unreached.contains(&name))
     };
-    (0..statuses.len()).filter(away).collect()
+    (0..statuses.len()).filter(is_down).collect()
 }

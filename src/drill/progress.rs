@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::record::Ledger;
 
@@ -29,7 +29,7 @@ impl Progress {
     }
 
     /// Prints the round's push counts every second, until the returned guard is dropped.
-    pub(super) fn print_periodically(self, ledger: &Arc<Ledger>) -> ProgressGuard {
+    pub(super) fn print_periodically(self, ledger: &Arc<Ledger>) -> AbortOnDropHandle<()> {
         let ledger = Arc::clone(ledger);
         let task = tokio::spawn(async move {
             loop {
@@ -37,7 +37,7 @@ impl Progress {
                 self.print(&status_line(&ledger));
             }
         });
-        ProgressGuard(task.abort_handle())
+        AbortOnDropHandle::new(task)
     }
 }
 
@@ -50,13 +50,4 @@ fn status_line(ledger: &Ledger) -> String {
         now.as_secs_f64(),
         now.saturating_sub(last).as_secs_f64(),
     )
-}
-
-/// Stops the periodic progress output when dropped.
-pub(super) struct ProgressGuard(AbortHandle);
-
-impl Drop for ProgressGuard {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
 }

@@ -57,16 +57,17 @@ impl Round {
 
     /// The longest interval in which no survivor acknowledged a push.
     pub(super) fn gap(&self) -> Gap {
-        let at_survivors =
-            self.requests.pushes.iter().filter(|push| self.is_survivor(push.endpoint));
-        let successes = at_survivors.filter(|push| push.is_acknowledged()).map(|push| push.ended);
-        longest_gap(successes, self.fault_at, self.end)
+        self.gap_among(|endpoint| self.is_survivor(endpoint))
     }
 
     /// The longest interval in which this endpoint acknowledged no push.
     pub(super) fn gap_at(&self, endpoint: usize) -> Gap {
-        let at_endpoint = self.requests.pushes.iter().filter(|push| push.endpoint == endpoint);
-        let successes = at_endpoint.filter(|push| push.is_acknowledged()).map(|push| push.ended);
+        self.gap_among(|other| other == endpoint)
+    }
+
+    fn gap_among(&self, include: impl Fn(usize) -> bool) -> Gap {
+        let pushes = self.requests.pushes.iter().filter(|push| include(push.endpoint));
+        let successes = pushes.filter(|push| push.is_acknowledged()).map(|push| push.ended);
         longest_gap(successes, self.fault_at, self.end)
     }
 
@@ -94,7 +95,7 @@ impl Round {
 }
 
 /// The result of verifying the cluster after a round.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Verification {
     /// Why the cluster did not become healthy again.
     pub(super) recovery_error: Option<String>,
@@ -107,7 +108,9 @@ pub(super) struct Verification {
     /// Errors of the endpoints that could not be scraped.
     pub(super) scrape_errors: Vec<String>,
     pub(super) digests: Comparison,
+    /// The log index at which the digests were compared.
     pub(super) index: u64,
+    /// Whether the scrapes of all endpoints were byte-identical.
     pub(super) bytes: Comparison,
 }
 
@@ -146,19 +149,17 @@ pub(super) async fn run(
     let mut local = None;
     let mut endpoints = settings.endpoints.clone();
     if let Some(replicas) = settings.local {
-        let possible;
-        (possible, skipped) = LocalCluster::supported_faults(&settings.faults);
+        let supported;
+        (supported, skipped) = LocalCluster::supported_faults(&settings.faults);
         for (fault, why) in &skipped {
             progress.print(&format!("SKIPPED: {}: {why}", fault.name()));
         }
-        if possible.is_empty() {
+        if supported.is_empty() {
             let why = skipped.iter().map(|(fault, why)| format!("{}: {why}", fault.name()));
-            return Err(format!(
-                "this machine supports none of the requested faults: {}",
-                why.collect::<Vec<_>>().join("; ")
-            ));
+            let why = why.collect::<Vec<_>>().join("; ");
+            return Err(format!("this machine supports none of the requested faults: {why}"));
         }
-        settings.faults = possible;
+        settings.faults = supported;
         progress.print(&format!("starting {replicas} replicas"));
         let started =
             tokio::task::block_in_place(|| LocalCluster::start(replicas, &settings, run))?;
@@ -176,23 +177,16 @@ pub(super) async fn run(
         names: cluster.names,
         cluster_id: cluster.cluster_id,
         version: cluster.version,
-        pushed: false,
-        rounds: Vec::new(),
-        errors: Vec::new(),
         skipped,
-        remarks: Vec::new(),
+        ..DrillRecord::default()
     };
     runner.run_rounds(record).await?;
     // Retry a heal command that failed earlier.
-    if let Err(why) = runner.commands.heal().await {
-        record.errors.push(why);
-    }
+    record.errors.extend(runner.commands.heal().await.err());
     runner.clean_up(record).await;
     if let Some(local) = runner.local.as_mut().filter(|_| !passed(record)) {
-        local.keep();
-        record
-            .remarks
-            .push(format!("logs and data directories are kept in {}", local.dir().display()));
+        let dir = local.keep().display();
+        record.remarks.push(format!("logs and data directories are kept in {dir}"));
     }
     Ok(())
 }
@@ -269,14 +263,14 @@ impl Runner {
         let end = ledger.now();
         load.stop().await;
         drop(reporter);
-        let (mut round, after) = outcome?;
+        let mut round = outcome?;
         round.end = end;
         round.requests = ledger.finish();
         if fault == Fault::Manual {
             round.estimate_fault_time();
         }
         expected.add(number, &round.requests);
-        round.verification = self.verify(&round, expected, after.err()).await;
+        round.verification = self.verify(&round, expected).await;
         Ok(round)
     }
 
@@ -294,9 +288,9 @@ impl Runner {
         &mut self,
         context: &RoundContext<'_>,
         ledger: &Ledger,
-    ) -> Result<(Round, Result<(), String>), String> {
-        let (monitor, progress) =
-            (HealthMonitor::start(&self.endpoints, context.before).await, self.progress);
+    ) -> Result<Round, String> {
+        let monitor = HealthMonitor::start(&self.endpoints, context.before).await;
+        let progress = self.progress;
         let before = ledger.now();
         let injected = self.inject(context, &monitor).await;
         let fault_at = if context.fault == Fault::Manual {
@@ -304,11 +298,11 @@ impl Runner {
         } else {
             before
         };
-        let mut troubles = Vec::new();
+        let mut fault_errors = Vec::new();
         let mut record_error = |done: Result<(), String>| {
             if let Err(why) = done {
                 progress.print(&format!("  {why}"));
-                troubles.push(why);
+                fault_errors.push(why);
             }
         };
         let not_injected = injected.clone().err();
@@ -323,32 +317,28 @@ impl Runner {
             return Err(why);
         }
         let after = wait_until_healthy(&self.endpoints, self.settings.wait).await;
-        let whole_at = ledger.now();
-        let away = match context.victim {
+        let recovered_at = ledger.now();
+        let down = match context.victim {
             Some(victim) => vec![victim],
             None if context.fault.is_external() => monitor.down(),
             None => Vec::new(),
         };
-        let leader = |cluster: &HealthyCluster| cluster.leader.clone();
-        let round = Round {
+        let new_leader = after.as_ref().map_or("-", |cluster| &cluster.leader).to_owned();
+        Ok(Round {
             fault: context.fault,
             number: context.round,
-            leaders: [
-                leader(context.before),
-                after.as_ref().map_or_else(|_| "-".to_owned(), leader),
-            ],
+            leaders: [context.before.leader.clone(), new_leader],
             endpoints: self.endpoints.len(),
-            down: away,
+            down,
             fault_at,
             healed_at,
-            recovered_at: whole_at,
-            end: whole_at,
-            fault_errors: troubles,
+            recovered_at,
+            end: recovered_at,
+            fault_errors,
             signals: monitor.signals(ledger),
             requests: RequestLog::default(),
-            verification: Verification::empty(),
-        };
-        Ok((round, after.map(|_| ())))
+            verification: Verification { recovery_error: after.err(), ..Verification::default() },
+        })
     }
 
     /// Keeps the fault active for its share of `--duration`. If it hit the leader, also waits for a
@@ -370,12 +360,7 @@ impl Runner {
     }
 
     /// Compares the replicas, and checks that every endpoint has all acknowledged pushes.
-    async fn verify(
-        &self,
-        round: &Round,
-        expected: &mut ExpectedState,
-        not_whole: Option<String>,
-    ) -> Verification {
+    async fn verify(&self, round: &Round, expected: &mut ExpectedState) -> Verification {
         let number = u64::try_from(round.number).unwrap_or(u64::MAX);
         let (digests, index) = compare_digests(&self.endpoints).await;
         let deadline = Instant::now() + self.settings.wait.min(Duration::from_secs(20));
@@ -388,15 +373,9 @@ impl Runner {
                 bytes => break (scrapes, bytes),
             }
         };
-        let mut check = Verification {
-            recovery_error: not_whole,
-            digests,
-            index,
-            bytes,
-            ..Verification::empty()
-        };
+        let mut check = Verification { digests, index, bytes, ..round.verification.clone() };
         let mut missing = BTreeSet::new();
-        let mut phantoms = BTreeSet::new();
+        let mut rejected_but_stored = BTreeSet::new();
         for scrape in &scrapes {
             let response = match scrape {
                 Ok(response) => response,
@@ -411,12 +390,13 @@ impl Runner {
             check.missing_at.push(Some(missing_here.len()));
             missing.extend(missing_here);
             let is_stored = |group: &u64| values.get(group) == Some(&value(number, *group));
-            phantoms.extend(round.requests.groups_with(Outcome::Failed).filter(is_stored));
+            rejected_but_stored
+                .extend(round.requests.groups_with(Outcome::Failed).filter(is_stored));
         }
         // Do not count a missing push again in later rounds.
         expected.stored.retain(|group, _| !missing.contains(group));
         check.missing = missing.len();
-        check.rejected_but_stored = phantoms.len();
+        check.rejected_but_stored = rejected_but_stored.len();
         check
     }
 
@@ -425,11 +405,8 @@ impl Runner {
         if self.local.is_some() {
             return;
         }
-        let unknown = record
-            .rounds
-            .iter()
-            .any(|round| round.requests.groups_with(Outcome::Unknown).next().is_some());
-        if unknown {
+        let mut pushes = record.rounds.iter().flat_map(|round| &round.requests.pushes);
+        if pushes.any(|push| push.outcome == Outcome::Unknown) {
             self.progress.print("waiting for timed-out pushes to settle before the cleanup");
             sleep(LATE_PUSH_WINDOW).await;
         }
@@ -452,18 +429,3 @@ const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A timed-out push may still be applied for this long (see `--limits.request-timeout`).
 const LATE_PUSH_WINDOW: Duration = Duration::from_secs(11);
-
-impl Verification {
-    pub(super) fn empty() -> Verification {
-        Verification {
-            recovery_error: None,
-            missing: 0,
-            missing_at: Vec::new(),
-            rejected_but_stored: 0,
-            scrape_errors: Vec::new(),
-            digests: Comparison::Unknown(String::new()),
-            index: 0,
-            bytes: Comparison::Unknown(String::new()),
-        }
-    }
-}

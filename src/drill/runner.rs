@@ -8,6 +8,7 @@ use http::Method;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::client::{group_path, parse_group_values};
 use super::cluster::HealthyCluster;
 use super::command::FaultCommands;
 use super::fault::{Fault, Target};
@@ -44,11 +45,8 @@ impl Runner {
         if !fault.needs_local() {
             return None;
         }
-        let is_leader = |name: &String| *name == before.leader;
-        before.names.iter().position(|name| match self.settings.target {
-            Target::Leader => is_leader(name),
-            Target::Follower => !is_leader(name),
-        })
+        let wants_leader = self.settings.target == Target::Leader;
+        before.names.iter().position(|name| (*name == before.leader) == wants_leader)
     }
 
     /// Injects the fault. For a manual or command fault, also waits until `monitor` detects it.
@@ -173,8 +171,7 @@ async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Res
         let mut client = Client::new(endpoint.clone());
         let response = client.scrape(Instant::now() + timeout).await;
         let response = response.map_err(|why| format!("{}: GET /metrics: {why}", endpoint.url))?;
-        let groups: Vec<u64> =
-            super::client::parse_group_values(&response.body, run).into_keys().collect();
+        let groups: Vec<u64> = parse_group_values(&response.body, run).into_keys().collect();
         if groups.is_empty() {
             return Ok(removed);
         }
@@ -196,7 +193,7 @@ async fn delete_groups(
     let removing = groups.chunks(chunk_size).map(|groups| async move {
         let mut client = Client::new(endpoint.clone());
         for group in groups {
-            let path = super::client::group_path(run, *group);
+            let path = group_path(run, *group);
             let deadline = Instant::now() + timeout;
             let response = client.exchange(Method::DELETE, &path, &[], "", deadline).await;
             let why = match response {
@@ -208,7 +205,5 @@ async fn delete_groups(
         }
         Ok(())
     });
-    let done: Result<Vec<()>, String> =
-        futures_util::future::join_all(removing).await.into_iter().collect();
-    done.map(|_| ())
+    futures_util::future::join_all(removing).await.into_iter().collect()
 }

@@ -79,10 +79,7 @@ static FLAGS: &[Flag<Settings>] = &[
                replicas, comma-separated or repeated. With all replicas, the drill detects which \
                one is down and compares their state. Default: QUORUMGATE_ENDPOINT, or else \
                http://localhost:9091.",
-        set: |to, value| {
-            to.endpoints.extend(Endpoint::parse_list(value)?);
-            Ok(())
-        },
+        set: |to, value| Endpoint::parse_list(value).map(|list| to.endpoints.extend(list)),
     },
     Flag {
         name: "--local",
@@ -123,20 +120,14 @@ static FLAGS: &[Flag<Settings>] = &[
         help: "Inject the fault with `sh -c CMD`. Its environment has QUORUMGATE_DRILL_LEADER (a \
                name), QUORUMGATE_DRILL_LEADER_ADDRESS, QUORUMGATE_DRILL_LEADER_ENDPOINT (if \
                known), QUORUMGATE_DRILL_ROUND and QUORUMGATE_DRILL_RUN.",
-        set: |to, value| {
-            to.fault_command = Some(not_empty(value)?);
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|command| to.fault_command = Some(command)),
     },
     Flag {
         name: "--heal-command",
         value: "CMD",
         help: "Undo the fault with this command, which gets the same environment. Without it, the \
                cluster is expected to recover by itself.",
-        set: |to, value| {
-            to.heal_command = Some(not_empty(value)?);
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|command| to.heal_command = Some(command)),
     },
     Flag {
         name: "--may-go-unnoticed",
@@ -162,10 +153,7 @@ static FLAGS: &[Flag<Settings>] = &[
         name: "--rounds",
         value: "N",
         help: "Number of rounds per fault. Default 1.",
-        set: |to, value| {
-            to.rounds = number(value, 1, 1000)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 1, 1000).map(|n| to.rounds = n),
     },
     Flag {
         name: "--duration",
@@ -183,37 +171,25 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "N",
         help: "Pushes per second, across all endpoints. The interval between pushes is the \
                resolution of the measured gaps. Default 200.",
-        set: |to, value| {
-            to.load.rate = number(value, 1, 5000)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 1, 5000).map(|n| to.load.rate = n),
     },
     Flag {
         name: "--clients",
         value: "N",
         help: "Maximum number of concurrent pushes per endpoint. Default 256.",
-        set: |to, value| {
-            to.load.clients = number(value, 1, 1024)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 1, 1024).map(|n| to.load.clients = n),
     },
     Flag {
         name: "--scrapes",
         value: "N",
         help: "Scrapes per second of each endpoint. With 0, scrape only to verify. Default 2.",
-        set: |to, value| {
-            to.load.scrapes = number(value, 0, 100)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 0, 100).map(|n| to.load.scrapes = n),
     },
     Flag {
         name: "--timeout",
         value: "DURATION",
         help: "Timeout of a push or scrape. Default 5s.",
-        set: |to, value| {
-            to.load.timeout = cli::parse_timeout(value)?;
-            Ok(())
-        },
+        set: |to, value| cli::parse_timeout(value).map(|time| to.load.timeout = time),
     },
     Flag {
         name: "--wait",
@@ -227,86 +203,59 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "FLAG",
         help: "Flag to pass to the replicas of --local, for example \
                --replica-flag=--cluster.election-timeout=1s. May be repeated.",
-        set: |to, value| {
-            to.replica_flags.push(not_empty(value)?);
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|flag| to.replica_flags.push(flag)),
     },
     Flag {
         name: "--storage.path",
         value: "DIR",
         help: "Directory for the data and logs of --local replicas, which are deleted unless the \
                drill fails. Use a real disk, not tmpfs. Default: the temporary directory.",
-        set: |to, value| {
-            to.storage_path = PathBuf::from(not_empty(value)?);
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|path| to.storage_path = path.into()),
     },
     Flag {
         name: "--max-gap",
         value: "DURATION",
         help: "Fail if no surviving replica acknowledges a push for longer than this. Default 2s.",
-        set: |to, value| {
-            to.thresholds.gap = cli::parse_timeout(value)?;
-            Ok(())
-        },
+        set: |to, value| cli::parse_timeout(value).map(|time| to.thresholds.gap = time),
     },
     Flag {
         name: "--max-failed",
         value: "N",
         help: "Fail if more than N pushes, or more than N scrapes, do not succeed at surviving \
                replicas. Default 0.",
-        set: |to, value| {
-            to.thresholds.failed = number(value, 0, usize::MAX)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 0, usize::MAX).map(|n| to.thresholds.failed = n),
     },
     Flag {
         name: "--max-missing",
         value: "N",
         help: "Fail if more than N acknowledged pushes are lost. Default 0.",
-        set: |to, value| {
-            to.thresholds.missing = number(value, 0, usize::MAX)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 0, usize::MAX).map(|n| to.thresholds.missing = n),
     },
     Flag {
         name: "--max-p99",
         value: "DURATION",
         help: "Fail if the p99 latency of pushes to surviving replicas during the fault exceeds \
                this. Default: no limit.",
-        set: |to, value| {
-            to.thresholds.p99 = Some(cli::parse_timeout(value)?);
-            Ok(())
-        },
+        set: |to, value| cli::parse_timeout(value).map(|time| to.thresholds.p99 = Some(time)),
     },
     Flag {
         name: "--max-away",
         value: "N",
         help: "Fail if more than N replicas are down in a round. Replicas that are down are exempt \
                from --max-gap, --max-failed and --max-p99. Default 1.",
-        set: |to, value| {
-            to.thresholds.down = number(value, 0, usize::MAX)?;
-            Ok(())
-        },
+        set: |to, value| number(value, 0, usize::MAX).map(|n| to.thresholds.down = n),
     },
     Flag {
         name: "--json",
         value: "FILE",
         help: "Write the JSON report to FILE; `-` prints it instead of the text report.",
-        set: |to, value| {
-            to.json = Some(PathBuf::from(not_empty(value)?));
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|path| to.json = Some(path.into())),
     },
     Flag {
         name: "--html",
         value: "FILE",
         help: "Write a self-contained HTML report with a timeline to FILE.",
-        set: |to, value| {
-            to.html = Some(PathBuf::from(not_empty(value)?));
-            Ok(())
-        },
+        set: |to, value| not_empty(value).map(|path| to.html = Some(path.into())),
     },
     Flag {
         name: "--quiet",

@@ -76,3 +76,8 @@ pub(super) fn median(times: &[Duration]) -> Option<Duration> {
 pub(super) fn ms(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e4).round() / 10.0
 }
+
+/// Formats a duration as whole milliseconds, such as "506 ms".
+pub(super) fn format_ms(time: Duration) -> String {
+    format!("{:.0} ms", ms(time))
+}

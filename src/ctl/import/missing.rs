@@ -68,11 +68,9 @@ impl MissingGroups {
 
     async fn scrape(&mut self, args: &Invocation, server: &ServerStatus) -> Result<(), Failure> {
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
-        let mut stream = client::get(args, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
-        if !stream.response.status().is_success() {
-            return Err(stream.read().await.map_err(Failure::NoResponse)?.to_failure());
-        }
-        let url = stream.endpoint.clone();
+        let stream = client::get(args, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
+        let mut stream = stream.error_for_status().await?;
+        let url = stream.url.clone();
         let mut in_family = false;
         // A family's samples are contiguous, so stop at the first line after the push times.
         let end = stream.has_line(|line| {

@@ -62,9 +62,9 @@ pub(super) async fn import(args: &Invocation) -> Result<Output, Failure> {
     let item = |group| Item { group, series: scraped_labels(group), outcome: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
     let mut pushers: Vec<Pusher> = (0..CONCURRENCY).map(|_| Pusher::new(args)).collect();
-    let stopped = import_groups(args, &server, &mut pushers, &mut items).await.err();
-    let met_older_version = pushers.iter().any(|pusher| pusher.met_older_version);
-    Ok(report(args, &items, stopped, met_older_version))
+    let abort_reason = import_groups(args, &server, &mut pushers, &mut items).await.err();
+    let used_older_replica = pushers.iter().any(|pusher| pusher.used_older_replica);
+    Ok(report(args, &items, abort_reason, used_older_replica))
 }
 
 /// Imports the groups block by block. Stops with an error if the cluster becomes unavailable.
@@ -118,51 +118,50 @@ fn outcome_without_push(group: &Group, exists: bool, utf8_names: bool) -> Option
     Some(Outcome::Rejected(format!("the label {name:?} needs --push.enable-utf8-names")))
 }
 
+/// Formats the outcomes. `abort_reason` is the error that ended the import early, if any.
 fn report(
     args: &Invocation,
     items: &[Item<'_>],
-    stopped: Option<String>,
-    met_older_version: bool,
+    abort_reason: Option<String>,
+    used_older_replica: bool,
 ) -> Output {
     let count = |is: fn(&Outcome) -> bool| {
         items.iter().filter(|item| item.outcome.as_ref().is_some_and(is)).count()
     };
-    let taken = count(|outcome| matches!(outcome, Outcome::Imported | Outcome::Replaces));
+    let imported = count(|outcome| matches!(outcome, Outcome::Imported | Outcome::Replaces));
     let skipped = count(|outcome| matches!(outcome, Outcome::Skipped(_)));
-    let refused = count(|outcome| matches!(outcome, Outcome::Rejected(_)));
-    let left = items.len() - taken - skipped - refused;
+    let rejected = count(|outcome| matches!(outcome, Outcome::Rejected(_)));
+    let remaining = items.len() - imported - skipped - rejected;
     let out = if args.json {
         table::json(&json!({
             "dry_run": args.dry_run,
-            "taken": taken,
+            "taken": imported,
             "skipped": skipped,
-            "refused": refused,
-            "left": left,
+            "refused": rejected,
+            "left": remaining,
             "groups": items.iter().filter_map(document).collect::<Vec<_>>(),
         }))
     } else {
         let word = if args.dry_run { "would be taken" } else { "taken" };
         let rows: Vec<Vec<String>> = items.iter().filter_map(|item| row(item, word)).collect();
         let rows = columns(&["RESULT", "GROUP", "WHY"], &rows);
-        format!("{rows}\n{taken} {word}, {skipped} skipped, {refused} refused\n")
+        format!("{rows}\n{imported} {word}, {skipped} skipped, {rejected} refused\n")
     };
     let postponed = items.iter().find_map(|item| match &item.outcome {
         Some(Outcome::Postponed(why)) => Some(why.clone()),
         _ => None,
     });
-    if let Some(why) = stopped.or(postponed) {
+    if let Some(why) = abort_reason.or(postponed) {
         let all = items.len();
-        let why = format!("{why}; {left} of {all} groups were not imported: run the command again");
+        let why =
+            format!("{why}; {remaining} of {all} groups were not imported: run the command again");
         return Output::with_notice(out, 1, &why);
     }
-    if refused > 0 {
-        return Output::with_notice(
-            out,
-            3,
-            &format!("{refused} of {} groups were refused", items.len()),
-        );
+    if rejected > 0 {
+        let why = format!("{rejected} of {} groups were refused", items.len());
+        return Output::with_notice(out, 3, &why);
     }
-    if met_older_version {
+    if used_older_replica {
         let why = "a replica of an older version handled groups as ordinary pushes: these may have replaced \
                    newer ones, kept an earlier TTL, or, with --push.disable-consistency-check, failed \
                    without notice";
@@ -171,19 +170,19 @@ fn report(
     Output::ok(out)
 }
 
-/// Returns the result word for an outcome, and its reason (empty if there is none).
-fn result_and_reason<'a>(outcome: &'a Outcome, taken: &'a str) -> (&'a str, &'a str) {
+/// The result word (`imported` for a success) and the reason, which may be empty.
+fn result_and_reason<'a>(outcome: &'a Outcome, imported: &'a str) -> (&'a str, &'a str) {
     match outcome {
-        Outcome::Imported => (taken, ""),
-        Outcome::Replaces => (taken, "it replaces the group that the cluster has"),
+        Outcome::Imported => (imported, ""),
+        Outcome::Replaces => (imported, "it replaces the group that the cluster has"),
         Outcome::Skipped(why) => ("skipped", why),
         Outcome::Rejected(why) => ("refused", why),
         Outcome::Postponed(why) => ("left", why),
     }
 }
 
-fn row(item: &Item<'_>, taken: &str) -> Option<Vec<String>> {
-    let (result, why) = result_and_reason(item.outcome.as_ref()?, taken);
+fn row(item: &Item<'_>, imported: &str) -> Option<Vec<String>> {
+    let (result, why) = result_and_reason(item.outcome.as_ref()?, imported);
     Some(vec![result.to_owned(), item.series.to_string(), why.to_owned()])
 }
 

@@ -44,7 +44,7 @@ pub(super) struct Pusher {
     /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
     is_upgrading: bool,
     /// Whether an older replica handled an import as an ordinary push.
-    pub(super) met_older_version: bool,
+    pub(super) used_older_replica: bool,
 }
 
 impl Pusher {
@@ -56,7 +56,7 @@ impl Pusher {
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
             mode: if args.replace { "replace" } else { "if-absent" },
             is_upgrading: false,
-            met_older_version: false,
+            used_older_replica: false,
         }
     }
 
@@ -91,7 +91,7 @@ impl Pusher {
             let is_late = Instant::now() + RETRY_PAUSE >= deadline;
             let why = match response {
                 Ok(response) if response.status.is_success() => {
-                    self.met_older_version |= !response.headers.contains_key(IMPORT);
+                    self.used_older_replica |= !response.headers.contains_key(IMPORT);
                     return Ok(Outcome::Imported);
                 }
                 Ok(response) if response.status == StatusCode::PRECONDITION_FAILED => {

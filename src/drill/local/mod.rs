@@ -41,46 +41,35 @@ struct Replica {
 impl LocalCluster {
     /// Splits `faults` into those that this machine supports and the others, each with the reason.
     pub(super) fn supported_faults(faults: &[Fault]) -> (Vec<Fault>, Vec<(Fault, String)>) {
-        let (mut possible, mut skipped) = (Vec::new(), Vec::new());
+        let (mut supported, mut skipped) = (Vec::new(), Vec::new());
         for fault in faults {
-            let allowed = match fault {
+            let support = match fault {
                 Fault::Partition => Net::check_supported(),
                 Fault::PowerCut => Volume::check_supported(),
                 _ => Ok(()),
             };
-            match allowed {
-                Ok(()) => possible.push(*fault),
+            match support {
+                Ok(()) => supported.push(*fault),
                 Err(why) => skipped.push((*fault, why)),
             }
         }
-        (possible, skipped)
+        (supported, skipped)
     }
 
     /// Starts `count` replicas of the current binary as one cluster.
-    pub(super) fn start(
-        count: usize,
-        settings: &Settings,
-        run: &str,
-    ) -> Result<LocalCluster, String> {
+    pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Self, String> {
         let program = std::env::current_exe()
             .map_err(|err| format!("cannot find the path of this binary: {err}"))?;
         let dir = settings.storage_path.join(format!("quorumgate-drill-{run}"));
-        std::fs::create_dir_all(&dir)
-            .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
-        let mut local = LocalCluster {
-            dir,
-            replicas: Vec::new(),
-            net: None,
-            program,
-            flags: settings.replica_flags.clone(),
-            keep: false,
-        };
+        create_dir(&dir)?;
+        let (replicas, flags) = (Vec::new(), settings.replica_flags.clone());
+        let mut local = LocalCluster { dir, replicas, net: None, program, flags, keep: false };
         if settings.faults.contains(&Fault::Partition) {
             local.net = Some(Net::new(count)?);
         }
         local.make_replicas(count, settings.faults.contains(&Fault::PowerCut))?;
-        for at in 0..count {
-            local.start_replica(at)?;
+        for index in 0..count {
+            local.start_replica(index)?;
         }
         Ok(local)
     }
@@ -90,25 +79,20 @@ impl LocalCluster {
             Some(net) => net.addresses(),
             None => loopback_addresses(count)?,
         };
-        for (at, (web, peer)) in addresses.into_iter().enumerate() {
-            let name = format!("gate-{at}");
+        for (index, (web, peer)) in addresses.into_iter().enumerate() {
+            let name = format!("gate-{index}");
             let dir = self.dir.join(&name);
-            std::fs::create_dir_all(&dir)
-                .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
+            create_dir(&dir)?;
             let volume = with_volumes.then(|| Volume::new(&dir)).transpose()?;
             self.replicas.push(Replica { name, web, peer, child: None, volume });
         }
         Ok(())
     }
 
-    /// The directory that holds the logs and data directories of all replicas.
-    pub(super) fn dir(&self) -> &Path {
-        &self.dir
-    }
-
-    /// Keeps the logs and data directories on drop.
-    pub(super) fn keep(&mut self) {
+    /// Keeps the logs and data directories on drop. Returns the directory that holds them.
+    pub(super) fn keep(&mut self) -> &Path {
         self.keep = true;
+        &self.dir
     }
 
     /// The client endpoints of the replicas.
@@ -127,18 +111,18 @@ impl LocalCluster {
         })
     }
 
-    fn replica(&mut self, at: usize) -> Result<&mut Replica, String> {
-        self.replicas.get_mut(at).ok_or_else(|| "there is no such replica".to_owned())
+    fn replica(&mut self, index: usize) -> Result<&mut Replica, String> {
+        self.replicas.get_mut(index).ok_or_else(|| "there is no such replica".to_owned())
     }
 
-    fn start_replica(&mut self, at: usize) -> Result<(), String> {
+    fn start_replica(&mut self, index: usize) -> Result<(), String> {
         let peers: Vec<&str> = self.replicas.iter().map(|replica| replica.peer.as_str()).collect();
         let (peers, count) = (peers.join(","), self.replicas.len());
         let mut command = match &self.net {
-            Some(net) => net.command(at, &self.program),
+            Some(net) => net.command(index, &self.program),
             None => Command::new(&self.program),
         };
-        let replica = self.replicas.get(at).ok_or("there is no such replica")?;
+        let replica = self.replicas.get(index).ok_or("there is no such replica")?;
         if replica.child.is_some() {
             // The replica is still running, because injecting the fault failed.
             return Ok(());
@@ -160,26 +144,23 @@ impl LocalCluster {
             // A separate process group: Ctrl-C reaches only the drill, which stops the replicas.
             .process_group(0);
         let child = command.spawn().map_err(|err| format!("cannot start {}: {err}", replica.name));
-        self.replica(at)?.child = Some(child?);
+        self.replica(index)?.child = Some(child?);
         Ok(())
     }
 
-    /// Injects a fault into the replica with index `at`.
-    pub(super) fn inject(&mut self, fault: Fault, at: usize) -> Result<(), String> {
+    /// Injects a fault into the replica with this `index`.
+    pub(super) fn inject(&mut self, fault: Fault, index: usize) -> Result<(), String> {
         match fault {
-            Fault::Kill => self.replica(at)?.kill(),
-            Fault::Stop => self.replica(at)?.signal(Signal::STOP),
-            Fault::Term => self.replica(at)?.signal(Signal::TERM),
-            Fault::Partition => match &self.net {
-                Some(net) => net.isolate(at),
-                None => Err("network namespaces were not set up".to_owned()),
-            },
+            Fault::Kill => self.replica(index)?.kill(),
+            Fault::Stop => self.replica(index)?.signal(Signal::STOP),
+            Fault::Term => self.replica(index)?.signal(Signal::TERM),
+            Fault::Partition => {
+                self.net.as_ref().ok_or("network namespaces were not set up")?.isolate(index)
+            }
             Fault::PowerCut => {
-                let replica = self.replica(at)?;
-                match &replica.volume {
-                    Some(volume) => volume.cut_power()?,
-                    None => return Err("the replica has no loop-mounted volume".to_owned()),
-                }
+                let replica = self.replica(index)?;
+                let volume = replica.volume.as_ref();
+                volume.ok_or("the replica has no loop-mounted volume")?.cut_power()?;
                 replica.kill()
             }
             Fault::Transfer | Fault::Manual | Fault::Command => Ok(()),
@@ -195,10 +176,7 @@ impl LocalCluster {
                 self.replica(at)?.wait_for_exit(wait)?;
                 self.start_replica(at)
             }
-            Fault::Partition => match &self.net {
-                Some(net) => net.reconnect(at),
-                None => Ok(()),
-            },
+            Fault::Partition => self.net.as_ref().map_or(Ok(()), |net| net.reconnect(at)),
             Fault::PowerCut => {
                 if let Some(volume) = &self.replica(at)?.volume {
                     volume.power_on()?;
@@ -237,10 +215,8 @@ impl Replica {
                 }
                 Ok(None) => {
                     self.child = Some(child);
-                    return Err(format!(
-                        "{} did not exit within {wait:?} of SIGTERM (--wait)",
-                        self.name
-                    ));
+                    let name = &self.name;
+                    return Err(format!("{name} did not exit within {wait:?} of SIGTERM (--wait)"));
                 }
                 Err(err) => return Err(format!("{}: {err}", self.name)),
             }
@@ -262,6 +238,10 @@ impl Drop for LocalCluster {
     }
 }
 
+fn create_dir(dir: &Path) -> Result<(), String> {
+    std::fs::create_dir_all(dir).map_err(|err| format!("cannot create {}: {err}", dir.display()))
+}
+
 fn log_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("{name}.log"))
 }
@@ -279,7 +259,7 @@ fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, String> {
         let seed = process.wrapping_add(attempt);
         // Below the ephemeral port range.
         let port = 20_000 + seed % 10_000;
-        let hosts = (1..=count).map(|at| format!("127.2.{}.{at}", seed % 250));
+        let hosts = (1..=count).map(|index| format!("127.2.{}.{index}", seed % 250));
         let addresses: Vec<(String, String)> =
             hosts.map(|host| (format!("{host}:{port}"), format!("{host}:{}", port + 1))).collect();
         let free = addresses

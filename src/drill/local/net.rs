@@ -34,8 +34,8 @@ impl Net {
         net.add_bridge()?;
         run("ip", &["addr", "add", &format!("198.18.{subnet}.254/24"), "dev", &net.bridge])?;
         run("ip", &["link", "set", &net.bridge, "up"])?;
-        for at in 0..count {
-            net.add_namespace(at)?;
+        for index in 0..count {
+            net.add_namespace(index)?;
         }
         Ok(net)
     }
@@ -44,32 +44,32 @@ impl Net {
         run("ip", &["link", "add", &self.bridge, "type", "bridge"])
     }
 
-    fn add_namespace(&mut self, at: usize) -> Result<(), String> {
-        let netns = name(&at.to_string());
+    fn add_namespace(&mut self, index: usize) -> Result<(), String> {
+        let netns = name(&index.to_string());
         run("ip", &["netns", "add", &netns])?;
         self.namespaces.push(netns.clone());
         let (netns, bridge) = (netns.as_str(), self.bridge.as_str());
         run("ip", &["link", "add", netns, "type", "veth", "peer", "name", "eth0", "netns", netns])?;
         run("ip", &["link", "set", netns, "master", bridge, "up"])?;
-        let address = format!("{}/24", self.host(at));
+        let address = format!("{}/24", self.host(index));
         run("ip", &["-n", netns, "addr", "add", &address, "dev", "eth0"])?;
         run("ip", &["-n", netns, "link", "set", "eth0", "up"])?;
         run("ip", &["-n", netns, "link", "set", "lo", "up"])
     }
 
-    fn host(&self, at: usize) -> String {
-        format!("198.18.{}.{}", self.subnet, at + 1)
+    fn host(&self, index: usize) -> String {
+        format!("198.18.{}.{}", self.subnet, index + 1)
     }
 
     /// The (client, peer) listen addresses of each replica.
     pub(super) fn addresses(&self) -> Vec<(String, String)> {
-        let hosts = (0..self.namespaces.len()).map(|at| self.host(at));
+        let hosts = (0..self.namespaces.len()).map(|index| self.host(index));
         hosts.map(|host| (format!("{host}:{WEB_PORT}"), format!("{host}:{PEER_PORT}"))).collect()
     }
 
     /// A command that runs `program` in a replica's namespace, with no wrapper process in between.
-    pub(super) fn command(&self, at: usize, program: &Path) -> Command {
-        let netns = self.namespaces.get(at).map_or("", String::as_str);
+    pub(super) fn command(&self, index: usize, program: &Path) -> Command {
+        let netns = self.namespaces.get(index).map_or("", String::as_str);
         // Not `ip netns exec`, which also creates a mount namespace.
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{netns}")).arg("--").arg(program);
@@ -77,16 +77,16 @@ impl Net {
     }
 
     /// Drops all packets between a replica and its peers, in both directions.
-    pub(super) fn isolate(&self, at: usize) -> Result<(), String> {
-        self.for_each_link(at, |netns, host| {
+    pub(super) fn isolate(&self, index: usize) -> Result<(), String> {
+        self.for_each_link(index, |netns, host| {
             let lost = ["lladdr", BLACKHOLE_MAC, "dev", "eth0", "nud", "permanent"];
             run("ip", &[&["-n", netns, "neigh", "replace", host], &lost[..]].concat())
         })
     }
 
     /// Reconnects an isolated replica to its peers.
-    pub(super) fn reconnect(&self, at: usize) -> Result<(), String> {
-        self.for_each_link(at, |netns, host| {
+    pub(super) fn reconnect(&self, index: usize) -> Result<(), String> {
+        self.for_each_link(index, |netns, host| {
             run("ip", &["-n", netns, "neigh", "del", host, "dev", "eth0"])
         })
     }
@@ -94,13 +94,14 @@ impl Net {
     /// Calls `change(namespace, peer IP)` for both directions of each link of this replica.
     fn for_each_link(
         &self,
-        at: usize,
+        index: usize,
         change: impl Fn(&str, &str) -> Result<(), String>,
     ) -> Result<(), String> {
-        let here = self.namespaces.get(at).ok_or("there is no such replica")?;
-        for (other, netns) in self.namespaces.iter().enumerate().filter(|(other, _)| *other != at) {
+        let here = self.namespaces.get(index).ok_or("there is no such replica")?;
+        let others = self.namespaces.iter().enumerate().filter(|(other, _)| *other != index);
+        for (other, netns) in others {
             change(here, &self.host(other))?;
-            change(netns, &self.host(at))?;
+            change(netns, &self.host(index))?;
         }
         Ok(())
     }

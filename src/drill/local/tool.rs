@@ -18,11 +18,6 @@ pub(super) fn run(program: &str, args: &[&str]) -> Result<(), String> {
     Err(format!("`{program} {}`: {stderr}", words.join(" ")))
 }
 
-/// The first of these programs that can be run with `--version`.
-pub(super) fn first_available<'a>(programs: &[&'a str]) -> Option<&'a str> {
-    programs.iter().copied().find(|program| run(program, &["--version"]).is_ok())
-}
-
 /// Fails unless this process runs as root.
 pub(super) fn require_root() -> Result<(), String> {
     if rustix::process::geteuid().is_root() { Ok(()) } else { Err("needs root".to_owned()) }

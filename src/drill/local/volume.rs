@@ -2,24 +2,32 @@
 
 use std::path::{Path, PathBuf};
 
-use super::tool::{first_available, require_root, run};
+use super::tool::{require_root, run};
 
 const SIZE: &str = "1G";
 /// Scripts that call `EXT4_IOC_SHUTDOWN` with NOLOGFLUSH, which aborts the journal without writing
 /// it. This leaves what a disk that honors flushes would hold after a power failure.
-const POWER_CUT_SCRIPTS: [(&str, &str); 2] = [
-    (
+const POWER_CUT_SCRIPTS: [[&str; 3]; 2] = [
+    [
         "perl",
+        "-e",
         "open(my $f, '<', $ARGV[0]) or die \"$!\\n\"; \
          my $flag = pack('I', 2); ioctl($f, 0x8004587d, $flag) or die \"$!\\n\";",
-    ),
-    (
+    ],
+    [
         "python3",
+        "-c",
         "import fcntl,os,struct,sys\n\
          f=os.open(sys.argv[1],os.O_RDONLY)\n\
          fcntl.ioctl(f,0x8004587d,struct.pack('I',2))",
-    ),
+    ],
 ];
+
+/// The interpreter, flag and script of the first of [`POWER_CUT_SCRIPTS`] that can run here.
+fn power_cut_script() -> Result<[&'static str; 3], &'static str> {
+    let is_installed = |[program, ..]: &[&str; 3]| run(program, &["--version"]).is_ok();
+    POWER_CUT_SCRIPTS.into_iter().find(is_installed).ok_or("needs perl or python3")
+}
 
 /// A mounted ext4 file system in an image file; unmounted on drop.
 pub(super) struct Volume {
@@ -30,7 +38,7 @@ impl Volume {
     /// Checks that this process can create a volume, and has an interpreter to cut its power.
     pub(super) fn check_supported() -> Result<(), String> {
         require_root()?;
-        first_available(&["perl", "python3"]).ok_or("needs perl or python3")?;
+        power_cut_script()?;
         let dir = std::env::temp_dir().join(format!("quorumgate-drill-{}", std::process::id()));
         let created = std::fs::create_dir_all(&dir).map_err(|err| err.to_string());
         let result = created.and_then(|()| Volume::new(&dir)).map(drop);
@@ -68,12 +76,8 @@ impl Volume {
 
     /// Discards all unsynced writes. The file system is unusable until `power_on`.
     pub(super) fn cut_power(&self) -> Result<(), String> {
-        let interpreters = POWER_CUT_SCRIPTS.map(|(program, _)| program);
-        let found = first_available(&interpreters).ok_or("needs perl or python3")?;
-        let script =
-            POWER_CUT_SCRIPTS.iter().find(|(program, _)| *program == found).map_or("", |(_, s)| s);
-        let flag = if found == "perl" { "-e" } else { "-c" };
-        run(found, &[flag, script, &self.mount_point_arg()])
+        let [program, flag, script] = power_cut_script()?;
+        run(program, &[flag, script, &self.mount_point_arg()])
     }
 
     /// Mounts the file system again, replaying its journal.

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::super::fault::Fault;
 use super::super::health::SignalEvent;
 use super::super::rounds::{DrillRecord, Round};
-use super::super::stats::ms;
+use super::super::stats::format_ms;
+use crate::ctl::table::cell;
 
 /// Shown for a round in which no health signal fired.
 const NO_SIGNAL: &str = "none fired";
@@ -32,29 +33,19 @@ pub(super) fn detection_rows(rounds: &[Round]) -> Vec<Vec<String>> {
         let (fault, gap, first) =
             (round.fault, round.gap().length(), round.signals_after_fault().next());
         let within = first.map(|(after, _)| after);
-        let sign = first.map_or_else(
-            || NO_SIGNAL.to_owned(),
-            |(_, event)| describe(event, replica_role(round, event)),
-        );
-        if let Some(known) =
-            all.iter_mut().find(|known| known.fault == fault && known.signal == sign)
-        {
-            known.rounds += 1;
-            known.gap = known.gap.max(gap);
-            known.within = known.within.max(within);
+        let signal = first.map(|(_, event)| describe(event, replica_role(round, event)));
+        let signal = signal.unwrap_or_else(|| NO_SIGNAL.to_owned());
+        if let Some(row) = all.iter_mut().find(|row| row.fault == fault && row.signal == signal) {
+            row.rounds += 1;
+            row.gap = row.gap.max(gap);
+            row.within = row.within.max(within);
         } else {
-            all.push(Detection { fault, signal: sign, rounds: 1, gap, within });
+            all.push(Detection { fault, signal, rounds: 1, gap, within });
         }
     }
-    let time = |time| format!("{:.0} ms", ms(time));
-    let row = |first: Detection| {
-        vec![
-            first.fault.name().to_owned(),
-            first.rounds.to_string(),
-            time(first.gap),
-            first.within.map_or_else(|| "-".to_owned(), time),
-            first.signal,
-        ]
+    let row = |Detection { fault, signal, rounds, gap, within }| {
+        let within = cell(within.map(format_ms));
+        vec![fault.name().to_owned(), rounds.to_string(), format_ms(gap), within, signal]
     };
     all.into_iter().map(row).collect()
 }
@@ -79,12 +70,10 @@ fn replica_role(round: &Round, event: &SignalEvent) -> &'static str {
 impl DrillRecord {
     /// Describes the first health signal of a round: its delay, and the replica that raised it.
     pub(in super::super) fn first_signal(&self, round: &Round) -> String {
-        round.signals_after_fault().next().map_or_else(
-            || NO_SIGNAL.to_owned(),
-            |(after, event)| {
-                format!("after {:.0} ms, {}", ms(after), self.describe_with_name(event))
-            },
-        )
+        let Some((after, event)) = round.signals_after_fault().next() else {
+            return NO_SIGNAL.to_owned();
+        };
+        format!("after {}, {}", format_ms(after), self.describe_with_name(event))
     }
 
     /// A (delay, description) row for the first firing of each signal, on down replicas and on others.
@@ -95,7 +84,7 @@ impl DrillRecord {
             let kind = (event.signal.source, round.down.contains(&event.endpoint));
             if !known.contains(&kind) {
                 known.push(kind);
-                rows.push((format!("{:.0} ms", ms(after)), self.describe_with_name(event)));
+                rows.push((format_ms(after), self.describe_with_name(event)));
             }
         }
         rows

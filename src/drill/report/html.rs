@@ -3,25 +3,26 @@
 use askama::Template as _;
 use jiff::Timestamp;
 
-use super::super::stats::ms;
+use super::super::settings::LoadSettings;
+use super::super::stats::format_ms;
 use super::detection::detection_rows;
-use super::text::latency_cells;
-use super::{Counts, PHASES, Report, svg};
+use super::{Counts, Report, svg};
+use crate::ctl::table::cell;
 
 #[derive(askama::Template)]
 #[template(path = "drill.html")]
 struct Page<'a> {
     passed: bool,
     reasons: &'a [String],
-    begun: String,
+    start_time: String,
     about: Vec<(&'static str, String)>,
     tiles: Vec<Tile>,
     worst: String,
     timeline: String,
-    signs: Vec<(String, String)>,
-    strips: String,
+    signals: Vec<(String, String)>,
+    gap_chart: String,
     faults: Vec<Vec<String>>,
-    first_signs: Vec<Vec<String>>,
+    detections: Vec<Vec<String>>,
     latencies: Vec<Vec<String>>,
     endpoints: Vec<Vec<String>>,
     totals: Vec<(&'static str, [String; 5])>,
@@ -43,24 +44,23 @@ impl Report {
     /// Renders the HTML report.
     pub(in super::super) fn html(&self) -> Result<String, String> {
         let worst = self.worst_round();
+        let caption = worst.map(|round| {
+            let [before, after] = &round.leaders;
+            let (number, what) = (round.number, round.fault.description());
+            format!("Round {number}: {what}. Leader before: {before}; after: {after}.")
+        });
         let page = Page {
             passed: self.passed(),
             reasons: &self.reasons,
-            begun: self.time(),
+            start_time: self.start_time(),
             about: self.about(),
             tiles: self.tiles(),
-            worst: worst
-                .map(|round| {
-                    let [before, after] = &round.leaders;
-                    let (number, what) = (round.number, round.fault.description());
-                    format!("Round {number}: {what}. Leader before: {before}; after: {after}.")
-                })
-                .unwrap_or_default(),
+            worst: caption.unwrap_or_default(),
             timeline: worst.map(|round| svg::timeline(&self.record, round)).unwrap_or_default(),
-            signs: worst.map(|round| self.record.signal_rows(round)).unwrap_or_default(),
-            strips: svg::gap_chart(&self.faults, self.settings.thresholds.gap),
+            signals: worst.map(|round| self.record.signal_rows(round)).unwrap_or_default(),
+            gap_chart: svg::gap_chart(&self.faults, self.settings.thresholds.gap),
             faults: self.fault_rows(),
-            first_signs: detection_rows(&self.record.rounds),
+            detections: detection_rows(&self.record.rounds),
             latencies: self.latency_rows(),
             endpoints: self.endpoint_rows(),
             totals: self.total_rows(),
@@ -72,39 +72,33 @@ impl Report {
         page.render().map_err(|err| format!("cannot render the HTML report: {err}"))
     }
 
-    fn time(&self) -> String {
+    fn start_time(&self) -> String {
         let time = Timestamp::from_nanosecond(self.start.0.into());
         time.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
     }
 
     fn about(&self) -> Vec<(&'static str, String)> {
         let settings = &self.settings;
-        let load = settings.load;
+        let LoadSettings { rate, scrapes, timeout, .. } = settings.load;
+        let endpoints = self.record.endpoints.len();
+        let load = format!(
+            "{rate} pushes/s across {endpoints} endpoints; {scrapes} scrapes/s per endpoint; \
+             request timeout {timeout:?}"
+        );
+        let round = format!("{:?}, plus the time until the cluster is healthy", settings.duration);
         vec![
             ("cluster", self.record.cluster_id.clone()),
             ("replicas", format!("{}, version {}", settings.kind(), self.record.version)),
             ("run", self.record.run.clone()),
-            (
-                "load",
-                format!(
-                    "{} pushes/s across {} endpoints; {} scrapes/s per endpoint; \
-                     request timeout {:?}",
-                    load.rate,
-                    self.record.endpoints.len(),
-                    load.scrapes,
-                    load.timeout
-                ),
-            ),
-            (
-                "round",
-                format!("{:?}, plus the time until the cluster is healthy", settings.duration),
-            ),
+            ("load", load),
+            ("round", round),
         ]
     }
 
     fn tiles(&self) -> Vec<Tile> {
         let limits = self.settings.thresholds;
-        let lost = self.at_survivors.failed + self.at_survivors.unknown;
+        let stale = self.total.scrapes_stale;
+        let unacknowledged = self.at_survivors.failed + self.at_survivors.unknown;
         let gap = self.faults.iter().map(super::FaultStats::max_gap).max().unwrap_or_default();
         let [digests, bytes] = self.identical();
         vec![
@@ -116,24 +110,21 @@ impl Report {
             },
             Tile {
                 name: "longest gap at survivors",
-                value: format!("{:.0} ms", ms(gap)),
+                value: format_ms(gap),
                 detail: format!("in {} rounds; limit {:?}", self.record.rounds.len(), limits.gap),
                 bad: gap > limits.gap,
             },
             Tile {
                 name: "unacknowledged pushes at survivors",
-                value: lost.to_string(),
+                value: unacknowledged.to_string(),
                 detail: format!("of {}", self.at_survivors.tried),
-                bad: lost > limits.failed,
+                bad: unacknowledged > limits.failed,
             },
             Tile {
                 name: "failed scrapes at survivors",
                 value: self.at_survivors.scrapes_failed.to_string(),
-                detail: format!(
-                    "of {}; {} were stale",
-                    self.at_survivors.scrapes, self.total.scrapes_stale
-                ),
-                bad: self.total.scrapes_stale > 0,
+                detail: format!("of {}; {stale} were stale", self.at_survivors.scrapes),
+                bad: stale > 0,
             },
             Tile {
                 name: "replicas identical afterwards",
@@ -151,8 +142,8 @@ impl Report {
                 stats.fault.name().to_owned(),
                 stats.fault.description().to_owned(),
                 stats.gaps.len().to_string(),
-                format!("{:.0} ms", ms(stats.median_gap())),
-                format!("{:.0} ms", ms(stats.max_gap())),
+                format_ms(stats.median_gap()),
+                format_ms(stats.max_gap()),
                 counts.tried.to_string(),
                 counts.failed.to_string(),
                 counts.unknown.to_string(),
@@ -162,27 +153,14 @@ impl Report {
         self.faults.iter().map(row).collect()
     }
 
-    fn latency_rows(&self) -> Vec<Vec<String>> {
-        let mut rows = Vec::new();
-        for stats in &self.faults {
-            for (phase, latency) in PHASES.iter().zip(stats.latency) {
-                let mut row = vec![stats.fault.name().to_owned(), (*phase).to_owned()];
-                row.extend(latency_cells(latency));
-                rows.push(row);
-            }
-        }
-        rows
-    }
-
     fn endpoint_rows(&self) -> Vec<Vec<String>> {
         let row = |endpoint: &super::EndpointStats| {
-            let surviving = endpoint.gap_surviving.map(|gap| format!("{:.0} ms", ms(gap)));
             let mut row = vec![
                 endpoint.url.clone(),
                 endpoint.name.clone(),
                 endpoint.rounds_down.to_string(),
-                format!("{:.0} ms", ms(endpoint.gap)),
-                surviving.unwrap_or_else(|| "-".to_owned()),
+                format_ms(endpoint.gap),
+                cell(endpoint.gap_surviving.map(format_ms)),
             ];
             row.extend(count_cells(endpoint.counts));
             row
@@ -197,24 +175,22 @@ impl Report {
     }
 
     fn round_rows(&self) -> Vec<Vec<String>> {
-        let rounds = self.record.rounds.iter();
-        rounds
-            .map(|round| {
-                let [before, after] = &round.leaders;
-                let check = &round.verification;
-                vec![
-                    round.number.to_string(),
-                    round.fault.name().to_owned(),
-                    format!("{before} \u{2192} {after}"),
-                    format!("{:.0} ms", ms(round.gap().length())),
-                    self.record.first_signal(round),
-                    check.missing.to_string(),
-                    check.digests.label().to_owned(),
-                    check.bytes.label().to_owned(),
-                    check.index.to_string(),
-                ]
-            })
-            .collect()
+        let rows = self.record.rounds.iter().map(|round| {
+            let [before, after] = &round.leaders;
+            let check = &round.verification;
+            vec![
+                round.number.to_string(),
+                round.fault.name().to_owned(),
+                format!("{before} \u{2192} {after}"),
+                format_ms(round.gap().length()),
+                self.record.first_signal(round),
+                check.missing.to_string(),
+                check.digests.label().to_owned(),
+                check.bytes.label().to_owned(),
+                check.index.to_string(),
+            ]
+        });
+        rows.collect()
     }
 }
 

@@ -16,6 +16,7 @@ impl Report {
         let settings = &self.settings;
         let [digests, bytes] = self.identical();
         let skipped = self.record.skipped.iter();
+        let skipped = skipped.map(|(fault, why)| json!({ "fault": fault.name(), "why": why }));
         let document = json!({
             "format": 1,
             "run": self.record.run,
@@ -39,10 +40,7 @@ impl Report {
                 "away": settings.thresholds.down,
                 "p99_ms": settings.thresholds.p99.map(ms),
             },
-            "verdict": {
-                "pass": self.passed(),
-                "reasons": self.reasons,
-            },
+            "verdict": { "pass": self.passed(), "reasons": self.reasons },
             "pushes": pushes(self.total),
             "pushes_at_survivors": pushes(self.at_survivors),
             "missing": self.missing(),
@@ -52,9 +50,7 @@ impl Report {
             "faults": self.faults.iter().map(fault).collect::<Vec<_>>(),
             "endpoints": self.endpoints.iter().map(endpoint).collect::<Vec<_>>(),
             "rounds": self.record.rounds.iter().map(round).collect::<Vec<_>>(),
-            "skipped": skipped
-                .map(|(fault, why)| json!({ "fault": fault.name(), "why": why }))
-                .collect::<Vec<_>>(),
+            "skipped": skipped.collect::<Vec<_>>(),
             "errors": self.client_errors,
             "remarks": self.record.remarks,
         });
@@ -63,35 +59,23 @@ impl Report {
 }
 
 fn pushes(counts: Counts) -> Value {
-    json!({
-        "tried": counts.tried,
-        "acknowledged": counts.acknowledged,
-        "failed": counts.failed,
-        "unknown": counts.unknown,
-    })
+    let Counts { tried, acknowledged, failed, unknown, .. } = counts;
+    json!({ "tried": tried, "acknowledged": acknowledged, "failed": failed, "unknown": unknown })
 }
 
 fn scrapes(counts: Counts) -> Value {
-    json!({
-        "tried": counts.scrapes,
-        "failed": counts.scrapes_failed,
-        "stale": counts.scrapes_stale,
-    })
+    json!({ "tried": counts.scrapes, "failed": counts.scrapes_failed, "stale": counts.scrapes_stale })
 }
 
 fn latency(latency: Option<Latency>) -> Value {
-    match latency {
-        None => Value::Null,
-        Some(Latency { count, p50, p99, max }) => {
-            json!({ "count": count, "p50": ms(p50), "p99": ms(p99), "max": ms(max) })
-        }
-    }
+    let Some(Latency { count, p50, p99, max }) = latency else { return Value::Null };
+    json!({ "count": count, "p50": ms(p50), "p99": ms(p99), "max": ms(max) })
 }
 
 fn fault(stats: &FaultStats) -> Value {
     let phases = PHASES.iter().zip(stats.latency);
     let latencies: Map<String, Value> =
-        phases.map(|(phase, of_phase)| ((*phase).to_owned(), latency(of_phase))).collect();
+        phases.map(|(phase, summary)| ((*phase).to_owned(), latency(summary))).collect();
     json!({
         "fault": stats.fault.name(),
         "rounds": stats.gaps.len(),

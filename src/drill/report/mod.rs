@@ -93,20 +93,22 @@ pub(super) fn passes(settings: &Settings, record: &DrillRecord) -> bool {
 impl Report {
     pub(super) fn new(settings: &Settings, record: DrillRecord, start: UnixNanos) -> Report {
         let faults = fault_stats(&record);
-        let mut why: BTreeMap<String, usize> = BTreeMap::new();
+        let mut client_errors: BTreeMap<String, usize> = BTreeMap::new();
         for (reason, count) in record.rounds.iter().flat_map(|round| &round.requests.reasons) {
-            *why.entry(reason.clone()).or_default() += count;
+            *client_errors.entry(reason.clone()).or_default() += count;
         }
         let reasons = verdict::reasons(settings.thresholds, &record, &faults);
         Report {
             total: count_requests(&record.rounds, |_, _| true),
             at_survivors: count_requests(&record.rounds, Round::is_survivor),
-            endpoints: (0..record.endpoints.len()).map(|at| endpoint_stats(&record, at)).collect(),
+            endpoints: (0..record.endpoints.len())
+                .map(|index| endpoint_stats(&record, index))
+                .collect(),
             settings: settings.clone(),
             record,
             start,
             faults,
-            client_errors: why,
+            client_errors,
             reasons,
         }
     }
@@ -143,8 +145,7 @@ fn count_requests<'a>(
 ) -> Counts {
     let mut sum = Counts::default();
     for round in rounds {
-        let pushes = round.requests.pushes.iter().filter(|push| include(round, push.endpoint));
-        for push in pushes {
+        for push in round.requests.pushes.iter().filter(|push| include(round, push.endpoint)) {
             sum.tried += 1;
             match push.outcome {
                 Outcome::Acknowledged => sum.acknowledged += 1,
@@ -152,9 +153,8 @@ fn count_requests<'a>(
                 Outcome::Unknown => sum.unknown += 1,
             }
         }
-        let scrapes =
-            round.requests.scrapes.iter().filter(|scrape| include(round, scrape.endpoint));
-        for scrape in scrapes {
+        let scrapes = round.requests.scrapes.iter();
+        for scrape in scrapes.filter(|scrape| include(round, scrape.endpoint)) {
             sum.scrapes += 1;
             sum.scrapes_failed += usize::from(!scrape.succeeded);
             sum.scrapes_stale += usize::from(scrape.stale > 0);
@@ -206,18 +206,18 @@ fn phase_of(round: &Round, push: &Push) -> usize {
     }
 }
 
-fn endpoint_stats(record: &DrillRecord, at: usize) -> EndpointStats {
+fn endpoint_stats(record: &DrillRecord, index: usize) -> EndpointStats {
     let rounds = &record.rounds;
     let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
-    let pushes = pushes.filter(|push| push.endpoint == at && push.is_acknowledged());
-    let surviving = rounds.iter().filter(|round| round.is_survivor(at));
+    let pushes = pushes.filter(|push| push.endpoint == index && push.is_acknowledged());
+    let surviving = rounds.iter().filter(|round| round.is_survivor(index));
     EndpointStats {
-        url: record.endpoints.get(at).cloned().unwrap_or_default(),
-        name: record.names.get(at).cloned().unwrap_or_default(),
-        counts: count_requests(rounds, |_, endpoint| endpoint == at),
-        gap: rounds.iter().map(|round| round.gap_at(at).length()).max().unwrap_or_default(),
-        gap_surviving: surviving.map(|round| round.gap_at(at).length()).max(),
-        rounds_down: rounds.iter().filter(|round| round.down.contains(&at)).count(),
+        url: record.endpoints.get(index).cloned().unwrap_or_default(),
+        name: record.names.get(index).cloned().unwrap_or_default(),
+        counts: count_requests(rounds, |_, endpoint| endpoint == index),
+        gap: rounds.iter().map(|round| round.gap_at(index).length()).max().unwrap_or_default(),
+        gap_surviving: surviving.map(|round| round.gap_at(index).length()).max(),
+        rounds_down: rounds.iter().filter(|round| round.down.contains(&index)).count(),
         latency: Latency::from_samples(pushes.map(Push::latency)),
     }
 }

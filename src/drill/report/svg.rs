@@ -3,12 +3,11 @@
 //! Colours and fonts come from the page's CSS classes, so they follow its light or dark scheme.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::super::record::Outcome;
 use super::super::rounds::Round;
-use super::super::stats::{Gap, ms};
+use super::super::stats::{Gap, format_ms, ms};
 use super::{DrillRecord, FaultStats};
 
 const WIDTH: f64 = 1000.0;
@@ -18,6 +17,7 @@ const RIGHT: f64 = 14.0;
 const TOP: f64 = 56.0;
 /// The space above each band, for the name of the endpoint.
 const TITLE: f64 = 22.0;
+/// The height of a band.
 const BAND: f64 = 104.0;
 /// The margin below the last band, for the time axis.
 const BOTTOM: f64 = 40.0;
@@ -28,6 +28,7 @@ const HIGH_MS: f64 = 12_000.0;
 const DOT_GRID: f64 = 1.5;
 /// The grid cell size for the larger marks of failed and unknown pushes.
 const MARK_GRID: f64 = 5.0;
+const AXIS_LABEL: &str = r#"class="axis mid""#;
 
 /// Escapes text for use in SVG.
 fn escape(text: &str) -> String {
@@ -70,105 +71,77 @@ fn to_f64(number: usize) -> f64 {
 pub(super) fn timeline(record: &DrillRecord, round: &Round) -> String {
     let layout = Layout { round, bands: record.endpoints.len() };
     let height = layout.height();
-    let mut svg = format!(
-        "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"timeline of round {}\">\n",
+    let mut svg = vec![format!(
+        r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="timeline of round {}">"#,
         round.number
-    );
+    )];
     for band in 0..layout.bands {
         let name = record.names.get(band).map_or("", String::as_str);
         let endpoint = record.endpoints.get(band).map_or("", String::as_str);
-        let away = if round.down.contains(&band) { " (down)" } else { "" };
-        draw_band(&mut svg, &layout, band, &format!("{endpoint}  {name}{away}"));
+        let suffix = if round.down.contains(&band) { " (down)" } else { "" };
+        draw_band(&mut svg, &layout, band, &format!("{endpoint}  {name}{suffix}"));
     }
     draw_events(&mut svg, &layout);
     draw_time_axis(&mut svg, &layout);
-    svg.push_str("</svg>");
-    svg
+    svg.join("\n") + "\n</svg>"
 }
 
-/// Appends a line. Writing to a string cannot fail.
-fn put(svg: &mut String, line: std::fmt::Arguments<'_>) {
-    svg.write_fmt(line).unwrap_or_default();
-    svg.push('\n');
+/// A `<text>` element. `attributes` is inserted as is, and `content` must be escaped already.
+fn text(attributes: &str, x: f64, y: f64, content: &str) -> String {
+    format!(r#"<text {attributes} x="{x:.1}" y="{y:.1}">{content}</text>"#)
 }
 
-fn draw_band(svg: &mut String, layout: &Layout<'_>, band: usize, title: &str) {
+fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &str) {
     let (top, width) = (band_top(band), WIDTH - LEFT - RIGHT);
     let title = escape(title);
-    put(
-        svg,
-        format_args!("<text class=\"name\" x=\"{LEFT}\" y=\"{:.1}\">{title}</text>", top - 6.0),
-    );
-    put(
-        svg,
-        format_args!(
-            "<rect class=\"band\" x=\"{LEFT}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{BAND}\"/>"
-        ),
-    );
+    svg.push(format!(r#"<text class="name" x="{LEFT}" y="{:.1}">{title}</text>"#, top - 6.0));
+    svg.push(format!(
+        r#"<rect class="band" x="{LEFT}" y="{top:.1}" width="{width:.1}" height="{BAND}"/>"#
+    ));
     for (grid_ms, label) in
         [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")]
     {
         let y = latency_y(band, Duration::from_millis(grid_ms));
         let (from, to) = (LEFT, WIDTH - RIGHT);
-        put(svg, format_args!("<path class=\"grid\" d=\"M{from} {y:.1}H{to}\"/>"));
-        put(
-            svg,
-            format_args!(
-                "<text class=\"axis end\" x=\"{:.1}\" y=\"{:.1}\">{label}</text>",
-                LEFT - 6.0,
-                y + 3.5
-            ),
-        );
+        svg.push(format!(r#"<path class="grid" d="M{from} {y:.1}H{to}"/>"#));
+        svg.push(text(r#"class="axis end""#, LEFT - 6.0, y + 3.5, label));
     }
     draw_gap(svg, layout, band, layout.round.gap_at(band));
     draw_scrapes(svg, layout, band);
     draw_pushes(svg, layout, band);
 }
 
-fn draw_gap(svg: &mut String, layout: &Layout<'_>, band: usize, gap: Gap) {
+fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
     let (from, to, top) = (layout.x(gap.from), layout.x(gap.to), band_top(band));
     let width = (to - from).max(1.0);
-    let length = ms(gap.length());
-    put(
-        svg,
-        format_args!(
-            "<rect class=\"gap\" x=\"{from:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{BAND}\"/>"
-        ),
-    );
+    svg.push(format!(
+        r#"<rect class="gap" x="{from:.1}" y="{top:.1}" width="{width:.1}" height="{BAND}"/>"#
+    ));
     // Put the label beside a gap that is too narrow to contain it.
     let (class, x) = if width > 60.0 {
         ("gaplabel mid", f64::midpoint(from, to))
     } else {
         ("gaplabel", to + 5.0)
     };
-    let y = top + 14.0;
-    put(
-        svg,
-        format_args!("<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{length:.0} ms</text>"),
-    );
+    svg.push(text(&format!(r#"class="{class}""#), x, top + 14.0, &format_ms(gap.length())));
 }
 
-fn draw_scrapes(svg: &mut String, layout: &Layout<'_>, band: usize) {
-    let bottom = band_top(band) + BAND;
+fn draw_scrapes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
+    let y = band_top(band) + BAND - 4.0;
     for scrape in layout.round.requests.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
         let class = if scrape.succeeded && scrape.stale == 0 { "scrape" } else { "scrape bad" };
         // A scrape may end after the round; clip it.
         let (x, end) = (layout.x(scrape.due), layout.x(scrape.ended.min(layout.round.end)));
-        let width = end - x;
-        put(
-            svg,
-            format_args!(
-                "<rect class=\"{class}\" x=\"{x:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"4\"/>",
-                bottom - 4.0,
-                width.max(1.5)
-            ),
-        );
+        let width = (end - x).max(1.5);
+        svg.push(format!(
+            r#"<rect class="{class}" x="{x:.1}" y="{y:.1}" width="{width:.1}" height="4"/>"#
+        ));
     }
 }
 
-fn draw_pushes(svg: &mut String, layout: &Layout<'_>, band: usize) {
+fn draw_pushes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
     let mut drawn = BTreeSet::new();
-    let mut dots = String::new();
+    let mut dots = Vec::new();
     for push in layout.round.requests.pushes.iter().filter(|push| push.endpoint == band) {
         let (x, y) = (layout.x(push.due), latency_y(band, push.latency()));
         // Formatting rounds the floats to a grid cell, and makes them usable as a set key.
@@ -179,29 +152,20 @@ fn draw_pushes(svg: &mut String, layout: &Layout<'_>, band: usize) {
         }
         match push.outcome {
             // A zero-length line with round caps is the shortest markup for a dot.
-            Outcome::Acknowledged => put(&mut dots, format_args!("M{x:.1} {y:.1}h0")),
+            Outcome::Acknowledged => dots.push(format!("M{x:.1} {y:.1}h0")),
             Outcome::Failed => {
-                put(
-                    svg,
-                    format_args!(
-                        "<path class=\"failed\" d=\"M{:.1} {:.1}l6 6m0 -6l-6 6\"/>",
-                        x - 3.0,
-                        y - 3.0
-                    ),
-                );
+                let (x, y) = (x - 3.0, y - 3.0);
+                svg.push(format!(r#"<path class="failed" d="M{x:.1} {y:.1}l6 6m0 -6l-6 6"/>"#));
             }
             Outcome::Unknown => {
-                put(
-                    svg,
-                    format_args!("<circle class=\"unknown\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"3\"/>"),
-                );
+                svg.push(format!(r#"<circle class="unknown" cx="{x:.1}" cy="{y:.1}" r="3"/>"#));
             }
         }
     }
-    put(svg, format_args!("<path class=\"dots\" d=\"{}\"/>", dots.replace('\n', "")));
+    svg.push(format!(r#"<path class="dots" d="{}"/>"#, dots.concat()));
 }
 
-fn draw_events(svg: &mut String, layout: &Layout<'_>) {
+fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
     let round = layout.round;
     let bottom = layout.height() - BOTTOM;
     let events = [
@@ -223,138 +187,93 @@ fn draw_events(svg: &mut String, layout: &Layout<'_>) {
         // Near the right edge, put the label to the left of the line.
         let (anchor, shift) = if x > WIDTH - 120.0 { ("end", -4.0) } else { ("start", 4.0) };
         let begin = y - 9.0;
-        put(svg, format_args!("<path class=\"moment\" d=\"M{x:.1} {begin}V{bottom:.1}\"/>"));
-        put(
-            svg,
-            format_args!(
-                "<text class=\"label\" text-anchor=\"{anchor}\" x=\"{:.1}\" y=\"{y}\">{label}</text>",
-                x + shift
-            ),
-        );
+        svg.push(format!(r#"<path class="moment" d="M{x:.1} {begin}V{bottom:.1}"/>"#));
+        svg.push(format!(
+            r#"<text class="label" text-anchor="{anchor}" x="{:.1}" y="{y}">{label}</text>"#,
+            x + shift
+        ));
     }
 }
 
 /// Draws the time axis, in seconds since the fault, with about 12 ticks at most.
-fn draw_time_axis(svg: &mut String, layout: &Layout<'_>) {
+fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
     let round = layout.round;
     let seconds = round.end.as_secs();
     let step = [1, 2, 5, 10, 30, 60, 300].into_iter().find(|step| seconds / step <= 12);
     let step = Duration::from_secs(step.unwrap_or(600));
     let y = layout.height() - BOTTOM;
-    let mut tick = |at: Duration, label: String| {
+    let mut tick = |at: Duration, label: &str| {
         let x = layout.x(at);
-        put(svg, format_args!("<path class=\"tick\" d=\"M{x:.1} {y:.1}v5\"/>"));
-        put(
-            svg,
-            format_args!(
-                "<text class=\"axis mid\" x=\"{x:.1}\" y=\"{:.1}\">{label}</text>",
-                y + 17.0
-            ),
-        );
+        svg.push(format!(r#"<path class="tick" d="M{x:.1} {y:.1}v5"/>"#));
+        svg.push(text(AXIS_LABEL, x, y + 17.0, label));
     };
     let mut after = Duration::ZERO;
     while round.fault_at + after <= round.end {
-        tick(round.fault_at + after, format!("{}", after.as_secs()));
+        tick(round.fault_at + after, &after.as_secs().to_string());
         after += step;
     }
     let mut before = step;
     while let Some(at) = round.fault_at.checked_sub(before) {
-        tick(at, format!("\u{2212}{}", before.as_secs()));
+        tick(at, &format!("\u{2212}{}", before.as_secs()));
         before += step;
     }
-    put(
-        svg,
-        format_args!(
-            "<text class=\"axis mid\" x=\"{:.1}\" y=\"{:.1}\">seconds since the fault</text>",
-            f64::midpoint(LEFT, WIDTH - RIGHT),
-            y + 33.0
-        ),
-    );
+    svg.push(text(
+        AXIS_LABEL,
+        f64::midpoint(LEFT, WIDTH - RIGHT),
+        y + 33.0,
+        "seconds since the fault",
+    ));
 }
 
+/// The row height and the side margins of the gap chart.
 const ROW: f64 = 34.0;
-const STRIP_LEFT: f64 = 90.0;
-const STRIP_RIGHT: f64 = 110.0;
+const CHART_LEFT: f64 = 90.0;
+const CHART_RIGHT: f64 = 110.0;
 
 /// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
 pub(super) fn gap_chart(faults: &[FaultStats], limit: Duration) -> String {
     let longest = faults.iter().map(FaultStats::max_gap).max().unwrap_or_default();
     let scale_ms = (longest.as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| {
-        STRIP_LEFT + gap.as_secs_f64() * 1e3 / scale_ms * (WIDTH - STRIP_LEFT - STRIP_RIGHT)
+        CHART_LEFT + gap.as_secs_f64() * 1e3 / scale_ms * (WIDTH - CHART_LEFT - CHART_RIGHT)
     };
     let bottom = to_f64(faults.len()) * ROW + 6.0;
-    let height = bottom + 34.0;
-    let mut svg = format!(
-        "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"gaps of all rounds\">\n"
-    );
+    let (height, right) = (bottom + 34.0, WIDTH - CHART_RIGHT);
+    let mut svg = vec![format!(
+        r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="gaps of all rounds">"#
+    )];
     for (at, stats) in faults.iter().enumerate() {
         let y = to_f64(at) * ROW + ROW / 2.0 + 4.0;
         let name = stats.fault.name();
-        put(
-            &mut svg,
-            format_args!(
-                "<text class=\"name\" text-anchor=\"end\" x=\"{:.1}\" y=\"{:.1}\">{name}</text>",
-                STRIP_LEFT - 10.0,
-                y + 4.0
-            ),
-        );
-        put(
-            &mut svg,
-            format_args!(
-                "<path class=\"grid\" d=\"M{STRIP_LEFT} {y:.1}H{:.1}\"/>",
-                WIDTH - STRIP_RIGHT
-            ),
-        );
+        svg.push(text(r#"class="name" text-anchor="end""#, CHART_LEFT - 10.0, y + 4.0, name));
+        svg.push(format!(r#"<path class="grid" d="M{CHART_LEFT} {y:.1}H{right:.1}"/>"#));
         for gap in &stats.gaps {
             let cx = x(*gap);
-            put(
-                &mut svg,
-                format_args!("<circle class=\"round\" cx=\"{cx:.1}\" cy=\"{y:.1}\" r=\"5\"/>"),
-            );
+            svg.push(format!(r#"<circle class="round" cx="{cx:.1}" cy="{y:.1}" r="5"/>"#));
         }
         let (median, top) = (x(stats.median_gap()), y - 11.0);
-        put(&mut svg, format_args!("<path class=\"median\" d=\"M{median:.1} {top:.1}v22\"/>"));
-        put(
-            &mut svg,
-            format_args!(
-                "<text class=\"label\" x=\"{:.1}\" y=\"{:.1}\">{:.0} / {:.0} ms</text>",
-                WIDTH - STRIP_RIGHT + 10.0,
-                y + 4.0,
-                ms(stats.median_gap()),
-                ms(stats.max_gap())
-            ),
-        );
+        svg.push(format!(r#"<path class="median" d="M{median:.1} {top:.1}v22"/>"#));
+        let label = format!("{:.0} / {}", ms(stats.median_gap()), format_ms(stats.max_gap()));
+        svg.push(text(r#"class="label""#, right + 10.0, y + 4.0, &label));
     }
     draw_gap_axis(&mut svg, bottom, scale_ms, x);
     if limit.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(limit);
-        put(&mut svg, format_args!("<path class=\"limit\" d=\"M{x:.1} 2V{bottom:.1}\"/>"));
-        put(
-            &mut svg,
-            format_args!("<text class=\"axis\" x=\"{:.1}\" y=\"12\">--max-gap</text>", x + 4.0),
-        );
+        svg.push(format!(r#"<path class="limit" d="M{x:.1} 2V{bottom:.1}"/>"#));
+        svg.push(format!(r#"<text class="axis" x="{:.1}" y="12">--max-gap</text>"#, x + 4.0));
     }
-    svg.push_str("</svg>");
-    svg
+    svg.join("\n") + "\n</svg>"
 }
 
-fn draw_gap_axis(svg: &mut String, bottom: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
+fn draw_gap_axis(svg: &mut Vec<String>, bottom: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
     let steps = [1_u32, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
     let step = steps.into_iter().find(|step| scale_ms / f64::from(*step) <= 12.0);
     let step = Duration::from_millis(step.unwrap_or(600_000).into());
     let mut at = Duration::ZERO;
     while at.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(at);
-        put(svg, format_args!("<path class=\"tick\" d=\"M{x:.1} {bottom:.1}v5\"/>"));
-        put(
-            svg,
-            format_args!(
-                "<text class=\"axis mid\" x=\"{x:.1}\" y=\"{:.1}\">{} ms</text>",
-                bottom + 18.0,
-                at.as_millis()
-            ),
-        );
+        svg.push(format!(r#"<path class="tick" d="M{x:.1} {bottom:.1}v5"/>"#));
+        svg.push(text(AXIS_LABEL, x, bottom + 18.0, &format!("{} ms", at.as_millis())));
         at += step;
     }
 }

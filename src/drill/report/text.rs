@@ -2,7 +2,7 @@
 
 use super::super::stats::{Latency, ms};
 use super::detection::{DETECTION_HEADER, detection_rows};
-use super::{PHASES, Report};
+use super::{Counts, PHASES, Report};
 use crate::ctl::table::{columns, pairs};
 
 impl Report {
@@ -10,42 +10,25 @@ impl Report {
     pub(in super::super) fn text(&self) -> String {
         let (total, survivors) = (self.total, self.at_survivors);
         let [digests, bytes] = self.identical();
-        let mut text = pairs(&[
+        let scrapes = format!(
+            "{} tried, {} failed ({} at survivors), {} stale",
+            total.scrapes, total.scrapes_failed, survivors.scrapes_failed, total.scrapes_stale
+        );
+        let summary = pairs(&[
             ("run", self.record.run.clone()),
             ("cluster", self.record.cluster_id.clone()),
             ("rounds", self.record.rounds.len().to_string()),
-            ("pushes", outcomes(total.tried, total.acknowledged, total.failed, total.unknown)),
-            (
-                "at survivors",
-                outcomes(
-                    survivors.tried,
-                    survivors.acknowledged,
-                    survivors.failed,
-                    survivors.unknown,
-                ),
-            ),
+            ("pushes", outcomes(total)),
+            ("at survivors", outcomes(survivors)),
             ("missing", format!("{} of the acknowledged pushes", self.missing())),
-            (
-                "scrapes",
-                format!(
-                    "{} tried, {} failed ({} at survivors), {} stale",
-                    total.scrapes,
-                    total.scrapes_failed,
-                    survivors.scrapes_failed,
-                    total.scrapes_stale
-                ),
-            ),
+            ("scrapes", scrapes),
             ("replicas identical", format!("digests: {digests}; bytes: {bytes}")),
         ]);
-        text.push('\n');
-        text.push_str(&self.fault_table());
-        text.push('\n');
-        text.push_str(&columns(&DETECTION_HEADER, &detection_rows(&self.record.rounds)));
-        text.push('\n');
-        text.push_str(&self.latency_table());
-        text.push('\n');
-        text.push_str(&self.endpoint_table());
-        text.push('\n');
+        let detections = columns(&DETECTION_HEADER, &detection_rows(&self.record.rounds));
+        let latencies =
+            columns(&["FAULT", "PHASE", "PUSHES", "P50", "P99", "MAX"], &self.latency_rows());
+        let tables = [summary, self.fault_table(), detections, latencies, self.endpoint_table()];
+        let mut text = tables.join("\n") + "\n";
         let skipped = self.record.skipped.iter();
         let skipped = skipped.map(|(fault, why)| format!("skipped {}: {why}\n", fault.name()));
         let remarks = self.record.remarks.iter().map(|remark| format!("note: {remark}\n"));
@@ -58,26 +41,23 @@ impl Report {
     fn fault_table(&self) -> String {
         let header =
             ["FAULT", "ROUNDS", "GAP MEDIAN", "GAP MAX", "NOT ACKNOWLEDGED", "PUSHES", "MISSING"];
-        let rows: Vec<Vec<String>> = self
-            .faults
-            .iter()
-            .map(|stats| {
-                let counts = stats.at_survivors;
-                vec![
-                    stats.fault.name().to_owned(),
-                    stats.gaps.len().to_string(),
-                    format!("{} ms", ms(stats.median_gap())),
-                    format!("{} ms", ms(stats.max_gap())),
-                    (counts.failed + counts.unknown).to_string(),
-                    counts.tried.to_string(),
-                    stats.missing.to_string(),
-                ]
-            })
-            .collect();
-        columns(&header, &rows)
+        let rows = self.faults.iter().map(|stats| {
+            let counts = stats.at_survivors;
+            vec![
+                stats.fault.name().to_owned(),
+                stats.gaps.len().to_string(),
+                format!("{} ms", ms(stats.median_gap())),
+                format!("{} ms", ms(stats.max_gap())),
+                (counts.failed + counts.unknown).to_string(),
+                counts.tried.to_string(),
+                stats.missing.to_string(),
+            ]
+        });
+        columns(&header, &rows.collect::<Vec<_>>())
     }
 
-    fn latency_table(&self) -> String {
+    /// A row for each fault and phase, with the push count, p50, p99 and maximum.
+    pub(super) fn latency_rows(&self) -> Vec<Vec<String>> {
         let mut rows = Vec::new();
         for stats in &self.faults {
             for (phase, latency) in PHASES.iter().zip(stats.latency) {
@@ -86,44 +66,35 @@ impl Report {
                 rows.push(row);
             }
         }
-        columns(&["FAULT", "PHASE", "PUSHES", "P50", "P99", "MAX"], &rows)
+        rows
     }
 
     fn endpoint_table(&self) -> String {
         let header =
             ["ENDPOINT", "REPLICA", "ROUNDS DOWN", "PUSHES", "FAILED", "UNKNOWN", "LONGEST GAP"];
-        let rows: Vec<Vec<String>> = self
-            .endpoints
-            .iter()
-            .map(|endpoint| {
-                vec![
-                    endpoint.url.clone(),
-                    endpoint.name.clone(),
-                    endpoint.rounds_down.to_string(),
-                    endpoint.counts.tried.to_string(),
-                    endpoint.counts.failed.to_string(),
-                    endpoint.counts.unknown.to_string(),
-                    format!("{} ms", ms(endpoint.gap)),
-                ]
-            })
-            .collect();
-        columns(&header, &rows)
+        let rows = self.endpoints.iter().map(|endpoint| {
+            vec![
+                endpoint.url.clone(),
+                endpoint.name.clone(),
+                endpoint.rounds_down.to_string(),
+                endpoint.counts.tried.to_string(),
+                endpoint.counts.failed.to_string(),
+                endpoint.counts.unknown.to_string(),
+                format!("{} ms", ms(endpoint.gap)),
+            ]
+        });
+        columns(&header, &rows.collect::<Vec<_>>())
     }
 }
 
-fn outcomes(tried: usize, acknowledged: usize, failed: usize, unknown: usize) -> String {
+fn outcomes(Counts { tried, acknowledged, failed, unknown, .. }: Counts) -> String {
     format!("{tried} tried, {acknowledged} acknowledged, {failed} failed, {unknown} unknown")
 }
 
-/// Table cells for the count, p50, p99 and maximum.
-pub(super) fn latency_cells(latency: Option<Latency>) -> [String; 4] {
-    match latency {
-        None => ["0".to_owned(), "-".to_owned(), "-".to_owned(), "-".to_owned()],
-        Some(Latency { count, p50, p99, max }) => [
-            count.to_string(),
-            format!("{} ms", ms(p50)),
-            format!("{} ms", ms(p99)),
-            format!("{} ms", ms(max)),
-        ],
-    }
+fn latency_cells(latency: Option<Latency>) -> [String; 4] {
+    let Some(Latency { count, p50, p99, max }) = latency else {
+        return ["0", "-", "-", "-"].map(str::to_owned);
+    };
+    let [p50, p99, max] = [p50, p99, max].map(|time| format!("{} ms", ms(time)));
+    [count.to_string(), p50, p99, max]
 }

@@ -45,11 +45,8 @@ fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     let mut reasons = Vec::new();
     let name = stats.fault.name();
     if stats.max_gap() > thresholds.gap {
-        reasons.push(format!(
-            "{name}: no push was acknowledged for {} ms (--max-gap {:?})",
-            stats.max_gap().as_millis(),
-            thresholds.gap
-        ));
+        let (gap, max) = (stats.max_gap().as_millis(), thresholds.gap);
+        reasons.push(format!("{name}: no push was acknowledged for {gap} ms (--max-gap {max:?})"));
     }
     let [_, during, _] = stats.latency;
     if let (Some(max), Some(during)) = (thresholds.p99, during)
@@ -69,9 +66,7 @@ fn round_failures(thresholds: Thresholds, record: &DrillRecord, round: &Round) -
         !pushes.any(|push| push.is_acknowledged() && push.ended < round.fault_at)
     };
     let mut reasons = round.fault_errors.clone();
-    if let Some(why) = &check.recovery_error {
-        reasons.push(why.clone());
-    }
+    reasons.extend(check.recovery_error.clone());
     if let Some(at) = (0..record.endpoints.len()).find(has_no_ack_before_fault) {
         let at = record.endpoints.get(at).map_or("-", String::as_str);
         reasons.push(format!("{at} acknowledged no push before the fault"));

@@ -84,11 +84,11 @@ async fn a_failed_cleanup_is_reported_after_earlier_errors() {
     let settings = settings("drill --endpoint 127.0.0.1:1 --wait 1ns");
     let (endpoints, commands) = (settings.endpoints.clone(), FaultCommands::new(QUIET));
     let run = Arc::from("a");
-    let stage = Runner { settings, endpoints, local: None, run, progress: QUIET, commands };
+    let runner = Runner { settings, endpoints, local: None, run, progress: QUIET, commands };
     let cut_short = vec!["round 2: b is down".to_owned()];
-    let mut course = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
-    stage.clean_up(&mut course).await;
-    let [first, second] = course.errors.as_slice() else { panic!("{:?}", course.errors) };
+    let mut record = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
+    runner.clean_up(&mut record).await;
+    let [first, second] = record.errors.as_slice() else { panic!("{:?}", record.errors) };
     assert_eq!(first, "round 2: b is down");
     let left = "cannot delete the groups of job quorumgate_drill, run a: http://127.0.0.1:1: GET ";
     assert!(second.starts_with(left), "{second}");

@@ -83,14 +83,16 @@ fn the_ledger_skips_retired_groups() {
 
 #[test]
 fn values_of_earlier_rounds_are_still_expected() {
-    let account = |pushes: &[Push]| RequestLog { pushes: pushes.to_vec(), ..RequestLog::default() };
-    let mut left = ExpectedState::default();
-    left.add(1, &account(&[0, 1, 2, 3].map(|group| push(0, group, 0, Outcome::Acknowledged))));
+    let request_log =
+        |pushes: &[Push]| RequestLog { pushes: pushes.to_vec(), ..RequestLog::default() };
+    let mut expected = ExpectedState::default();
+    expected
+        .add(1, &request_log(&[0, 1, 2, 3].map(|group| push(0, group, 0, Outcome::Acknowledged))));
     let ends = [(0, Outcome::Acknowledged), (1, Outcome::Failed), (2, Outcome::Unknown)];
-    left.add(2, &account(&ends.map(|(group, outcome)| push(0, group, 0, outcome))));
-    assert_eq!(left.retired, BTreeSet::from([2]));
+    expected.add(2, &request_log(&ends.map(|(group, outcome)| push(0, group, 0, outcome))));
+    assert_eq!(expected.retired, BTreeSet::from([2]));
     let kept = [(0, value(2, 0)), (1, value(1, 1)), (3, value(1, 3))].into_iter().collect();
-    assert_eq!(left.missing_in(&kept), [0; 0]);
+    assert_eq!(expected.missing_in(&kept), [0; 0]);
     let old = [(0, value(1, 0)), (1, value(2, 1))].into_iter().collect();
-    assert_eq!(left.missing_in(&old), [0, 1, 3]);
+    assert_eq!(expected.missing_in(&old), [0, 1, 3]);
 }

@@ -39,26 +39,26 @@ const LEADERLESS: &str = "# TYPE quorumgate_has_leader gauge\nquorumgate_has_lea
     quorumgate_trouble{reason=\"behind\",severity=\"warning\"} 0\n\
     quorumgate_trouble{reason=\"no_leader\",severity=\"critical\"} 1\n";
 
-fn signal_event(endpoint: usize, at: u64, sign: HealthSignal) -> SignalEvent {
-    SignalEvent { endpoint, at: ms(at), signal: sign }
+fn signal_event(endpoint: usize, at: u64, signal: HealthSignal) -> SignalEvent {
+    SignalEvent { endpoint, at: ms(at), signal }
 }
 
 /// A 10 s round with two endpoints. The first replica is down from 2 s to 6 s; the second
 /// acknowledges nothing from 2 s to 2.5 s.
 fn round() -> Round {
-    let mut account = RequestLog::default();
+    let mut requests = RequestLog::default();
     for group in 0..1000 {
         let due = group * 10;
         let out = (2000..6000).contains(&due);
         let failed = if out { Outcome::Failed } else { Outcome::Acknowledged };
-        account.pushes.push(push(0, group * 2, due, failed));
+        requests.pushes.push(push(0, group * 2, due, failed));
         let held = (2000..2500).contains(&due);
         let ended = if held { 2500 } else { due + 4 };
         let there = push(1, group * 2 + 1, due, Outcome::Acknowledged);
-        account.pushes.push(Push { ended: ms(ended), ..there });
+        requests.pushes.push(Push { ended: ms(ended), ..there });
     }
     let scrape = Scrape { endpoint: 1, due: ms(1), ended: ms(2), succeeded: true, stale: 0 };
-    account.scrapes.push(scrape);
+    requests.scrapes.push(scrape);
     Round {
         fault: Fault::Kill,
         number: 1,
@@ -75,12 +75,12 @@ fn round() -> Round {
             signal_event(1, 3200, from_metrics(LEADERLESS).remove(0)),
             signal_event(1, 3250, from_metrics(LEADERLESS).remove(1)),
         ],
-        requests: account,
+        requests,
         verification: Verification {
             missing_at: vec![Some(0), Some(0)],
             digests: Comparison::Identical,
             bytes: Comparison::Identical,
-            ..Verification::empty()
+            ..Verification::default()
         },
     }
 }

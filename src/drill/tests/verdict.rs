@@ -116,8 +116,8 @@ fn each_threshold_and_each_finding_fails_a_drill() {
     missing.verification.missing = 1;
     assert!(report("drill --max-missing 1", missing).passed());
     let cut_short = vec!["round 2: b is down".to_owned()];
-    let course = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
-    let text = Report::new(&settings("drill"), course, UnixNanos(0)).text();
+    let record = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
+    let text = Report::new(&settings("drill"), record, UnixNanos(0)).text();
     assert!(text.contains("FAILED: round 2: b is down"), "{text}");
 }
 
