@@ -1,5 +1,6 @@
 //! Configures and starts openraft.
 
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,14 +29,18 @@ pub(super) async fn start(
     log_store: LogStore,
     state_store: StateStore,
 ) -> Result<Raft, Error> {
-    let failed = |err: &dyn std::fmt::Display| Error::Raft(err.to_string());
-    let config = Arc::new(config(timing).validate().map_err(|err| failed(&err))?);
+    let config = Arc::new(config(timing).validate().map_err(raft_error)?);
     let metrics = Arc::clone(&network.metrics);
     let raft = Raft::new(network.me, config, network, log_store, state_store).await;
-    let raft = raft.map_err(|err| failed(&err))?;
-    // This is the only place that sets it.
+    let raft = raft.map_err(raft_error)?;
+    // This cannot fail, because nothing else sets the cell.
     let _first = metrics.set(raft.metrics());
     Ok(raft)
+}
+
+/// Wraps an error that stops Raft, or keeps it from starting.
+pub(in crate::raft) fn raft_error(err: impl Display) -> Error {
+    Error::Raft(err.to_string())
 }
 
 fn config(timing: Timing) -> Config {
@@ -45,8 +50,8 @@ fn config(timing: Timing) -> Config {
     let lease = election * 7 / 5;
     Config {
         cluster_name: "quorumgate".to_owned(),
-        // `leader::heartbeat` and `leader::candidacy` trigger heartbeats and elections. The three times
-        // below only set the heartbeat RPC timeout, the vote RPC timeout and the leader lease. The next
+        // `leader::{heartbeat, election_timer}` trigger heartbeats and elections. The three times below
+        // only set the heartbeat RPC timeout, the vote RPC timeout and the leader lease. The next
         // heartbeat waits for the previous response, which a slow disk delays, and must fall in the lease.
         enable_elect: false,
         enable_heartbeat: false,

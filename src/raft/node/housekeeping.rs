@@ -168,10 +168,8 @@ impl Housekeeper {
             let format = view.newest_format().unwrap_or(BatchFormat::V1);
             let header =
                 BatchHeader { format, ..BatchHeader::new(view.last_at(), StateLimits::default()) };
-            let empty = Command(
-                Batch { terms: header, mutations: Vec::new() }.encode(),
-                Context::default(),
-            );
+            let batch = Batch { terms: header, mutations: Vec::new() };
+            let empty = Command(batch.encode(), Context::default());
             // On failure, the next tick retries.
             drop(tokio::time::timeout(INTERVAL, self.raft.client_write(empty)).await);
         }
@@ -231,7 +229,7 @@ impl SinceSnapshot {
         }
         let entries = applied.unwrap_or(0).saturating_sub(snapshot.unwrap_or(0));
         let bytes = appended.saturating_sub(self.bytes_before);
-        let due = entries >= keeper.policy.entries || bytes >= keeper.policy.bytes;
+        let due = entries > 0 && (entries >= keeper.policy.entries || bytes >= keeper.policy.bytes);
         // A snapshot is about the state's size.
         let needed = keeper.machine.view().state_bytes().saturating_mul(2);
         let needed = keeper.disk_space.reserve().saturating_add(needed);
@@ -239,11 +237,11 @@ impl SinceSnapshot {
         let has_space = free.is_none_or(|free| free >= needed);
         if keeper.snapshots.is_postponed() {
             // The reason has already been logged.
-        } else if due && entries > 0 && has_space {
+        } else if due && has_space {
             self.bytes_before = appended;
             self.requested = true;
             keeper.raft.trigger().snapshot().await?;
-        } else if due && entries > 0 && !self.requested && !self.postponed {
+        } else if due && !self.requested && !self.postponed {
             // A snapshot in progress uses space too, but must not cause this warning.
             self.postponed = true;
             tracing::warn!(
@@ -283,8 +281,8 @@ impl Retention {
     /// Whether `entries` may be retained for longer. `logged` is the total of logged bytes.
     fn may_grow(&mut self, entries: u64, logged: u64, policy: Policy) -> bool {
         let grown = logged - *self.since.get_or_insert(logged);
-        let most = |snapshot: u64| snapshot.saturating_mul(RETAINED_INTERVALS_MAX);
-        entries < most(policy.entries) && grown < most(policy.bytes)
+        let limit = |snapshot: u64| snapshot.saturating_mul(RETAINED_INTERVALS_MAX);
+        entries < limit(policy.entries) && grown < limit(policy.bytes)
     }
 }
 

@@ -44,11 +44,9 @@ impl NodeState {
                 locate(by),
                 self.move_away()
             ),
-            Reason::Superseded(peer) => {
-                format!(
-                    "{peer} follows another process on a copy of this disk: stop one of the two"
-                )
-            }
+            Reason::Superseded(peer) => format!(
+                "{peer} follows another process on a copy of this disk: stop one of the two"
+            ),
             Reason::ServedCopy(by) => self.served_copy(by),
             Reason::ServedClone(by) => self.served_clone(by),
             Reason::Contender(by) => format!(
@@ -64,14 +62,10 @@ impl NodeState {
             Reason::PeerLoading(peer) => {
                 format!("waiting for {peer} of --cluster.join to read its data directory")
             }
-            Reason::Unanswered(silent) => format!(
+            Reason::SilentPeers(silent) => format!(
                 "waiting up to {SILENCE_WAIT:?} for the peers of --cluster.join, in case one of them \
                  holds a cluster that takes precedence{}",
-                if silent.is_empty() {
-                    String::new()
-                } else {
-                    format!("; {}", no_response(silent))
-                }
+                if silent.is_empty() { String::new() } else { format!("; {}", no_reply(silent)) }
             ),
             Reason::AwaitingCalls => {
                 format!(
@@ -83,7 +77,7 @@ impl NodeState {
                 members to --cluster.join to join it, or use another address"
                     .to_owned()
             }
-            Reason::Untrusted(why, obstacle) => self.untrusted(why, obstacle),
+            Reason::Untrusted(why, blocker) => self.untrusted(why, blocker),
             Reason::Contradicted(peer) => {
                 format!("{peer} follows a leader with a conflicting log: {START_MEMBERS}")
             }
@@ -162,9 +156,9 @@ impl NodeState {
         }
     }
 
-    fn untrusted(&self, why: &Distrust, obstacle: &RejoinBlocker) -> String {
+    fn untrusted(&self, why: &Distrust, blocker: &RejoinBlocker) -> String {
         let waits = "this replica rejoins once its cluster has a leader";
-        match obstacle {
+        match blocker {
             RejoinBlocker::NoPeers => {
                 format!("{why}: {}, with the other members in --cluster.join", self.move_away())
             }
@@ -176,9 +170,8 @@ impl NodeState {
                 self.move_away()
             ),
             RejoinBlocker::SetAsideLimit => format!(
-                "{why}. This replica rejoins once fewer than {} set-aside directories are in {}: move \
+                "{why}. This replica rejoins once fewer than {SET_ASIDE_KEPT_MAX} set-aside directories are in {}: move \
                  them to another disk, and keep them, since they may hold pushes that the cluster lacks",
-                SET_ASIDE_KEPT_MAX,
                 self.path.display()
             ),
         }
@@ -210,19 +203,19 @@ impl NodeState {
 pub(in crate::raft) fn describe_foreign(
     replicas: &[(ReplicaRef, Mismatch)],
 ) -> (String, &'static str) {
-    let text = join(replicas, |(party, mismatch)| mismatched(party, *mismatch));
+    let text = join(replicas, |(replica, mismatch)| mismatched(replica, *mismatch));
     let remedy = "its calls are rejected; correct --cluster.join or the DNS record that points to it, or stop it. \
                   If clients reach both clusters, continue with one and import the other's groups";
     (text, remedy)
 }
 
-fn mismatched(party: &ReplicaRef, mismatch: Mismatch) -> String {
+fn mismatched(replica: &ReplicaRef, mismatch: Mismatch) -> String {
     let detail = match mismatch {
-        Mismatch::Label => format!("it has the --cluster.label {:?}", party.label),
-        Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(party.cluster)),
+        Mismatch::Label => format!("it has the --cluster.label {:?}", replica.label),
+        Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(replica.cluster)),
         Mismatch::Cloned => "a clone of this one, or its source".to_owned(),
     };
-    format!("{} belongs to another cluster ({detail})", locate(party))
+    format!("{} belongs to another cluster ({detail})", locate(replica))
 }
 
 fn leaderless(peer: &str) -> String {
@@ -243,8 +236,8 @@ fn not_named(by: &ReplicaRef) -> String {
 }
 
 fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
-    let rest = |here: &[String], silent: &[SilentAddress]| match (silent.is_empty(), here.len()) {
-        (false, _) => no_response(silent),
+    let rest = |names: &[String], silent: &[SilentAddress]| match (silent.is_empty(), names.len()) {
+        (false, _) => no_reply(silent),
         (true, 1) => "--cluster.join resolves to this replica only".to_owned(),
         (true, _) => "--cluster.join resolves to no other replicas".to_owned(),
     };
@@ -266,13 +259,13 @@ fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
         ),
         BootstrapBlocker::SameName(members) => format!(
             "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
-             name, so use a new directory along with the new name",
+             name, so give each duplicate a new name and a new directory",
             join(members, |member| format!("{} at {}", member.name, member.address))
         ),
         BootstrapBlocker::OtherExpect(peer, theirs) => {
             format!("{peer} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
         }
-        BootstrapBlocker::Silent(silent) => no_response(silent),
+        BootstrapBlocker::Silent(silent) => no_reply(silent),
         BootstrapBlocker::PartialView(peer) => {
             format!("{peer} does not see all of --cluster.join yet")
         }
@@ -339,7 +332,7 @@ impl fmt::Display for RecoveryCandidate {
 impl fmt::Display for Unconfirmed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Unconfirmed { confirmed, needed, silent, foreign, recovery } = self;
-        let foreign = foreign.iter().map(|party| format!("{}: not of this cluster", party.name));
+        let foreign = foreign.iter().map(|peer| format!("{}: not of this cluster", peer.name));
         let others: Vec<_> = foreign.chain(silent.iter().map(SilentAddress::to_string)).collect();
         write!(
             f,
@@ -359,21 +352,22 @@ impl fmt::Display for SilentAddress {
         let cause = match &self.cause {
             Cause::Lookup(err) => err.clone(),
             Cause::Call(err) => err.describe_first_call(),
-            Cause::Foreign(party, mismatch) => mismatched(party, *mismatch),
+            Cause::Foreign(replica, mismatch) => mismatched(replica, *mismatch),
         };
         write!(f, "{}: {cause}", self.address)
     }
 }
 
-fn no_response(silent: &[SilentAddress]) -> String {
+fn no_reply(silent: &[SilentAddress]) -> String {
     format!("no response from {}", join(silent, SilentAddress::to_string))
 }
 
 /// Formats a replica as "NAME at ADDRESS".
-fn locate(party: &ReplicaRef) -> String {
-    format!("{} at {}", party.name, party.address)
+fn locate(replica: &ReplicaRef) -> String {
+    format!("{} at {}", replica.name, replica.address)
 }
 
+/// Formats each item, and joins the results with semicolons.
 fn join<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
     items.iter().map(text).collect::<Vec<_>>().join("; ")
 }

@@ -24,7 +24,7 @@ pub(in crate::raft) enum Reason {
     /// A listed peer is still reading its disk.
     PeerLoading(String),
     /// Listed peers do not respond, or fewer are listed than expected.
-    Unanswered(Vec<SilentAddress>),
+    SilentPeers(Vec<SilentAddress>),
     /// A replica that would run alone waits for calls from an existing cluster.
     AwaitingCalls,
     /// A cluster of an older version has called, which does not report the member that it expects.
@@ -103,18 +103,14 @@ pub(in crate::raft) struct Unconfirmed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum BootstrapBlocker {
     /// `--cluster.bootstrap-expect` is 0. `here` has the names of the replicas, this one included.
-    NotExpected {
-        here: Vec<String>,
-        silent: Vec<SilentAddress>,
-    },
+    NotExpected { here: Vec<String>, silent: Vec<SilentAddress> },
     /// More or fewer replicas respond than expected.
-    Count {
-        here: Vec<String>,
-        silent: Vec<SilentAddress>,
-    },
+    Count { here: Vec<String>, silent: Vec<SilentAddress> },
+    /// These replicas share a name.
     SameName(Vec<Member>),
     /// The named peer has this other `--cluster.bootstrap-expect`.
     OtherExpect(String, usize),
+    /// These `--cluster.join` addresses do not respond.
     Silent(Vec<SilentAddress>),
     /// The named peer does not see all the others yet.
     PartialView(String),

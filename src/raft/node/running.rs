@@ -1,5 +1,6 @@
 //! A running cluster member: Raft and the components built on it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -50,7 +51,7 @@ use crate::storage::{DataDir, Identity, RaftLog};
 use crate::telemetry;
 use crate::time::clock::Clock;
 
-use super::engine::{self, Timing};
+use super::engine::{self, Timing, raft_error};
 use super::housekeeping::{self, Housekeeper, HousekeepingTask};
 
 /// Shutdown timeout for closing the log, which is the last step.
@@ -204,7 +205,7 @@ impl Running {
             members,
             transfer,
             peer_table,
-            contact: Arc::new(ContactHistory::default()),
+            contact: Arc::default(),
             incarnations: Arc::default(),
             followers,
             candidacy,
@@ -226,18 +227,14 @@ impl Running {
     }
 
     /// Initializes a new cluster with these members, unless Raft is already initialized.
-    pub(in crate::raft) async fn form(
-        &self,
-        members: std::collections::BTreeMap<u64, Member>,
-    ) -> Result<(), Error> {
-        let failed = |err: &dyn std::fmt::Display| Error::Raft(err.to_string());
-        if self.raft.is_initialized().await.map_err(|err| failed(&err))? {
+    pub(in crate::raft) async fn form(&self, members: BTreeMap<u64, Member>) -> Result<(), Error> {
+        if self.raft.is_initialized().await.map_err(raft_error)? {
             return Ok(());
         }
-        fault_injection::at(FailPoint::InitializeBefore).map_err(|err| failed(&err))?;
+        fault_injection::at(FailPoint::InitializeBefore).map_err(raft_error)?;
         let members = members_with_target(&members, self.members.policy().expect);
-        self.raft.initialize(members).await.map_err(|err| failed(&err))?;
-        fault_injection::at(FailPoint::InitializeAfter).map_err(|err| failed(&err))
+        self.raft.initialize(members).await.map_err(raft_error)?;
+        fault_injection::at(FailPoint::InitializeAfter).map_err(raft_error)
     }
 
     pub(in crate::raft) fn join_error(&self) -> String {
@@ -248,15 +245,13 @@ impl Running {
         *self.join_error.lock() = error;
     }
 
-    /// Whether this replica is the only voter.
     pub(in crate::raft) fn is_only_voter(&self) -> bool {
         self.metrics().membership_config.membership().voter_ids().eq([self.identity.node])
     }
 
     /// Starts an election at once. The only voter need not wait for another leader's heartbeat.
     pub(in crate::raft) async fn lead_alone(&self) -> Result<(), Error> {
-        let elected = self.raft.trigger().elect(false).await;
-        elected.map_err(|err| Error::Raft(err.to_string()))
+        self.raft.trigger().elect(false).await.map_err(raft_error)
     }
 
     pub(in crate::raft) fn metrics(&self) -> Metrics {
@@ -311,14 +306,14 @@ impl Running {
         let (vote, applied) = (self.metrics().vote, self.machine.last_applied());
         // Entries that earlier leaders acknowledged precede a new leader's first entry. Until that is
         // applied, the leader is only as fresh as it was as a follower.
-        let own = contact::commit_known_to(&vote, applied.log_id);
-        let quorum_age = self.quorum_age().filter(|_| own.is_some());
+        let known_commit = contact::commit_known_to(&vote, applied.log_id);
+        let quorum_age = self.quorum_age().filter(|_| known_commit.is_some());
         quorum_age.or_else(|| self.contact.fresh_at(applied.index()).map(|at| at.elapsed()))
     }
 
     /// Time since a quorum last acknowledged any leader; `None` if not since the start.
     pub(in crate::raft) fn leaderless_for(&self) -> Option<Duration> {
-        self.quorum_age().or_else(|| self.contact.newest().map(|heard| heard.at.elapsed()))
+        self.quorum_age().or_else(|| self.contact.newest().map(|last| last.at.elapsed()))
     }
 
     /// Time since a quorum last acknowledged this replica as the leader; `None` if it is no leader.
@@ -371,8 +366,8 @@ impl Running {
         }
         // Close here, with a timeout. The last `Arc`'s drop would wait for a hung disk forever.
         let log = Arc::clone(&self.log);
-        let closed =
-            tokio::time::timeout(LOG_STOP_TIMEOUT, blocking::spawn_blocking(move || log.close()));
-        closed.await.map_or(Err(Error::CloseTimeout(LOG_STOP_TIMEOUT)), |_| Ok(()))
+        let closing = blocking::spawn_blocking(move || log.close());
+        let closed = tokio::time::timeout(LOG_STOP_TIMEOUT, closing).await;
+        closed.map_or(Err(Error::CloseTimeout(LOG_STOP_TIMEOUT)), |_| Ok(()))
     }
 }

@@ -63,12 +63,10 @@ pub(in crate::raft) enum Phase {
     /// Waiting for peers, which may rely on this disk.
     Discovering(Reason),
     /// Raft must not run, and peers must not rely on this disk. `confirmed`: when the reason last held.
-    Fenced {
-        reason: Reason,
-        confirmed: Instant,
-    },
+    Fenced { reason: Reason, confirmed: Instant },
     /// Starting Raft.
     Joining,
+    /// Raft is running.
     Running(Watchdog),
 }
 
@@ -155,9 +153,8 @@ impl NodeState {
     /// The stored lineage, updated from the log if this gateway may be ranked against others.
     pub(in crate::raft) fn lineage(&self) -> Lineage {
         let mut lineage = self.metadata.lineage.clone();
-        if let Some(persisted) =
-            self.persisted().filter(|_| !lineage.settled || self.has_new_join_list())
-        {
+        let may_be_ranked = !lineage.settled || self.has_new_join_list();
+        if let Some(persisted) = self.persisted().filter(|_| may_be_ranked) {
             lineage.settled |= persisted.was_clustered();
             lineage.name.clone_from(&self.identity.name);
             lineage.groups = persisted.groups;

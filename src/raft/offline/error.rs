@@ -16,9 +16,9 @@ pub(crate) enum Error {
     State { path: PathBuf, detail: String },
     /// The data directory already holds data.
     #[error(
-        "{} already holds data{whose}; use another directory, or --force to set it aside", path.display()
+        "{} already holds data{owner}; use another directory, or --force to set it aside", path.display()
     )]
-    Occupied { path: PathBuf, whose: String },
+    Occupied { path: PathBuf, owner: String },
     /// A running replica has locked the data directory.
     #[error("{} is in use by a running replica: stop the replica first", path.display())]
     InUse { path: PathBuf },

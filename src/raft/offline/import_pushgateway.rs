@@ -25,20 +25,20 @@ pub(super) fn read(path: &Path) -> Result<FileContents, Error> {
     let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
     // The Pushgateway accepted these groups, so the configured limits do not apply.
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
-    let past = persistence::read(&file, &rules).map_err(|err| unusable(err.to_string()))?;
-    for what in &past.left_out {
+    let contents = persistence::read(&file, &rules).map_err(|err| unusable(err.to_string()))?;
+    for what in &contents.left_out {
         tracing::warn!(file = %path.display(), detail = what, "skipped data that cannot be imported");
     }
-    Ok(past)
+    Ok(contents)
 }
 
 /// Builds the state by applying each imported change as one log entry.
-pub(super) fn initial_state(past: FileContents, identity: &Identity) -> InitialState {
+pub(super) fn initial_state(contents: FileContents, identity: &Identity) -> InitialState {
     let mut store = GroupStore::new(identity.cluster);
     // Push timestamps in the future are clamped to the current time.
     let now = Clock::System.now();
     let mut last = 0;
-    for ((at, change), index) in past.changes.into_iter().zip(1..) {
+    for ((at, change), index) in contents.changes.into_iter().zip(1..) {
         let at = at.min(now);
         if let Some(reason) = store.rejection_reason(at, &change) {
             tracing::warn!(err = reason, "skipped data that conflicts with other imported groups");

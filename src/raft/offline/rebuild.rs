@@ -8,6 +8,7 @@ use openraft::vote::RaftLeaderId as _;
 
 use crate::group::GroupStore;
 use crate::raft::error::Error as ReplicaError;
+use crate::raft::node::engine::raft_error;
 use crate::raft::recovery::data_dir;
 use crate::raft::runtime::random::random;
 use crate::raft::state::last_applied::LastApplied;
@@ -80,12 +81,9 @@ fn write(new: &DataDir, identity: &Identity, start: InitialState) -> Result<Stat
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
     let me = Member { name: identity.name.clone(), ..Member::default() };
-    let membership = Membership::new(
-        vec![BTreeSet::from([identity.node])],
-        BTreeMap::from([(identity.node, me)]),
-    );
+    let voters = vec![BTreeSet::from([identity.node])];
     let membership =
-        membership.map_err(|err| Error::Replica(ReplicaError::Raft(err.to_string())))?;
+        Membership::new(voters, BTreeMap::from([(identity.node, me)])).map_err(raft_error)?;
     let membership = StoredMembership::new(Some(applied), membership);
     let last_applied = LastApplied { log_id: Some(applied), membership };
     let snapshots = Snapshots::new(SnapshotDir::open(&new.snapshots())?, identity.cluster, None);
@@ -111,8 +109,7 @@ fn write(new: &DataDir, identity: &Identity, start: InitialState) -> Result<Stat
 
 /// Creates a log that starts after `applied`, with a vote in the unused term `term + 1`.
 fn create_log(new: &DataDir, identity: &Identity, applied: LogId, term: u64) -> Result<(), Error> {
-    let options = LogOptions::default();
-    let (log, _empty) = RaftLog::open(&new.raft_log(), &new.high_water(), options)?;
+    let (log, _empty) = RaftLog::open(&new.raft_log(), &new.high_water(), LogOptions::default())?;
     let (sender, results) = sync_channel(2);
     let done = || -> OnDurable {
         let sender = sender.clone();

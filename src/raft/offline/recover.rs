@@ -7,7 +7,6 @@ use crate::raft::error::Error as ReplicaError;
 use crate::raft::export::SnapshotExport;
 use crate::raft::log::store::known_committed;
 use crate::raft::recovery::content::{Checkpoint, DiskContent, repair_point};
-use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog};
@@ -48,8 +47,8 @@ impl OfflineReplica {
             return Err(nothing("belongs to a replica that never had a cluster: just start it"));
         }
         let content = DiskContent::read(&data_dir, &identity, LogOptions::default())?;
-        let repair_point = repair_point(&content.found, &content.checkpoint, path)?;
-        let lost_tail = content.found.lost_tail.is_some();
+        let repair_point = repair_point(&content.report, &content.checkpoint, path)?;
+        let lost_tail = content.report.lost_tail.is_some();
         let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
         let term = vote_term(&log)?;
@@ -68,7 +67,6 @@ impl OfflineReplica {
         Ok(OfflineReplica { data_dir, identity, summary, committed, term, machine, applied })
     }
 
-    /// A view of all groups.
     pub(super) fn view(&self) -> View {
         self.machine.view()
     }
@@ -100,11 +98,7 @@ impl OfflineReplica {
 
 pub(super) fn check_is_dir(path: &Path) -> Result<(), Error> {
     let why = "is not a data directory: no such directory";
-    if path.is_dir() {
-        Ok(())
-    } else {
-        Err(Error::NothingToRecover { path: path.to_path_buf(), why })
-    }
+    path.is_dir().then_some(()).ok_or_else(|| Error::NothingToRecover { path: path.into(), why })
 }
 
 fn unreadable(source: std::io::Error) -> Error {
@@ -118,8 +112,7 @@ fn vote_term(log: &RaftLog) -> Result<u64, Error> {
 
 fn apply_rest(machine: &Machine, log: &RaftLog) -> Result<(), Error> {
     let Some(last) = log.last_index() else { return Ok(()) };
-    let next_of = |last_applied: LastApplied| last_applied.index().map_or(0, |index| index + 1);
-    let mut next = next_of(machine.last_applied());
+    let mut next = machine.last_applied().index().map_or(0, |index| index + 1);
     while next <= last {
         let records = log.read(next..last + 1, READ_BYTES_MAX)?;
         let Some(newest) = records.last() else {

@@ -3,14 +3,14 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use crate::group::{GroupStore, Restore};
+use crate::group::Restore;
 use crate::persistence::FileContents;
 use crate::raft::state::last_applied::LastApplied;
 use crate::storage::{self, DataDir, Identity, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared};
 
 use super::error::Error;
 use super::file_kind::FileKind;
-use super::import_pushgateway;
+use super::import_pushgateway::{self, initial_state};
 use super::owner::ChownGuard;
 use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
 use super::summary::{NewReplica, StateSummary};
@@ -67,26 +67,18 @@ impl Source {
     pub(super) fn into_initial_state(self, identity: &Identity) -> Result<InitialState, Error> {
         let InspectedSnapshot { summary, file, last_applied, .. } = match self {
             Source::Snapshot(inspected) => *inspected,
-            Source::Pushgateway(past) => {
-                return Ok(import_pushgateway::initial_state(past, identity));
-            }
+            Source::Pushgateway(contents) => return Ok(initial_state(contents, identity)),
         };
         let state = |detail: String| Error::State { path: file.path.clone(), detail };
         let Some(applied) = last_applied.log_id else {
             return Err(state("it has no log position".to_owned()));
         };
-        let store: Result<GroupStore, _> =
-            read_items(&file, identity.cluster)?.finish_under_new_key();
+        let store = read_items(&file, identity.cluster)?.finish_under_new_key();
         let store = store.map_err(|err| state(err.to_string()))?;
         // The source cluster's replicas may return with their old disks.
         let sources = Some(summary.cluster.into_iter().collect());
-        Ok(InitialState {
-            store,
-            applied,
-            term: applied.leader_id.term,
-            sources,
-            replaces_sources: false,
-        })
+        let term = applied.leader_id.term;
+        Ok(InitialState { store, applied, term, sources, replaces_sources: false })
     }
 }
 
@@ -127,7 +119,7 @@ pub(crate) fn restore(
         Ok(Some(identity)) => clusters_of(&data_dir, identity)?,
         _ => Vec::new(),
     };
-    let old = old_content(found, path, force)?;
+    let old = existing_data(found, path, force)?;
     let identity = new_identity(name);
     let mut start = source.into_initial_state(&identity)?;
     // The other members of this directory's former cluster may return as well.
@@ -147,21 +139,22 @@ pub(crate) fn would_set_aside(path: &Path, force: bool) -> Result<bool, Error> {
     let _lock = lock_shared(path)?;
     let copy = TempCopy::create(path)?;
     let found = DataDir::lock(copy.path())?.identity();
-    Ok(old_content(found, path, force)? == ExistingData::SetAside)
+    Ok(existing_data(found, path, force)? == ExistingData::SetAside)
 }
 
-fn old_content(
+/// Decides what to do with existing data, given the result of reading the directory's identity.
+fn existing_data(
     found: Result<Option<Identity>, storage::Error>,
     path: &Path,
     force: bool,
 ) -> Result<ExistingData, Error> {
-    let whose = match found {
+    let owner = match found {
         Ok(None) => return Ok(ExistingData::None),
         _ if force => return Ok(ExistingData::SetAside),
         Ok(Some(identity)) => format!(" (of replica {})", identity.name),
         Err(_) => String::new(),
     };
-    Err(Error::Occupied { path: path.to_path_buf(), whose })
+    Err(Error::Occupied { path: path.to_path_buf(), owner })
 }
 
 /// Imports the Pushgateway's persistence file into the data directory at `path`. Returns `None`
@@ -207,6 +200,6 @@ pub(crate) fn import_persistence_file(
         return Ok(None);
     }
     let identity = new_identity(name);
-    let start = import_pushgateway::initial_state(import_pushgateway::read(file)?, &identity);
+    let start = initial_state(import_pushgateway::read(file)?, &identity);
     rebuild(&data_dir, ExistingData::None, identity, start).map(Some)
 }

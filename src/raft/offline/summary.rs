@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use crate::group::View;
 use crate::raft::state::last_applied::LastApplied;
+use crate::raft::types::Member;
 
 /// A summary of the state in a snapshot file or data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,32 +30,17 @@ pub(crate) struct MemberSummary {
 }
 
 impl StateSummary {
-    pub(super) fn new(
-        view: &View,
-        last_applied: &LastApplied,
-        cluster: Option<[u8; 16]>,
-    ) -> StateSummary {
+    pub(super) fn new(view: &View, last_applied: &LastApplied, cluster: Option<[u8; 16]>) -> Self {
         let membership = last_applied.membership.membership();
-        let voter = |id: u64| membership.voter_ids().any(|voter| voter == id);
-        let mut members: Vec<_> = membership
-            .nodes()
-            .map(|(id, member)| MemberSummary {
-                name: member.name.clone(),
-                id: *id,
-                address: member.address.clone(),
-                voter: voter(*id),
-            })
-            .collect();
+        let summarize = |(&id, member): (&u64, &Member)| {
+            let Member { name, address, .. } = member.clone();
+            MemberSummary { name, id, address, voter: membership.voter_ids().any(|it| it == id) }
+        };
+        let mut members: Vec<_> = membership.nodes().map(summarize).collect();
         members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
-        StateSummary {
-            cluster,
-            index: last_applied.index().unwrap_or(0),
-            term: last_applied.log_id.map_or(0, |id| id.leader_id.term),
-            members,
-            groups: view.group_count(),
-            series: view.series_count(),
-            digest: view.digest(),
-        }
+        let (index, term) = last_applied.index_and_term();
+        let (groups, series) = (view.group_count(), view.series_count());
+        StateSummary { cluster, index, term, members, groups, series, digest: view.digest() }
     }
 }
 

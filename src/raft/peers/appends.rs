@@ -5,18 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use openraft::errors::RPCError;
 use openraft::raft::StreamAppendError;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::raft::transport::{CallError, ResponseStream};
-use crate::raft::types::{AppendResult, Entry, Member, TypeConfig, convert, traces};
+use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;
 
 use super::followers::{Followers, Moment};
-use super::rpc_errors::{RpcErrorMapper, protocol_error};
+use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::snapshot_transfer;
 
 /// Timeout for an append, plus a transfer time by size. openraft itself would wait forever.
@@ -98,38 +97,35 @@ impl PendingAppends {
 pub(super) fn decode_with_timeout(
     responses: ResponseStream<v1::AppendResponse>,
     pending: Arc<PendingAppends>,
-    failures: RpcErrorMapper,
-) -> impl Stream<Item = Result<AppendResult, RPCError<TypeConfig>>> {
+    errors: RpcErrorMapper,
+) -> impl Stream<Item = RpcResult<AppendResult>> {
     stream::try_unfold(responses, move |mut responses| {
         let pending = Arc::clone(&pending);
         async move {
+            let to_rpc_error = errors.with_timeout(APPEND_TIMEOUT);
             let response = loop {
                 let deadline =
                     pending.deadline().unwrap_or_else(|| Instant::now() + APPEND_TIMEOUT);
                 match tokio::time::timeout_at(deadline, responses.next()).await {
                     Ok(response) => break response,
                     Err(_) if pending.deadline().is_some_and(|due| due <= Instant::now()) => {
-                        return Err(failures.with_timeout(APPEND_TIMEOUT)(CallError::Timeout));
+                        return Err(to_rpc_error(CallError::Timeout));
                     }
                     Err(_) => {}
                 }
             };
             let Some(response) = response else {
                 // Without an error, openraft would retry in a busy loop.
-                let lost = || CallError::Lost("the peer closed the stream".to_owned());
-                return match pending.deadline() {
-                    Some(_) => Err(failures.with_timeout(APPEND_TIMEOUT)(lost())),
-                    None => Ok(None),
-                };
+                let lost = || to_rpc_error(CallError::Lost("the peer closed the stream".into()));
+                return if pending.deadline().is_some() { Err(lost()) } else { Ok(None) };
             };
-            let response = response.map_err(failures.with_timeout(APPEND_TIMEOUT))?;
+            let response = response.map_err(to_rpc_error)?;
             let result =
                 convert::append_result_from_pb(&response).map_err(|err| protocol_error(&err))?;
             pending.record_response(&result);
             if pending.is_left_behind(&result) {
-                return Err(protocol_error(
-                    &"the follower lags too far behind and needs a snapshot",
-                ));
+                let why = "the follower lags too far behind and needs a snapshot";
+                return Err(protocol_error(&why));
             }
             Ok(Some((result, responses)))
         }

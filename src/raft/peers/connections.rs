@@ -83,9 +83,9 @@ impl PeerPool {
     /// The node's observed address. It is dropped once `address`, the one in the membership, changes.
     fn observed_address(&self, node: u64, address: &str) -> Option<String> {
         let mut all = self.observed.lock();
-        let met = all.get_mut(&node)?;
-        if met.instead_of.get_or_insert_with(|| address.to_owned()) == address {
-            return Some(met.address.clone());
+        let observed = all.get_mut(&node)?;
+        if observed.instead_of.get_or_insert_with(|| address.to_owned()) == address {
+            return Some(observed.address.clone());
         }
         all.remove(&node);
         None
@@ -99,9 +99,8 @@ impl PeerPool {
 
     /// Records the address that a node advertises.
     pub(in crate::raft) fn record_address(&self, node: u64, address: &str) {
-        self.observed
-            .lock()
-            .insert(node, ObservedAddress { address: address.to_owned(), instead_of: None });
+        let observed = ObservedAddress { address: address.to_owned(), instead_of: None };
+        self.observed.lock().insert(node, observed);
     }
 
     /// Returns the cached connection, or creates one.
@@ -116,11 +115,9 @@ impl PeerPool {
             open.clear();
         }
         let peer = self.transport.connect(address, lane);
-        let made = Instant::now();
-        open.insert(
-            key,
-            Connection { peer: Arc::clone(&peer), created_at: made, responded_at: made },
-        );
+        let now = Instant::now();
+        let connection = Connection { peer: Arc::clone(&peer), created_at: now, responded_at: now };
+        open.insert(key, connection);
         peer
     }
 

@@ -38,10 +38,8 @@ impl ElectionTracer {
 
     /// Ends the span with the election's outcome.
     async fn finish_span(self, span: Span, term: u64, metrics: MetricsReceiver) {
-        let elected = tokio::time::timeout(SPAN_DURATION_MAX, wait_for_leader(term, metrics))
-            .await
-            .ok()
-            .flatten();
+        let leader = wait_for_leader(term, metrics);
+        let elected = tokio::time::timeout(SPAN_DURATION_MAX, leader).await.ok().flatten();
         self.0.lock().1 = elected.as_ref().map(|elected| elected.current_term);
         let Some(elected) = elected else {
             span.set_number(key::TERM, term).set_text(key::OUTCOME, "undecided");

@@ -63,8 +63,7 @@ impl Followers {
     /// Time since a quorum last acknowledged this leader, as sent to followers in appends.
     pub(super) fn quorum_age_ms(&self, metrics: Option<&Metrics>) -> u32 {
         let at = metrics.and_then(|metrics| self.quorum_at(metrics));
-        let age = at.map(|at| u32::try_from(at.elapsed().as_millis()));
-        age.map_or(QUORUM_AGE_UNKNOWN, |age| age.unwrap_or(QUORUM_AGE_UNKNOWN))
+        at.and_then(|at| u32::try_from(at.elapsed().as_millis()).ok()).unwrap_or(QUORUM_AGE_UNKNOWN)
     }
 
     /// Records that the log is purged up to `index`, even if members lack some of those entries.

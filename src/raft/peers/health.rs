@@ -131,12 +131,12 @@ impl PeerTable {
     }
 
     /// Lower and upper bounds on a member's clock, extrapolated from its last response, when this
-    /// replica's shows `own`. `None` if the local clock has stepped since: the member's may have, too.
-    pub(super) fn clock_bounds(&self, node: u64, own: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
+    /// replica's shows `now`. `None` if the local clock has stepped since: the member's may have, too.
+    pub(super) fn clock_bounds(&self, node: u64, now: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
         let entries = self.lock();
         let Report { sent, at, response } = entries.members.get(&node)?.last.as_ref()?;
         let (reported, elapsed) = (UnixNanos(response.clock_nanos?), sent.at.elapsed());
-        let is_steady = distance(sent.wall_clock.plus(elapsed), own) <= CLOCK_TOLERANCE;
+        let is_steady = distance(sent.wall_clock.plus(elapsed), now) <= CLOCK_TOLERANCE;
         is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
     }
 

@@ -13,9 +13,7 @@ const NODES_MAX: usize = 1024;
 
 /// The highest incarnation seen of each node id.
 #[derive(Debug, Default)]
-pub(in crate::raft) struct Incarnations {
-    seen: Mutex<BTreeMap<u64, u64>>,
-}
+pub(in crate::raft) struct Incarnations(Mutex<BTreeMap<u64, u64>>);
 
 impl Incarnations {
     /// Records a caller's incarnation, and returns whether it is the highest. 0 (unset) is admitted.
@@ -24,24 +22,24 @@ impl Incarnations {
         if node == 0 || incarnation == 0 {
             return true;
         }
-        let mut seen = self.seen.lock();
-        if seen.len() >= NODES_MAX && !seen.contains_key(&node) {
+        let mut known = self.0.lock();
+        if known.len() >= NODES_MAX && !known.contains_key(&node) {
             // The next call from each member restores its entry.
-            seen.clear();
+            known.clear();
         }
-        let newest = seen.entry(node).or_insert(incarnation);
+        let newest = known.entry(node).or_insert(incarnation);
         *newest = (*newest).max(incarnation);
         *newest == incarnation
     }
 
     /// Forgets a process that has turned out to belong to a cloned cluster.
     pub(in crate::raft) fn forget(&self, node: u64, incarnation: u64) {
-        self.seen.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
+        self.0.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
     }
 
     /// The highest incarnation seen of a node, or 0 if none.
     pub(in crate::raft) fn highest(&self, node: u64) -> u64 {
-        self.seen.lock().get(&node).copied().unwrap_or(0)
+        self.0.lock().get(&node).copied().unwrap_or(0)
     }
 }
 
@@ -56,23 +54,23 @@ mod tests {
 
     #[test]
     fn only_the_highest_incarnation_is_admitted() {
-        let (first, seen) = (next(0, 7), Incarnations::default());
-        assert!(seen.admits(1, first) && seen.admits(1, first));
+        let (first, known) = (next(0, 7), Incarnations::default());
+        assert!(known.admits(1, first) && known.admits(1, first));
         // Both copies start from the same stored incarnation.
         let (one, other) = (next(first, 3), next(first, u64::MAX));
         assert!(first < one && one < other);
-        assert!(seen.admits(1, one) && !seen.admits(1, first));
-        assert!(seen.admits(1, other) && !seen.admits(1, one));
-        assert!(seen.admits(2, first), "each node has its own incarnations");
-        assert!(seen.admits(1, 0), "older versions send no incarnation");
+        assert!(known.admits(1, one) && !known.admits(1, first));
+        assert!(known.admits(1, other) && !known.admits(1, one));
+        assert!(known.admits(2, first), "each node has its own incarnations");
+        assert!(known.admits(1, 0), "older versions send no incarnation");
         assert!(
-            seen.admits(0, other) && seen.admits(0, one),
+            known.admits(0, other) && known.admits(0, one),
             "any replica forwards operator requests"
         );
-        assert_eq!((seen.highest(1), seen.highest(3)), (other, 0));
-        seen.forget(1, one);
-        assert!(!seen.admits(1, one));
-        seen.forget(1, other);
-        assert!(seen.admits(1, one) && seen.highest(2) == first);
+        assert_eq!((known.highest(1), known.highest(3)), (other, 0));
+        known.forget(1, one);
+        assert!(!known.admits(1, one));
+        known.forget(1, other);
+        assert!(known.admits(1, one) && known.highest(2) == first);
     }
 }

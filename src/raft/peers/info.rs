@@ -62,7 +62,7 @@ pub(in crate::raft) struct PeerInfo {
     /// Whether it holds part of its cluster's log.
     pub(in crate::raft) initialized: bool,
     /// Whether it has stored a cluster id, so that a cluster may know its node id.
-    pub(in crate::raft) adopted: bool,
+    pub(in crate::raft) has_cluster_id: bool,
     /// Whether it belongs to a cluster and is still reading its disk.
     pub(in crate::raft) is_loading: bool,
     /// Whether it is fenced or its disk is corrupt, so that peers must not rely on its data.
@@ -93,7 +93,7 @@ pub(in crate::raft) struct PeerInfo {
     /// The highest index that it knows to be durable on this replica.
     pub(in crate::raft) known_index: u64,
     /// The highest incarnation of this replica's node that it has seen.
-    pub(in crate::raft) incarnation_met: u64,
+    pub(in crate::raft) known_incarnation: u64,
     /// Whether its log and this replica's have different committed entries at one index.
     pub(in crate::raft) contradicts: bool,
 }
@@ -102,8 +102,8 @@ impl PeerInfo {
     /// Decodes a probe response. `me` is the replica that received it.
     pub(in crate::raft) fn from_pb(
         pb: &v1::IdentifyResponse,
-        me: &PeerInfo,
-    ) -> Result<PeerInfo, CallError> {
+        me: &Self,
+    ) -> Result<Self, CallError> {
         let cluster = match pb.cluster_id.as_ref() {
             [] => NO_CLUSTER,
             id => id.try_into().map_err(|_| CallError::Failed("malformed cluster id".into()))?,
@@ -117,16 +117,13 @@ impl PeerInfo {
         // Older versions lack some fields, so infer them from the others.
         let is_unread = !pb.initialized && pb.incarnation == 0 && !is_fenced;
         let is_older = claim.served.is_none();
+        let (name, address) = (pb.name.clone(), pb.address.clone());
         Ok(PeerInfo {
             contact: Contact::Called,
             reached_at: pb.address.clone(),
             node: pb.node_id,
             process: pb.process,
-            member: Member {
-                name: pb.name.clone(),
-                address: pb.address.clone(),
-                ..Member::default()
-            },
+            member: Member { name, address, ..Member::default() },
             label: pb.label.clone(),
             expect: pb.bootstrap_expect as usize,
             cluster,
@@ -135,7 +132,7 @@ impl PeerInfo {
             unserved_since: pb.unserved_since,
             membership,
             initialized: pb.initialized,
-            adopted: pb.adopted,
+            has_cluster_id: pb.adopted,
             is_loading: cluster != NO_CLUSTER && (pb.loading || is_unread),
             is_fenced,
             is_provisional: pb.provisional || is_older && (!lineage.settled || lineage.unserved),
@@ -153,7 +150,7 @@ impl PeerInfo {
             lists_me: pb.listed.contains(&me.process)
                 || cluster_ids(&pb.rivals).contains(&me.cluster),
             known_index: pb.known_index,
-            incarnation_met: pb.incarnation_met,
+            known_incarnation: pb.incarnation_met,
             contradicts: pb.contradicts,
         })
     }
@@ -186,9 +183,8 @@ impl PeerInfo {
         let is_replaced = self.address_of(source.node).is_some_and(|at| {
             at != source.member.address && !source.moves.contains(&stable_hash([at]))
         });
-        self.history
-            .continues(&source.history)
-            .filter(|_| moved.count() * 2 > voters.len() && is_replaced)
+        let index = self.history.continues(&source.history)?;
+        (moved.count() * 2 > voters.len() && is_replaced).then_some(index)
     }
 
     /// Whether the advertised address differs from the one in the replica's own membership.
@@ -231,7 +227,7 @@ impl PeerInfo {
     }
 
     /// The identity of this replica, as used in fences and messages.
-    pub(in crate::raft) fn party(&self) -> ReplicaRef {
+    pub(in crate::raft) fn to_ref(&self) -> ReplicaRef {
         let Member { name, address, .. } = self.member.clone();
         ReplicaRef { cluster: self.cluster, name, address, label: self.label.clone() }
     }
@@ -248,9 +244,7 @@ pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Optio
 
 /// Older versions fence themselves if `replaces` has their cluster, so a copy uses `copy_of`.
 pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
-    let bytes = |cluster_ids: &[[u8; 16]]| {
-        cluster_ids.iter().map(|id| Bytes::copy_from_slice(id)).collect()
-    };
+    let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
     let (sources, none) = (bytes(&lineage.sources), Vec::new());
     let (replaces, copy_of) =
         if lineage.replaces_sources { (sources, none) } else { (none, sources) };

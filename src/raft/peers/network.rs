@@ -1,6 +1,5 @@
 //! The openraft network implementation.
 
-use std::future::Future;
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -10,7 +9,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::alias::{SnapshotOf, VoteOf, WatchReceiverOf};
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
+use openraft::errors::{ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, RPCTypes};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
@@ -29,51 +28,32 @@ use super::appends::{PendingAppends, decode_with_timeout, start_replication_span
 use super::connections::PeerPool;
 use super::elections::ElectionTracer;
 use super::followers::Followers;
-use super::rpc_errors::{RpcErrorMapper, protocol_error};
+use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::snapshot_transfer;
 
 /// Timeout for opening an append stream, which takes one round trip, or two on a new connection.
 /// openraft's own timeout is less than one heartbeat interval.
 const APPEND_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The metrics of the Raft instance that uses this network. Set once Raft has started.
-type SharedMetrics = Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>;
 
 /// Creates openraft's connections to peers.
+#[derive(Clone)]
 pub(in crate::raft) struct Network {
     pub(in crate::raft) me: u64,
     peers: Arc<PeerPool>,
-    pub(in crate::raft) metrics: SharedMetrics,
+    /// The metrics of the Raft instance that uses this network. Set once Raft has started.
+    pub(in crate::raft) metrics: Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>,
     followers: Arc<Followers>,
     elections: ElectionTracer,
 }
 
 impl Network {
-    pub(in crate::raft) fn new(
-        me: u64,
-        peers: &Arc<PeerPool>,
-        followers: &Arc<Followers>,
-    ) -> Network {
+    pub(in crate::raft) fn new(me: u64, peers: &Arc<PeerPool>, followers: &Arc<Followers>) -> Self {
         let (peers, followers) = (Arc::clone(peers), Arc::clone(followers));
-        Network {
-            me,
-            peers,
-            metrics: Arc::default(),
-            followers,
-            elections: ElectionTracer::default(),
-        }
+        Self { me, peers, metrics: Arc::default(), followers, elections: ElectionTracer::default() }
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
-        Connection {
-            me: self.me,
-            peers: Arc::clone(&self.peers),
-            metrics: Arc::clone(&self.metrics),
-            followers: Arc::clone(&self.followers),
-            target,
-            elections: self.elections.clone(),
-            member: Arc::new(member.clone()),
-            lane,
-        }
+        Connection { network: self.clone(), target, member: Arc::new(member.clone()), lane }
     }
 }
 
@@ -95,11 +75,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
 /// One of openraft's connections to a peer.
 pub(in crate::raft) struct Connection {
-    me: u64,
-    peers: Arc<PeerPool>,
-    metrics: SharedMetrics,
-    followers: Arc<Followers>,
-    elections: ElectionTracer,
+    network: Network,
     target: u64,
     /// The target's name and address when openraft created the connection.
     member: Arc<Member>,
@@ -114,34 +90,32 @@ impl Connection {
         lane: Lane,
         send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
-        let address = self.metrics.get().and_then(|metrics| {
+        let address = self.network.metrics.get().and_then(|metrics| {
             let metrics = metrics.borrow_watched();
             let member = metrics.membership_config.membership().get_node(&self.target)?;
             Some(member.address.clone())
         });
         let address = address.as_ref().unwrap_or(&self.member.address);
-        self.peers.request_node(self.target, address, lane, send).await
+        self.network.peers.request_node(self.target, address, lane, send).await
     }
 
     fn call(&self, timeout: Duration) -> Call {
-        self.peers.call(self.target, timeout)
+        self.network.peers.call(self.target, timeout)
     }
 
     fn error_mapper(&self, action: RPCTypes) -> RpcErrorMapper {
-        RpcErrorMapper { me: self.me, target: self.target, action }
+        RpcErrorMapper { me: self.network.me, target: self.target, action }
     }
-}
 
-impl Connection {
     async fn request_vote(
         &self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
         pre_vote: bool,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> RpcResult<VoteResponse<TypeConfig>> {
         let term = request.vote.leader_id.term;
-        let election =
-            self.metrics.get().map(|metrics| self.elections.context_for_term(term, metrics));
+        let Network { metrics, elections, .. } = &self.network;
+        let election = metrics.get().map(|metrics| elections.context_for_term(term, metrics));
         let name = if pre_vote { "request pre-vote" } else { "request vote" };
         let span = election.unwrap_or_default().rpc_client(name, "Vote").fail_on_drop("timed out");
         self.member.describe(span.set_number(key::TERM, term));
@@ -153,10 +127,8 @@ impl Connection {
         if let Ok(response) = &response {
             span.set_text(key::OUTCOME, if response.granted { "granted" } else { "denied" });
         }
-        let response = span
-            .disarm()
-            .end(response)
-            .map_err(self.error_mapper(RPCTypes::Vote).with_timeout(timeout))?;
+        let to_rpc_error = self.error_mapper(RPCTypes::Vote).with_timeout(timeout);
+        let response = span.disarm().end(response).map_err(to_rpc_error)?;
         convert::vote_reply_from_pb(&response).map_err(|err| protocol_error(&err))
     }
 }
@@ -168,9 +140,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let one = stream::iter([request]);
-        let mut responses = self.stream_append(one, option).await?;
+    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+        let mut responses = self.stream_append(stream::iter([request]), option).await?;
         match responses.next().await {
             Some(response) => response.map(AppendEntriesResponse::from),
             None => Err(protocol_error(&io::Error::from(io::ErrorKind::UnexpectedEof))),
@@ -181,22 +152,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         mut input: S,
         _option: RPCOption,
-    ) -> BoxFuture<
-        '_,
-        Result<BoxStream<'_, Result<AppendResult, RPCError<TypeConfig>>>, RPCError<TypeConfig>>,
-    >
+    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         let responses = stream::once(async move {
-            type Results = BoxStream<'static, Result<AppendResult, RPCError<TypeConfig>>>;
             // openraft's backoff is in this await. Connecting before it would spin on a dead peer.
             let Some(first) = input.next().await else {
-                return Ok::<Results, RPCError<TypeConfig>>(stream::empty().boxed());
+                return RpcResult::Ok(stream::empty().boxed());
             };
-            let failures = self.error_mapper(RPCTypes::AppendEntries);
-            let pending = Arc::new(PendingAppends::new(self.target, &self.followers));
-            let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.metrics));
+            let errors = self.error_mapper(RPCTypes::AppendEntries);
+            let pending = Arc::new(PendingAppends::new(self.target, &self.network.followers));
+            let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.network.metrics));
             let member = Arc::clone(&self.member);
             let requests = stream::iter([first]).chain(input).map(move |request| {
                 let quorum_age_ms = {
@@ -212,8 +179,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             });
             let (call, requests) = (self.call(APPEND_OPEN_TIMEOUT), requests.boxed());
             let responses = self.request(self.lane, |peer| peer.append(call, requests)).await;
-            let responses = responses.map_err(failures.with_timeout(APPEND_OPEN_TIMEOUT))?;
-            Ok(decode_with_timeout(responses, pending, failures).boxed())
+            let responses = responses.map_err(errors.with_timeout(APPEND_OPEN_TIMEOUT))?;
+            Ok(decode_with_timeout(responses, pending, errors).boxed())
         });
         Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }
@@ -222,7 +189,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> RpcResult<VoteResponse<TypeConfig>> {
         self.request_vote(request, option, false).await
     }
 
@@ -230,7 +197,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> RpcResult<VoteResponse<TypeConfig>> {
         self.request_vote(request, option, true).await
     }
 
@@ -241,14 +208,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        // Larger snapshots get more time.
-        let timeout = option.hard_ttl() + snapshot_transfer::transfer_time(snapshot.snapshot.bytes);
-        let chunks = snapshot_transfer::chunks(vote, &snapshot.snapshot);
-        let call = self.call(timeout);
-        let (span, file) =
-            (Span::always_sampled("send snapshot").fail_on_drop("cancelled"), &snapshot.snapshot);
-        self.member
-            .describe(span.set_log_id(file.index, file.term).set_number(key::BYTES, file.bytes));
+        let file = &snapshot.snapshot;
+        let timeout = option.hard_ttl() + snapshot_transfer::transfer_time(file.bytes);
+        let (chunks, call) = (snapshot_transfer::chunks(vote, file), self.call(timeout));
+        let span = Span::always_sampled("send snapshot").fail_on_drop("cancelled");
+        span.set_log_id(file.index, file.term).set_number(key::BYTES, file.bytes);
+        self.member.describe(&span);
         let sending = self.request(Lane::Snapshot, |peer| peer.install_snapshot(call, chunks));
         let response = tokio::select! {
             biased;
@@ -266,7 +231,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
         let timeout = option.soft_ttl();
         let (call, pb) = (self.call(timeout), convert::transfer_to_pb(&request));
         let response = self.request(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;

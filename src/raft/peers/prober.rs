@@ -74,13 +74,13 @@ impl Prober {
         table: Arc<PeerTable>,
         join: Vec<String>,
     ) -> Prober {
-        let (learned, answered, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Prober { transport, table, join, learned, responders: answered, resolved, resolving: None }
+        let (learned, responders, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
+        Prober { transport, table, join, learned, responders, resolved, resolving: None }
     }
 
     /// Adds to later rounds the addresses that a cluster's replicas advertise or have for members.
     pub(in crate::raft) fn learn_addresses(&mut self, round: &ProbeRound, cluster: [u8; 16]) {
-        let peers = round.of_cluster(cluster);
+        let peers = round.in_cluster(cluster);
         let advertised = peers.clone().map(|peer| peer.member.address.clone());
         let known = peers.flat_map(|peer| addresses_in(&peer.membership));
         let known: BTreeSet<String> = known.chain(advertised).collect();
@@ -92,10 +92,10 @@ impl Prober {
     /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
     pub(in crate::raft) async fn probe(&mut self, probe: Probe<'_>) -> ProbeRound {
         self.table.set_local(&probe.me);
-        self.resolve(&probe).await;
+        self.refresh_targets(&probe).await;
         let sample = probe.me.committed.filter(|_| probe.is_full);
         let (applied_index, digest) =
-            probe.raft.as_ref().map(|live| live.machine.digest()).unwrap_or_default();
+            probe.raft.as_ref().map(|raft| raft.machine.digest()).unwrap_or_default();
         let request = v1::IdentifyRequest {
             sees: probe.sender.sees.clone(),
             committed: sample.map(|sample| convert::log_id_to_pb(&sample.id)),
@@ -118,7 +118,7 @@ impl Prober {
     }
 
     /// Refreshes the resolved non-member targets, in the background while Raft runs.
-    async fn resolve(&mut self, probe: &Probe<'_>) {
+    async fn refresh_targets(&mut self, probe: &Probe<'_>) {
         let mut names: BTreeSet<String> = self.learned.clone();
         if probe.raft.is_none() {
             names.extend(addresses_in(&probe.me.membership));
@@ -147,19 +147,18 @@ impl Prober {
         probe: &Probe<'_>,
         request: &v1::IdentifyRequest,
     ) -> Vec<ProbeResult> {
-        let Some(live) = &probe.raft else { return Vec::new() };
-        let others = probe.me.membership.nodes().filter(|(id, _)| **id != probe.me.node);
+        let Some(raft) = &probe.raft else { return Vec::new() };
         self.table.retain_members(&probe.me.membership);
-        let sent = ProbeTime { at: Instant::now(), wall_clock: live.clock.now() };
+        let sent = ProbeTime { at: Instant::now(), wall_clock: raft.clock.now() };
         let me = Arc::new(probe.me.clone());
-        let others: Vec<_> = others.collect();
+        let others: Vec<_> = me.membership.nodes().filter(|(id, _)| **id != me.node).collect();
         let calls =
-            others.iter().map(|(id, it)| probe_member(live, &me, **id, &it.address, request));
+            others.iter().map(|(id, it)| probe_member(raft, &me, **id, &it.address, request));
         // Record all at once, so that the agreed time never rests on only the faster clocks.
         let responses = others.iter().zip(join_all(calls).await);
         let results = responses.map(|((id, member), (peer, response))| {
             let failure = response.as_ref().err().cloned();
-            self.table.record_member(**id, &member.name, sent, response, live.committed);
+            self.table.record_member(**id, &member.name, sent, response, raft.committed);
             let (name, address) = (member.address.clone(), member.address.clone());
             let result = peer.ok_or_else(|| Cause::Call(failure.unwrap_or(CallError::Timeout)));
             ProbeResult { is_listed: self.join.contains(&name), name, address, result }
@@ -210,9 +209,9 @@ impl Prober {
     ) -> Result<v1::IdentifyResponse, CallError> {
         let PeerInfo { node: from, incarnation, process, .. } = probe.me;
         let route = Route { from, incarnation, process, ..Route::default() };
-        if let Some(live) = &probe.raft {
+        if let Some(raft) = &probe.raft {
             let call = Call { route, timeout: PROBE_TIMEOUT };
-            let pool = live.connections;
+            let pool = raft.connections;
             return pool.request(socket, Lane::Control, |peer| peer.identify(call, request)).await;
         }
         let call = Call { route, timeout: ROUND_TRIP_TIMEOUT * self.transport.first_round_trips() };
@@ -229,20 +228,18 @@ impl Prober {
             peer.reached_at.clone_from(address);
             self.table.record_peer(peer.clone());
             let by_source = || source.as_ref().and_then(|source| peer.mismatch(source));
-            match peer
-                .mismatch(&round.me)
-                .or_else(|| by_source().filter(|it| *it == Mismatch::Cloned))
-            {
+            let cloned = || by_source().filter(|it| *it == Mismatch::Cloned);
+            match peer.mismatch(&round.me).or_else(cloned) {
                 Some(mismatch @ (Mismatch::Label | Mismatch::Cloned)) => {
                     round.clones.extend((mismatch == Mismatch::Cloned).then(|| peer.clone()));
-                    *result = Err(Cause::Foreign(peer.party(), mismatch));
+                    *result = Err(Cause::Foreign(peer.to_ref(), mismatch));
                 }
                 Some(Mismatch::ClusterId) | None => peers.push(peer.clone()),
             }
         }
-        let spare = optional_addresses(&self.resolved, &peers);
+        let optional = optional_addresses(&self.resolved, &peers);
         for ProbeResult { name, address, is_listed, result } in results {
-            if let Some(cause) = result.err().filter(|_| !spare.contains(&*address)) {
+            if let Some(cause) = result.err().filter(|_| !optional.contains(&*address)) {
                 round.silent.push(SilentAddress { name, address, is_listed, cause });
             }
         }
@@ -255,14 +252,14 @@ impl Prober {
 /// Probes one member. Returns the replica that responded, and the response if that is the expected
 /// member. The response's `agrees` is set if either side could compare the two states.
 async fn probe_member(
-    live: &RaftParts<'_>,
+    raft: &RaftParts<'_>,
     me: &Arc<PeerInfo>,
     id: u64,
     address: &str,
     request: &v1::IdentifyRequest,
 ) -> (Option<PeerInfo>, Result<v1::IdentifyResponse, CallError>) {
-    let (call, found) = (live.connections.call(id, PROBE_TIMEOUT), Arc::new(OnceLock::new()));
-    let call_result = live.connections.request_node(id, address, Lane::Control, |peer| {
+    let (call, found) = (raft.connections.call(id, PROBE_TIMEOUT), Arc::new(OnceLock::new()));
+    let call_result = raft.connections.request_node(id, address, Lane::Control, |peer| {
         let response = peer.identify(call, request.clone());
         let (me, found) = (Arc::clone(me), Arc::clone(&found));
         // An error here closes the connection, so that the member's name is resolved again.
@@ -278,7 +275,7 @@ async fn probe_member(
         checked.boxed()
     });
     let response = call_result.await.map(|response| {
-        let agrees = live.machine.agrees(response.applied_index, &response.digest);
+        let agrees = raft.machine.agrees(response.applied_index, &response.digest);
         let agrees = agrees.or(response.agrees).filter(|_| *response.cluster_id == me.cluster);
         v1::IdentifyResponse { agrees, ..response }
     });

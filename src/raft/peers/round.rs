@@ -87,16 +87,17 @@ impl ProbeRound {
         }
     }
 
-    pub(in crate::raft) fn of_cluster(
+    /// The peers that belong to the cluster with this id.
+    pub(in crate::raft) fn in_cluster(
         &self,
-        cluster: [u8; 16],
+        id: [u8; 16],
     ) -> impl Iterator<Item = &PeerInfo> + Clone {
-        self.peers.values().filter(move |peer| peer.cluster == cluster)
+        self.peers.values().filter(move |peer| peer.cluster == id)
     }
 
     /// This cluster's peers that responded, and thereby reported what they know about this replica.
     pub(in crate::raft) fn responding_members(&self) -> impl Iterator<Item = &PeerInfo> + Clone {
-        self.of_cluster(self.me.cluster).filter(|peer| peer.contact > Contact::Called)
+        self.in_cluster(self.me.cluster).filter(|peer| peer.contact > Contact::Called)
     }
 
     /// The peers at the addresses from `--cluster.join`.

@@ -10,6 +10,8 @@ use openraft::network::RPCTypes;
 use crate::raft::transport::CallError;
 use crate::raft::types::TypeConfig;
 
+pub(super) type RpcResult<T> = Result<T, RPCError<TypeConfig>>;
+
 /// Converts the failed calls of one RPC type and target to openraft errors.
 #[derive(Clone, Copy)]
 pub(super) struct RpcErrorMapper {
@@ -24,18 +26,14 @@ impl RpcErrorMapper {
         self,
         timeout: Duration,
     ) -> impl Fn(CallError) -> RPCError<TypeConfig> {
+        let RpcErrorMapper { me: id, target, action } = self;
         move |err| match err {
             // A rejection lasts until the peer changes, so back off as if it were unreachable.
             CallError::Unreachable(_) | CallError::Lost(_) | CallError::Refused(_) => {
                 RPCError::Unreachable(Unreachable::new(&AnyError::error(err)))
             }
-            CallError::Timeout => RPCError::Timeout(Timeout {
-                action: self.action,
-                id: self.me,
-                target: self.target,
-                timeout,
-            }),
-            CallError::Failed(_) => RPCError::Network(NetworkError::new(&AnyError::error(err))),
+            CallError::Timeout => RPCError::Timeout(Timeout { action, id, target, timeout }),
+            CallError::Failed(_) => protocol_error(&err),
         }
     }
 }

@@ -26,7 +26,7 @@ pub(in crate::raft) fn transfer_time(bytes: u64) -> Duration {
 
 /// Streams a snapshot file. A read error ends the stream early, which the receiver detects.
 pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::SnapshotChunk> {
-    let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
+    let (sender, mut receiver) = mpsc::channel(CHUNKS_AHEAD);
     let file = SnapshotData::clone(file);
     let header = v1::SnapshotHeader { vote: Some(convert::vote_to_pb(&vote)), bytes: file.bytes };
     // The task ends at the end of the file, on an error, or when the receiver is dropped.
@@ -35,10 +35,7 @@ pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::Snaps
             tracing::warn!(path = %file.path.display(), err = %err, "cannot send a snapshot");
         }
     });
-    stream::unfold(receiver, |mut receiver| async move {
-        receiver.recv().await.map(|chunk| (chunk, receiver))
-    })
-    .boxed()
+    stream::poll_fn(move |cx| receiver.poll_recv(cx)).boxed()
 }
 
 async fn read_chunks(
@@ -77,10 +74,7 @@ pub(in crate::raft) async fn receive(
 ) -> Result<(Vote, SnapshotData), CallError> {
     let failed = |err: &dyn std::fmt::Display| CallError::Failed(format!("snapshot: {err}"));
     let mut next = chunks.next().await;
-    let header = match &next {
-        Some(Ok(chunk)) => chunk.header,
-        _ => None,
-    };
+    let header = next.as_ref().and_then(|chunk| chunk.as_ref().ok()?.header);
     let header = header.ok_or_else(|| failed(&"the first chunk has no header"))?;
     let vote = header.vote.as_ref().map(convert::vote_from_pb);
     let vote = vote.ok_or_else(|| failed(&"the header has no vote"))?;

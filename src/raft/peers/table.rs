@@ -184,18 +184,15 @@ impl PeerTable {
                 *slot = known;
             }
         }
-        latest.values().filter_map(|known| Some((known.info.party(), known.mismatch?))).collect()
+        latest.values().filter_map(|known| Some((known.info.to_ref(), known.mismatch?))).collect()
     }
 
     /// The recently seen, initialized and unfenced peers of this replica's cluster.
     pub(in crate::raft) fn cluster_peers(&self) -> Vec<PeerInfo> {
         let entries = self.lock();
-        let recent = entries.processes.values().filter(|known| {
-            let is_of_cluster =
-                known.mismatch.is_none() && known.info.initialized && !known.info.is_fenced;
-            is_of_cluster
-                && known.info.node != entries.local.node
-                && known.last_seen.elapsed() < CALL_WAIT
+        let recent = entries.processes.values().filter(|Process { info, last_seen, mismatch }| {
+            let is_usable = mismatch.is_none() && info.initialized && !info.is_fenced;
+            is_usable && info.node != entries.local.node && last_seen.elapsed() < CALL_WAIT
         });
         recent.map(|known| known.info.clone()).collect()
     }

@@ -33,30 +33,27 @@ impl AgreedTime {
     /// The lower and upper median of the clocks, which differ only for an even count; `None` if too
     /// few are known. A median within `CLOCK_TOLERANCE` of the local time is replaced by that time.
     pub(in crate::raft) fn medians(&self) -> Option<(UnixNanos, UnixNanos)> {
-        let own = self.clock.now();
-        let clocks = self.clocks(own, |(_, latest)| latest);
+        let now = self.clock.now();
+        let clocks = self.clocks(now, |(_, latest)| latest);
         let mut known: Vec<_> = clocks.iter().flatten().copied().collect();
         if known.len() <= clocks.len() / 2 {
             return None;
         }
         known.sort_unstable();
-        let median = |at: usize| {
-            known
-                .get(at)
-                .map(|time| if distance(*time, own) > CLOCK_TOLERANCE { *time } else { own })
-        };
+        let prefer_local = |time| if distance(time, now) > CLOCK_TOLERANCE { time } else { now };
+        let median = |at: usize| known.get(at).copied().map(prefer_local);
         median((known.len() - 1) / 2).zip(median(known.len() / 2))
     }
 
     /// Each voter's clock, if known. `bound` picks the lower or upper estimate.
     fn clocks(
         &self,
-        own: UnixNanos,
+        now: UnixNanos,
         bound: fn((UnixNanos, UnixNanos)) -> UnixNanos,
     ) -> Vec<Option<UnixNanos>> {
         let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
         let clock = |id| {
-            if id == self.me { Some(own) } else { self.peer_table.clock_bounds(id, own).map(bound) }
+            if id == self.me { Some(now) } else { self.peer_table.clock_bounds(id, now).map(bound) }
         };
         members.membership().voter_ids().map(clock).collect()
     }

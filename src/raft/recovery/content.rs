@@ -29,7 +29,8 @@ pub(in crate::raft) struct Checkpoint {
 /// The verified content of a data directory.
 pub(in crate::raft) struct DiskContent {
     pub(in crate::raft) log: RaftLog,
-    pub(in crate::raft) found: storage::Recovered,
+    /// What opening the log detected, such as corrupt entries.
+    pub(in crate::raft) report: storage::Recovered,
     /// The newest usable checkpoint.
     pub(in crate::raft) checkpoint: Checkpoint,
     /// The index up to which the log is purged.
@@ -37,6 +38,7 @@ pub(in crate::raft) struct DiskContent {
     pub(super) db: Option<StateDb>,
     pub(super) snapshots: SnapshotDir,
     pub(super) newest: Option<storage::SnapshotFile>,
+    /// The errors of the snapshots that were skipped.
     pub(super) unusable: Vec<storage::Error>,
 }
 
@@ -56,9 +58,9 @@ impl DiskContent {
         let without_state = log_options.manual_writer.is_some();
         #[cfg(not(test))]
         let without_state = false;
-        let (log, found) =
+        let (log, report) =
             RaftLog::open(&data_dir.raft_log(), &data_dir.high_water(), log_options)?;
-        if found.mark_slot_corrupt {
+        if report.mark_slot_corrupt {
             tracing::warn!(
                 "one copy of the high-water mark is corrupt (power failure?); using the other"
             );
@@ -68,28 +70,21 @@ impl DiskContent {
         let (db, loaded) =
             if without_state { (None, None) } else { load_state(data_dir, hash_key)? };
         let purged = log.purged_marker().map(|bytes| decode_purged(&bytes)).transpose()?;
+        let needed = purged.max(newest.as_ref().map(|file| file.index));
         let (checkpoint, db) = match (loaded, &newest) {
-            (Some(checkpoint), newest)
-                if checkpoint.last_applied.index()
-                    >= purged.max(newest.as_ref().map(|file| file.index)) =>
-            {
-                (checkpoint, db)
-            }
+            (Some(checkpoint), _) if checkpoint.last_applied.index() >= needed => (checkpoint, db),
             // The database does not hold the recovered state, so it is rebuilt.
             (_, Some(file)) => (from_snapshot(file, hash_key)?, None),
             // No checkpoint yet: both the state and the database are empty.
-            (_, None) => (
-                Checkpoint {
-                    store: GroupStore::new(hash_key),
-                    last_applied: LastApplied::default(),
-                },
-                db,
-            ),
+            (_, None) => {
+                let store = GroupStore::new(hash_key);
+                (Checkpoint { store, last_applied: LastApplied::default() }, db)
+            }
         };
         if checkpoint.last_applied.index() < purged {
             return Err(checkpoint_too_old(data_dir.path(), &checkpoint, purged));
         }
-        Ok(DiskContent { log, found, checkpoint, purged, db, snapshots, newest, unusable })
+        Ok(DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable })
     }
 }
 
@@ -148,33 +143,31 @@ fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
 /// For a corrupt or truncated log, returns the checkpoint's log id, from which the log can restart.
 /// Fails if the checkpoint does not cover all affected entries. `None` if the log is intact.
 pub(in crate::raft) fn repair_point(
-    found: &storage::Recovered,
+    report: &storage::Recovered,
     checkpoint: &Checkpoint,
     path: &Path,
 ) -> Result<Option<LogId>, Error> {
-    let needed = [
-        found.corruption.as_ref().map(|CorruptEntries { last, .. }| *last),
-        found.lost_tail.as_ref().map(|LostTail { mark_next, .. }| mark_next.saturating_sub(1)),
-    ];
-    let Some(needed) = needed.into_iter().flatten().max() else { return Ok(None) };
+    let corrupt = report.corruption.as_ref().map(|entries| entries.last);
+    let lost = report.lost_tail.as_ref().map(|tail| tail.mark_next.saturating_sub(1));
+    let Some(needed) = corrupt.max(lost) else { return Ok(None) };
     let covered = checkpoint.last_applied.log_id.filter(|applied| applied.index >= needed);
     covered.map(Some).ok_or_else(|| {
         Error::Untrusted(format!(
             "{}; the state reaches entry {} only, so acknowledged pushes would be lost: restore \
              {} from a backup, or {START_EMPTY}",
-            describe_corruption(found),
+            describe_corruption(report),
             checkpoint.last_applied.index().unwrap_or(0),
             path.display(),
         ))
     })
 }
 
-pub(super) fn describe_corruption(found: &storage::Recovered) -> String {
+pub(super) fn describe_corruption(report: &storage::Recovered) -> String {
     let mut parts = Vec::new();
-    if let Some(CorruptEntries { first, last, detail }) = &found.corruption {
+    if let Some(CorruptEntries { first, last, detail }) = &report.corruption {
         parts.push(format!("the raft log is corrupt at entries {first} to {last}: {detail}"));
     }
-    if let Some(LostTail { mark_next, next, batches }) = &found.lost_tail {
+    if let Some(LostTail { mark_next, next, batches }) = &report.lost_tail {
         parts.push(format!(
             "the raft log is truncated: it ends before entry {next}, but entries up to {} and \
              {batches} more writes had been durable",

@@ -24,12 +24,12 @@ pub(crate) struct Options {
 /// Locks the data directory for this process, and returns it with the replica's identity.
 pub(in crate::raft) fn lock(options: &Options) -> Result<(Arc<DataDir>, Identity), Error> {
     let data_dir = Arc::new(DataDir::lock(&options.path)?);
-    let identity = identity(&data_dir, &options.name)?;
+    let identity = read_or_create_identity(&data_dir, &options.name)?;
     data_dir.remove_staging()?;
     Ok((data_dir, identity))
 }
 
-fn identity(data_dir: &DataDir, name: &str) -> Result<Identity, Error> {
+fn read_or_create_identity(data_dir: &DataDir, name: &str) -> Result<Identity, Error> {
     if let Some(identity) = data_dir.identity()? {
         return Ok(identity);
     }

@@ -5,9 +5,9 @@ use crate::raft::log::sample::Sample;
 use crate::raft::log::store::known_committed;
 use crate::raft::state::history::History;
 use crate::raft::types::Membership;
-use crate::storage::{DataDir, PeerDurableIndexes};
+use crate::storage::PeerDurableIndexes;
 
-use super::recovered::Recovered;
+use super::recovered::{Recovered, unreadable_entry};
 
 /// What an intact disk records about a replica's log and membership.
 #[derive(Debug, Clone, Default)]
@@ -29,16 +29,11 @@ pub(in crate::raft) struct PersistedMemberState {
 }
 
 impl PersistedMemberState {
-    pub(in crate::raft) fn read(
-        recovered: &Recovered,
-        data_dir: &DataDir,
-    ) -> Result<PersistedMemberState, Error> {
+    pub(in crate::raft) fn read(recovered: &Recovered) -> Result<PersistedMemberState, Error> {
         let last_applied = recovered.machine.last_applied();
         let mut memberships = recovered.memberships()?;
-        let committed = known_committed(&recovered.log)
-            .map_err(|source| Error::Decode { what: "a log entry", source })?
-            .map(|id| id.index)
-            .max(last_applied.index());
+        let committed = known_committed(&recovered.log).map_err(unreadable_entry)?;
+        let committed = committed.map(|id| id.index).max(last_applied.index());
         let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
         let history = committed_history(&memberships, committed.min(Some(last_index)));
@@ -48,10 +43,9 @@ impl PersistedMemberState {
             durable_index: last_applied.index().unwrap_or(0).min(last_index),
             membership,
             was_member,
-            peer_indexes: data_dir.peer_durable_indexes()?,
+            peer_indexes: recovered.data_dir.peer_durable_indexes()?,
             history,
-            committed: Sample::newest(&recovered.log)
-                .map_err(|source| Error::Decode { what: "a log entry", source })?,
+            committed: Sample::newest(&recovered.log).map_err(unreadable_entry)?,
             groups: recovered.machine.view().group_count(),
         })
     }
@@ -61,7 +55,6 @@ impl PersistedMemberState {
         self.membership.nodes().any(|(_, member)| !member.address.is_empty())
     }
 
-    /// Whether this replica is the only voter.
     pub(in crate::raft) fn is_only_voter(&self, me: u64) -> bool {
         self.membership.voter_ids().eq([me])
     }

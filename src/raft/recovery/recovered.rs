@@ -54,10 +54,10 @@ impl Recovered {
             ..LogOptions::default()
         };
         let content = DiskContent::read(&data_dir, &identity, log_options)?;
-        let DiskContent { log, found, checkpoint, purged, db, snapshots, newest, unusable } =
+        let DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable } =
             content;
         let snapshots = Arc::new(Snapshots::new(snapshots, identity.cluster, newest));
-        repair_log(&log, &found, &checkpoint, &snapshots, &options.path)?;
+        repair_log(&log, &report, &checkpoint, &snapshots, &options.path)?;
         advance_log(&log, &checkpoint, &snapshots)?;
         if snapshots.newest().map(|file| file.index) < purged {
             // The snapshot that precedes the log is corrupt, and lagging followers need one.
@@ -88,13 +88,9 @@ impl Recovered {
             let (log, writer) = (Arc::new(log), StateWriter::absent());
             return Ok(Recovered { identity, machine, log, meter, snapshots, writer, data_dir });
         }
-        let writer = StateWriter::start(
-            db,
-            Arc::clone(&data_dir),
-            Arc::clone(&machine),
-            options.disk_free_min,
-        )
-        .map_err(|source| Error::Thread { source })?;
+        let (dir, reserve) = (Arc::clone(&data_dir), options.disk_free_min);
+        let writer = StateWriter::start(db, dir, Arc::clone(&machine), reserve)
+            .map_err(|source| Error::Thread { source })?;
         Ok(Recovered { identity, machine, log: Arc::new(log), meter, snapshots, writer, data_dir })
     }
 
@@ -125,8 +121,7 @@ impl Recovered {
         let index = membership.log_id().as_ref().map_or(0, |id| id.index);
         let mut found = vec![(index, membership.membership().clone())];
         for_each_record(&self.log, log_id.map_or(0, |id| id.index + 1), |record| {
-            let entry = convert::decode_entry(record.bytes)
-                .map_err(|source| Error::Decode { what: "a log entry", source })?;
+            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
             if let EntryPayload::Membership(membership) = entry.payload {
                 found.push((entry.log_id.index, membership));
             }
@@ -138,11 +133,10 @@ impl Recovered {
     /// Whether the log holds a client's change after `index`, committed or not.
     pub(in crate::raft) fn has_client_change_after(&self, index: u64) -> Result<bool, Error> {
         let mut found = false;
-        let unreadable = |source| Error::Decode { what: "a log entry", source };
         for_each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
-            let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
+            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
             if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
-                let batch = decode(entry.log_id.index, &command.0).map_err(unreadable)?;
+                let batch = decode(entry.log_id.index, &command.0).map_err(unreadable_entry)?;
                 found = batch.mutations.iter().any(|mutation| {
                     use Change::{AnnounceHashKey, Expire, Upgrade};
                     !matches!(mutation.change, AnnounceHashKey(_) | Expire { .. } | Upgrade)
@@ -157,11 +151,14 @@ impl Recovered {
     pub(in crate::raft) fn apply_log(&self) -> Result<(), Error> {
         let next = self.machine.last_applied().index().map_or(0, |index| index + 1);
         for_each_record(&self.log, next, |record| {
-            let applied =
-                convert::decode_entry(record.bytes).and_then(|it| self.machine.apply(&it));
-            applied.map(drop).map_err(|source| Error::Decode { what: "a log entry", source })
+            let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
+            self.machine.apply(&entry).map(drop).map_err(unreadable_entry)
         })
     }
+}
+
+pub(in crate::raft) fn unreadable_entry(source: std::io::Error) -> Error {
+    Error::Decode { what: "a log entry", source }
 }
 
 /// The size of the log entries after the snapshot at this index.
@@ -192,13 +189,13 @@ fn for_each_record(
 /// Cuts off a corrupt or truncated log, if the checkpoint covers all affected entries.
 fn repair_log(
     log: &RaftLog,
-    found: &storage::Recovered,
+    report: &storage::Recovered,
     checkpoint: &Checkpoint,
     snapshots: &Snapshots,
     path: &Path,
 ) -> Result<(), Error> {
-    let Some(applied) = repair_point(found, checkpoint, path)? else { return Ok(()) };
-    let what = describe_corruption(found);
+    let Some(applied) = repair_point(report, checkpoint, path)? else { return Ok(()) };
+    let what = describe_corruption(report);
     // The last vote may be lost as well. That is harmless for the only voter, but any other could
     // vote twice in one term.
     if checkpoint.last_applied.membership.membership().voter_ids().count() > 1 {
@@ -220,10 +217,8 @@ fn repair_log(
 fn advance_log(log: &RaftLog, checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
     let last =
         last_log_id(log).map_err(|source| Error::Decode { what: "the last log entry", source })?;
-    let Some(applied) = checkpoint.last_applied.log_id.filter(|applied| last < Some(*applied))
-    else {
-        return Ok(());
-    };
+    let ahead = checkpoint.last_applied.log_id.filter(|applied| last < Some(*applied));
+    let Some(applied) = ahead else { return Ok(()) };
     tracing::info!(index = applied.index, "the state is ahead of the raft log; advancing the log");
     write_snapshot(checkpoint, snapshots)?;
     // No need to wait for the disk: the next start repeats this if it was lost.
@@ -232,7 +227,6 @@ fn advance_log(log: &RaftLog, checkpoint: &Checkpoint, snapshots: &Snapshots) ->
     Ok(())
 }
 
-/// Writes the state as a snapshot.
 fn write_snapshot(checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
     let written = snapshots.write(&checkpoint.store.view(), &checkpoint.last_applied);
     written.map(drop).map_err(|source| Error::Decode { what: "the state into a snapshot", source })

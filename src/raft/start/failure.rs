@@ -36,6 +36,8 @@ async fn wait_for_failure(running: &Running) -> Error {
     let mut metrics = running.raft.metrics();
     let mut ticks = tokio::time::interval(INTERVAL);
     let (mut leader, mut previous_term) = (None, None);
+    let check_dir =
+        || blocking::in_place(|| storage::check_present(&running.data_dir, &running.log));
     loop {
         let (state, current, term) = {
             let metrics = metrics.borrow_watched();
@@ -46,8 +48,6 @@ async fn wait_for_failure(running: &Running) -> Error {
             record_leader_change(running, leader, term, previous_term);
         }
         previous_term = leader.map(|_| term).or(previous_term);
-        let check = || storage::check_present(&running.data_dir, &running.log);
-        let check_dir = || blocking::in_place(check);
         if let Err(fatal) = state {
             return check_dir().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
         }

@@ -13,7 +13,7 @@ use crate::raft::node::running::Running;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::timings::{JOIN_INTERVAL, JOIN_TIMEOUT, PROBE_INTERVAL};
-use crate::raft::transport::Lane;
+use crate::raft::transport::{Lane, Peer};
 use crate::raft::types::{Member, Metrics};
 
 /// Keeps this replica in the membership at its current address for as long as Raft runs. A former
@@ -23,8 +23,8 @@ pub(super) async fn announce(replica: Replica, was_member: bool) {
     let state = replica.state();
     let (name, address) = (state.identity.name.clone(), state.options.address.clone());
     let me = Member { name, address, ..Member::default() };
-    let joiner =
-        Joiner { replica: &replica, running: &running, me, throttle: LogThrottle::default() };
+    let throttle = LogThrottle::default();
+    let joiner = Joiner { replica: &replica, running: &running, me, throttle };
     let voters = async {
         joiner.wait_for_membership(true).await;
         update_target_voters(&replica, &running).await;
@@ -32,6 +32,7 @@ pub(super) async fn announce(replica: Replica, was_member: bool) {
     tokio::join!(biased; joiner.maintain_membership(was_member), voters);
 }
 
+/// Asks the cluster to add this replica, or to update its address.
 struct Joiner<'a> {
     replica: &'a Replica,
     running: &'a Running,
@@ -70,16 +71,15 @@ impl Joiner<'_> {
         }
     }
 
-    /// Waits until "the committed membership has this replica at its address" equals `wanted`.
-    async fn wait_for_membership(&self, wanted: bool) {
+    /// Waits until the committed membership has (`present`) or lacks this replica at its address.
+    async fn wait_for_membership(&self, present: bool) {
         let mut metrics = self.running.raft.metrics();
         let is_known = |metrics: &Metrics| {
             let members = metrics.committed_membership_config.membership();
-            members
-                .get_node(&self.running.identity.node)
-                .is_some_and(|it| self.me.has_same_name_and_address(it))
+            let known = members.get_node(&self.running.identity.node);
+            known.is_some_and(|it| self.me.has_same_name_and_address(it))
         };
-        while is_known(&metrics.borrow_watched()) != wanted {
+        while is_known(&metrics.borrow_watched()) != present {
             if metrics.changed().await.is_err() {
                 // Raft has stopped. Never return, so that the caller does not spin.
                 std::future::pending::<()>().await;
@@ -90,16 +90,15 @@ impl Joiner<'_> {
     /// Sends the join request to each peer in turn until one succeeds. Peers forward it to the leader,
     /// which may be unable to reach a replica at a new address.
     async fn request_join(&self, why: &str) {
-        let (running, node) = (self.running, self.running.identity.node);
+        let (running, node_id) = (self.running, self.running.identity.node);
         let Member { name, address, .. } = self.me.clone();
-        let change =
-            Change::Join(v1::Member { node_id: node, name, address, ..Default::default() });
+        let change = Change::Join(v1::Member { node_id, name, address, ..Default::default() });
         let report = |address: &str, detail: &str| {
             if !detail.is_empty() && self.throttle.is_due(detail) {
                 tracing::warn!(address, detail, reason = why, "join request failed; retrying");
             }
         };
-        if running.metrics().current_leader == Some(node) {
+        if running.metrics().current_leader == Some(node_id) {
             let changed = running.members.change(change, Instant::now() + JOIN_TIMEOUT).await;
             let error = changed.err().map(|err| err.to_string()).unwrap_or_default();
             report(&self.me.address, &error);
@@ -110,10 +109,8 @@ impl Joiner<'_> {
             let call = running.peers.call(0, JOIN_TIMEOUT);
             let request =
                 v1::ChangeMembersRequest { change: Some(change.clone()), label, keep: vec![] };
-            let response = running
-                .peers
-                .request(&address, Lane::Control, |peer| peer.change_members(call, request));
-            let response = response.await;
+            let send = |peer: &dyn Peer| peer.change_members(call, request);
+            let response = running.peers.request(&address, Lane::Control, send).await;
             // A rejection is more informative than a connection error, so keep it.
             let is_informative = response.is_ok() || !has_response;
             has_response |= response.is_ok();

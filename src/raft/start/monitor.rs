@@ -10,7 +10,7 @@ use crate::raft::node::running::Running;
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::prober::{Probe, Prober, RaftParts};
 use crate::raft::peers::round::ProbeRound;
-use crate::raft::recovery::recovered::Recovered;
+use crate::raft::recovery::recovered::{Recovered, unreadable_entry};
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::log_throttle::LogThrottle;
@@ -28,7 +28,7 @@ pub(super) struct Monitor {
     replica: Replica,
     prober: Prober,
     /// The number of rounds since Raft started.
-    probes: u64,
+    rounds: u64,
     /// The peers' durable indexes as last persisted.
     stored: PeerDurableIndexes,
     /// A background write, so that a hung disk does not delay the probes.
@@ -38,12 +38,12 @@ pub(super) struct Monitor {
 
 impl Monitor {
     pub(super) fn new(Starting { replica, run, .. }: &Starting) -> Monitor {
-        let (table, join) =
-            (Arc::clone(replica.peer_table()), replica.state().options.join.clone());
+        let table = Arc::clone(replica.peer_table());
+        let join = replica.state().options.join.clone();
         Monitor {
             replica: replica.clone(),
             prober: Prober::new(Arc::clone(&run.transport), table, join),
-            probes: 0,
+            rounds: 0,
             stored: PeerDurableIndexes::new(),
             storing: None,
             throttle: Arc::default(),
@@ -71,11 +71,11 @@ impl Monitor {
     ) -> Result<ProbeRound, Error> {
         let running = self.replica.running().ok();
         let running = running.as_deref();
-        self.probes = if running.is_some() { self.probes + 1 } else { 0 };
+        self.rounds = if running.is_some() { self.rounds + 1 } else { 0 };
         let sender = self.replica.describe();
         let mut me = decode_description(&sender)?;
         let is_suspect = self.replica.state().watchdog().is_some_and(|it| it.is_suspect);
-        let is_full = self.probes.is_multiple_of(FULL_PROBE_EVERY)
+        let is_full = self.rounds.is_multiple_of(FULL_PROBE_EVERY)
             || is_suspect
             || !self.replica.peer_table().foreign().is_empty()
             || !me.differs_from.is_empty()
@@ -84,8 +84,8 @@ impl Monitor {
             // An unreadable log is reported where it is needed.
             me.committed = blocking::in_place(|| Sample::newest(&running.log)).unwrap_or_default();
         }
-        let (committed, live) = (me.committed, running.map(raft_parts));
-        let mut round = self.prober.probe(Probe { sender, me, is_full, raft: live }).await;
+        let (committed, raft) = (me.committed, running.map(raft_parts));
+        let mut round = self.prober.probe(Probe { sender, me, is_full, raft }).await;
         if round.me.cluster != storage::NO_CLUSTER {
             self.prober.learn_addresses(&round, round.me.cluster);
         }
@@ -93,8 +93,7 @@ impl Monitor {
         // Read again, so that the log is at least as new as what the leader reported about it.
         round.me = PeerInfo { committed, ..decode_description(&self.replica.describe())? };
         if let Some(recovered) = recovered {
-            mark_contradictions(&recovered.log, &mut round)
-                .map_err(|source| Error::Decode { what: "a log entry", source })?;
+            mark_contradictions(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }
         match running {
             Some(running) => self.observe(running, &mut round),
@@ -120,7 +119,7 @@ impl Monitor {
 
     /// Merges the other members' lineage: whether the cluster has served, and which fences were lifted.
     fn adopt_lineage(&self, round: &ProbeRound) {
-        let peers = round.of_cluster(round.me.cluster).filter(|peer| peer.initialized);
+        let peers = round.in_cluster(round.me.cluster).filter(|peer| peer.initialized);
         let has_served = peers.clone().any(|peer| peer.unserved_since.is_none());
         let theirs = peers.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
         let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
@@ -140,15 +139,14 @@ impl Monitor {
         }
         if !round.me.has_leader_within(PROBE_INTERVAL) {
             // If all members have moved, the addresses in the log cannot elect a leader.
-            running.peers.record_addresses(
-                round.of_cluster(round.me.cluster).filter(|it| it.incarnation > 0),
-            );
+            let members = round.in_cluster(round.me.cluster);
+            running.peers.record_addresses(members.filter(|it| it.incarnation > 0));
         }
         if self.storing.as_ref().is_some_and(|task| !task.is_finished()) {
             return;
         }
         let known = Some(running.peer_table.known_indexes())
-            .filter(|known| *known != self.stored && self.probes % FULL_PROBE_EVERY == 1);
+            .filter(|known| *known != self.stored && self.rounds % FULL_PROBE_EVERY == 1);
         // Only a new membership needs storing. The log shows how long it has been in effect.
         let stored = self.replica.state().metadata.memberships.last().map(|span| span.first);
         let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
@@ -156,19 +154,15 @@ impl Monitor {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
-        let (replica, failures) = (self.replica.clone(), Arc::clone(&self.throttle));
+        let (replica, throttle) = (self.replica.clone(), Arc::clone(&self.throttle));
         let (data_dir, node) = (Arc::clone(&running.data_dir), round.me.node);
         let store = move || {
             if replica.state().identity.node == node {
-                log_store_error(
-                    &failures,
-                    known.map_or(Ok(()), |known| data_dir.write_peer_durable_indexes(&known)),
-                );
+                let written = known.map_or(Ok(()), |it| data_dir.write_peer_durable_indexes(&it));
+                log_store_error(&throttle, written);
                 if let Some(History(spans)) = history {
-                    log_store_error(
-                        &failures,
-                        replica.update_metadata(|it| it.memberships.clone_from(&spans)),
-                    );
+                    let written = replica.update_metadata(|it| it.memberships.clone_from(&spans));
+                    log_store_error(&throttle, written);
                 }
             }
         };
@@ -190,8 +184,8 @@ fn decode_description(description: &v1::IdentifyResponse) -> Result<PeerInfo, Er
 }
 
 /// Logs a failed write, throttled. A later round retries it.
-fn log_store_error(failures: &LogThrottle, result: Result<(), storage::Error>) {
-    if let Some(err) = result.err().filter(|err| failures.is_due(&err.to_string())) {
+fn log_store_error(throttle: &LogThrottle, result: Result<(), storage::Error>) {
+    if let Some(err) = result.err().filter(|err| throttle.is_due(&err.to_string())) {
         tracing::warn!(err = %err, "cannot store cluster metadata; retrying");
     }
 }

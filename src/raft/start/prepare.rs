@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::format::new_cluster_id;
+use crate::raft::node::engine::raft_error;
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase};
 use crate::raft::recovery::data_dir;
 use crate::raft::recovery::member_state::PersistedMemberState;
@@ -32,15 +33,12 @@ impl Replica {
         options: Options,
     ) -> Result<(Replica, impl Future<Output = Result<(), Error>>), Error> {
         let Options { storage, cluster, run } = options;
-        let (data_dir, identity) = {
-            let storage = storage.clone();
-            blocking(move || data_dir::lock(&storage)).await?
-        };
+        let to_lock = storage.clone();
+        let (data_dir, identity) = blocking(move || data_dir::lock(&to_lock)).await?;
         let has_cluster = identity.cluster != NO_CLUSTER;
+        let standalone = || ClusterOptions { expect: 1, ..Default::default() };
         let state = NodeState {
-            options: cluster
-                .clone()
-                .unwrap_or_else(|| ClusterOptions { expect: 1, ..Default::default() }),
+            options: cluster.clone().unwrap_or_else(standalone),
             path: storage.path.clone(),
             process: random::<u64>().max(1),
             metadata: data_dir.metadata(&identity)?,
@@ -56,7 +54,7 @@ impl Replica {
         };
         let replica = Replica::new(state, Arc::clone(&data_dir));
         let starting = Starting { replica: replica.clone(), data_dir, storage, run };
-        let rest = async move {
+        let start = async move {
             if cluster.is_none() {
                 return start_standalone(starting).await;
             }
@@ -65,7 +63,7 @@ impl Replica {
             replica.supervise(Supervisor::new(starting).run());
             Ok(())
         };
-        Ok((replica, rest))
+        Ok((replica, start))
     }
 }
 
@@ -77,17 +75,14 @@ async fn start_standalone(starting: Starting) -> Result<(), Error> {
         replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
     }
     let recovered = starting.recover(&identity).await?;
-    let (persisted, initialized) =
-        (PersistedMemberState::read(&recovered, data_dir)?, recovered.is_initialized());
+    let persisted = PersistedMemberState::read(&recovered)?;
+    let initialized = recovered.is_initialized();
     if !persisted.is_only_voter(identity.node) && initialized {
         return Err(Error::StandaloneMember(describe_voters(&persisted)));
     }
     let me = Member { name: identity.name, ..Member::default() };
-    let first = if initialized {
-        FirstAction::LeadAlone
-    } else {
-        FirstAction::Form([(identity.node, me)].into())
-    };
+    let form = || FirstAction::Form([(identity.node, me)].into());
+    let first = if initialized { FirstAction::LeadAlone } else { form() };
     starting.start_raft(recovered, first, true).await?;
     if persisted.membership.nodes().count() > 1 {
         // The only voter of a cluster still probes its learners.
@@ -99,12 +94,9 @@ async fn start_standalone(starting: Starting) -> Result<(), Error> {
 /// Formats the count and the names of the voters.
 fn describe_voters(persisted: &PersistedMemberState) -> String {
     let membership = &persisted.membership;
-    let voters: Vec<&str> = membership
-        .voter_ids()
-        .filter_map(|id| membership.get_node(&id))
-        .map(|member| member.name.as_str())
-        .collect();
-    format!("{} ({})", voters.len(), voters.join(", "))
+    let voters = membership.voter_ids().filter_map(|id| membership.get_node(&id));
+    let names: Vec<&str> = voters.map(|member| member.name.as_str()).collect();
+    format!("{} ({})", names.len(), names.join(", "))
 }
 
 async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
@@ -115,7 +107,7 @@ async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
             Ok(_) => return wait_for_metrics(replica).await,
             Err(Unavailable::Fatal(detail)) => return Err(Error::Raft(detail)),
             Err(err) => {
-                let running = replica.running().map_err(|err| Error::Raft(err.to_string()))?;
+                let running = replica.running().map_err(raft_error)?;
                 let index = running.machine.last_applied().index().unwrap_or(0);
                 tracing::info!(index, detail = %err, "still applying the log");
             }
@@ -125,7 +117,7 @@ async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
 
 /// Waits until Raft's metrics show this replica as the leader and a member.
 async fn wait_for_metrics(replica: &Replica) -> Result<(), Error> {
-    let running = replica.running().map_err(|err| Error::Raft(err.to_string()))?;
+    let running = replica.running().map_err(raft_error)?;
     let mut metrics = running.raft.server_metrics();
     let me = running.identity.node;
     loop {
@@ -137,6 +129,6 @@ async fn wait_for_metrics(replica: &Replica) -> Result<(), Error> {
         if known {
             return Ok(());
         }
-        metrics.changed().await.map_err(|err| Error::Raft(err.to_string()))?;
+        metrics.changed().await.map_err(raft_error)?;
     }
 }

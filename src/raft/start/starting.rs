@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use crate::raft::error::Error;
+use crate::raft::node::engine::raft_error;
 use crate::raft::node::running::{self, Running};
 use crate::raft::node::state::{Disk, Phase, Watchdog};
 use crate::raft::recovery::data_dir;
@@ -59,14 +60,14 @@ impl Starting {
         {
             self.replica.update_metadata(NodeMetadata::mark_served)?;
         }
-        let persisted = PersistedMemberState::read(recovered, &self.data_dir)?;
+        let persisted = PersistedMemberState::read(recovered)?;
         let may_be_ranked = state.metadata.join_hash != state.options.join_hash();
         if !(may_be_ranked && persisted.is_only_voter(state.identity.node)) {
             return Ok(persisted);
         }
         // After a crash, the stored state lacks the newest groups.
         recovered.apply_log()?;
-        PersistedMemberState::read(recovered, &self.data_dir)
+        PersistedMemberState::read(recovered)
     }
 
     /// Starts Raft, and lets the replica serve its cluster. A shutdown waits for this to finish,
@@ -102,15 +103,15 @@ impl Starting {
             let now = Instant::now();
             let watchdog =
                 Watchdog { is_suspect: false, was_member, last_contact: now, problem: None };
+            let phase = Phase::Running(watchdog);
             replica.change_state(|state| {
-                (state.disk, state.phase, state.since) =
-                    (Disk::InUse, Phase::Running(watchdog), now);
+                (state.disk, state.phase, state.since) = (Disk::InUse, phase, now);
             });
             failure::spawn_watcher(&replica);
             replica.spawn_health_logger();
             Ok(())
         });
-        task.await.map_err(|err| Error::Raft(err.to_string()))?
+        task.await.map_err(raft_error)?
     }
 }
 
@@ -118,14 +119,10 @@ impl Starting {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    spawn_blocking(work).await.map_err(|err| Error::Raft(err.to_string()))?
+    spawn_blocking(work).await.map_err(raft_error)?
 }
 
 /// Closes a recovered disk that Raft will not run on.
 pub(super) async fn close(recovered: Recovered) -> Result<(), Error> {
-    blocking(move || {
-        recovered.close();
-        Ok(())
-    })
-    .await
+    spawn_blocking(move || recovered.close()).await.map_err(raft_error)
 }

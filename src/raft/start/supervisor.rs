@@ -53,13 +53,16 @@ impl Supervisor {
         }
         let round = self.monitor.probe(self.recovered.as_ref()).await?;
         let action = decide(&self.starting.replica.state(), &round);
-        if matches!(action, Action::Hold | Action::Wait(_) | Action::Fence(_) | Action::Continue(_))
-        {
-            self.act(action, &round).await?;
+        // After any other action, the next round starts at once.
+        let pause = matches!(
+            action,
+            Action::Hold | Action::Wait(_) | Action::Fence(_) | Action::Continue(_)
+        );
+        self.act(action, &round).await?;
+        if pause {
             self.monitor.wait_for_next_round(&round).await;
-            return Ok(());
         }
-        self.act(action, &round).await
+        Ok(())
     }
 
     async fn act(&mut self, action: Action, round: &ProbeRound) -> Result<(), Error> {
@@ -91,15 +94,15 @@ impl Supervisor {
             Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
             Action::Resume => self.resume(round).await,
             Action::Join(cluster) => {
-                let lineages = round.of_cluster(cluster).filter(|peer| peer.initialized);
+                let lineages = round.in_cluster(cluster).filter(|peer| peer.initialized);
                 let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
                 self.start_empty(cluster, lineage.unwrap_or_default(), FirstAction::Follow, round)
                     .await
             }
             Action::Form(members) => {
                 tracing::info!(voters = members.len(), "forming a cluster");
-                let (unserved, overridden) =
-                    (members.len() == 1, round.me.lineage.overridden.clone());
+                let overridden = round.me.lineage.overridden.clone();
+                let unserved = members.len() == 1;
                 let lineage = Lineage { unserved, overridden, ..Lineage::default() };
                 self.start_empty(new_cluster_id(), lineage, FirstAction::Form(members), round).await
             }
@@ -128,11 +131,10 @@ impl Supervisor {
     /// Stops Raft. The next step reads the disk again.
     async fn stop(&mut self) -> Result<(), Error> {
         self.announcing = None;
-        let known = self.starting.replica.peer_table().known_indexes();
-        self.starting.replica.change_state(|state| {
-            (state.disk, state.phase) = (Disk::Unread(known), Phase::Loading);
-        });
-        self.starting.replica.stop_raft().await
+        let replica = &self.starting.replica;
+        let disk = Disk::Unread(replica.peer_table().known_indexes());
+        replica.change_state(|state| (state.disk, state.phase) = (disk, Phase::Loading));
+        replica.stop_raft().await
     }
 
     /// Reads the disk, and records whether it is empty, intact or corrupt.
@@ -220,11 +222,11 @@ impl Supervisor {
     /// Persists the metadata for a start of Raft, with a higher incarnation than any peer has seen.
     fn record_start(&self, lineage: Lineage, round: &ProbeRound) -> Result<(), Error> {
         let (replica, state) = (&self.starting.replica, self.starting.replica.state());
-        let peers = round.of_cluster(state.identity.cluster);
-        let seen = peers.map(|peer| peer.incarnation_met).max().unwrap_or(0);
+        let peers = round.in_cluster(state.identity.cluster);
+        let known = peers.map(|peer| peer.known_incarnation).max().unwrap_or(0);
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
-        let incarnation = incarnations::next(state.metadata.incarnation.max(seen), random());
+        let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
         replica.update_metadata(|meta| {
             (meta.incarnation, meta.fence) = (incarnation, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());

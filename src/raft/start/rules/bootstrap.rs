@@ -36,12 +36,11 @@ fn known_node_id(input: &Input<'_>) -> Option<Action> {
 /// Joins the cluster that has this node id, or else the only configured one with a leader.
 fn join(input: &Input<'_>) -> Option<Action> {
     // A new cluster has no leader until its voters have joined.
-    let counting =
-        initialized_peers(input).find(|peer| peer.membership.get_node(&input.me.node).is_some());
-    let certain = counting.map(|peer| peer.cluster).or(input.round.invited_to);
-    let live =
-        configured_peers(input).filter(|peer| peer.has_live_leader()).map(|peer| peer.cluster);
-    let live: BTreeSet<[u8; 16]> = live.collect();
+    let has_me = |peer: &&PeerInfo| peer.membership.get_node(&input.me.node).is_some();
+    let member_of = initialized_peers(input).find(has_me).map(|peer| peer.cluster);
+    let certain = member_of.or(input.round.invited_to);
+    let live = configured_peers(input).filter(|peer| peer.has_live_leader());
+    let live: BTreeSet<[u8; 16]> = live.map(|peer| peer.cluster).collect();
     if certain.is_none() && live.len() > 1 {
         return Some(Action::Wait(Reason::SeveralClusters));
     }
@@ -65,7 +64,7 @@ fn other_cluster(input: &Input<'_>) -> Option<Action> {
     Some(Action::Wait(if peer.is_loading {
         Reason::PeerLoading(peer.member.name.clone())
     } else {
-        Reason::NotNamed(peer.party())
+        Reason::NotNamed(peer.to_ref())
     }))
 }
 
@@ -94,15 +93,15 @@ fn form(input: &Input<'_>) -> Action {
     let wait = |why| Action::Wait(Reason::Bootstrap(why));
     let mut all: Vec<&PeerInfo> = input.round.listed().chain([me]).collect();
     all.sort_by_key(|peer| &peer.member.name);
-    if let Some(why) = obstacle(input, &all) {
+    if let Some(why) = blocker(input, &all) {
         return wait(why);
     }
     // The replica had begun to join a cluster, but no peer has any of that cluster's log.
-    if me.adopted {
+    if me.has_cluster_id {
         return Action::Reset(Reset::KnownNodeId);
     }
     // That peer's node id will change, so a cluster formed with the old id would lack a voter.
-    if let Some(peer) = all.iter().find(|peer| peer.adopted) {
+    if let Some(peer) = all.iter().find(|peer| peer.has_cluster_id) {
         return wait(BootstrapBlocker::Adopted(peer.member.name.clone()));
     }
     match all.first().filter(|first| first.node != me.node) {
@@ -112,7 +111,7 @@ fn form(input: &Input<'_>) -> Action {
 }
 
 /// Why these replicas, sorted by name, cannot form a cluster.
-fn obstacle(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
+fn blocker(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
     let (me, silent) = (input.me, input.round.listed_silent());
     let here: Vec<String> = all.iter().map(|peer| peer.member.name.clone()).collect();
     if me.expect == 0 {
@@ -134,6 +133,6 @@ fn obstacle(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
         return Some(BootstrapBlocker::Silent(silent));
     }
     let nodes: BTreeSet<u64> = all.iter().map(|peer| peer.node).collect();
-    let blind = all.iter().find(|peer| peer.node != me.node && peer.sees != nodes)?;
-    Some(BootstrapBlocker::PartialView(blind.member.name.clone()))
+    let partial = all.iter().find(|peer| peer.node != me.node && peer.sees != nodes)?;
+    Some(BootstrapBlocker::PartialView(partial.member.name.clone()))
 }

@@ -17,8 +17,7 @@ use super::{Action, Input};
 
 /// Fences an old member, across restarts, if a successor cluster has served and lists it.
 pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
-    let stored = stored_fence(input, FenceKind::Replaced);
-    stored.or_else(|| {
+    stored_fence(input, FenceKind::Replaced).or_else(|| {
         let mut successors = descendants(input).filter(|peer| peer.lineage.replaces_sources);
         let successor = successors.find(|peer| !peer.lineage.unserved && peer.lists_me)?;
         Some(store_fence(FenceKind::Replaced, successor))
@@ -32,7 +31,7 @@ pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
     }
     let mut copies = descendants(input).filter(|peer| !peer.lineage.unserved && !peer.is_fenced);
     let copy = copies.find(|peer| peer.lists_me)?;
-    Some(Action::Fence(Reason::ServedCopy(copy.party())))
+    Some(Action::Fence(Reason::ServedCopy(copy.to_ref())))
 }
 
 /// Keeps a replica that yielded to a live cluster fenced until nothing is left of that cluster.
@@ -56,17 +55,17 @@ pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
             && input.state.persisted().is_some_and(|persisted| persisted.groups == 0);
         return Some(match (input.is_running(), is_unused) {
             // A push may still arrive, so stop Raft first and then decide again.
-            (true, _) => Action::Wait(Reason::Contender(live.party())),
+            (true, _) => Action::Wait(Reason::Contender(live.to_ref())),
             (false, true) => Action::Reset(Reset::Unused),
             (false, false) => store_fence(FenceKind::Yielded, live),
         });
     }
     let electable = contenders().find(|peer| has_quorum_present(input, peer))?;
-    Some(Action::Wait(Reason::Contender(electable.party())))
+    Some(Action::Wait(Reason::Contender(electable.to_ref())))
 }
 
 /// Before Raft starts, waits a limited time for silent peers that could still fence this replica.
-pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
+pub(super) fn silent_peers(input: &Input<'_>) -> Option<Action> {
     let (me, round) = (input.me, input.round);
     if input.is_running() {
         return None;
@@ -81,7 +80,7 @@ pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
         // A headless Service has no address for a pod that is not up.
         let lacks_peers = me.is_provisional && responding + 1 < me.expect;
         if (!silent.is_empty() || lacks_peers) && input.elapsed() < SILENCE_WAIT {
-            return Some(Action::Wait(Reason::Unanswered(silent)));
+            return Some(Action::Wait(Reason::SilentPeers(silent)));
         }
         if me.lineage.unserved && responding == 0 && is_early {
             return Some(Action::Wait(Reason::AwaitingCalls));
@@ -95,7 +94,7 @@ pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
         !peer.is_fenced && (may_stop || may_list_me)
     };
     let undecided = foreign_peers(input).find(is_undecided).filter(|_| is_early)?;
-    Some(Action::Wait(Reason::Undecided(undecided.party())))
+    Some(Action::Wait(Reason::Undecided(undecided.to_ref())))
 }
 
 /// The stored fence, if it is of this kind and still applies.
@@ -115,7 +114,7 @@ pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action>
 
 /// The action that stores a fence because of the peer `by`.
 pub(super) fn store_fence(kind: FenceKind, by: &PeerInfo) -> Action {
-    Action::Fence(Reason::Stored(Fence { kind, by: by.party() }))
+    Action::Fence(Reason::Stored(Fence { kind, by: by.to_ref() }))
 }
 
 /// The peers in other clusters, except clusters that an operator has overridden with `unfence`.
@@ -173,7 +172,7 @@ fn rank(peer: &PeerInfo) -> impl Ord {
 /// Whether enough voters of the peer's cluster are present, with usable disks, to elect a leader.
 fn has_quorum_present(input: &Input<'_>, peer: &PeerInfo) -> bool {
     let voters: Vec<u64> = peer.membership.voter_ids().collect();
-    let members = input.round.of_cluster(peer.cluster);
+    let members = input.round.in_cluster(peer.cluster);
     members.filter(|it| !it.is_fenced && voters.contains(&it.node)).count() * 2 > voters.len()
 }
 

@@ -32,9 +32,9 @@ pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Act
     if let Some(why) = outdated(input) {
         return untrusted(input, why);
     }
-    if let Some(peer) = continuing_without_me(input).next().filter(|_| persisted.was_member) {
+    if let Some(peer) = excluding_me(input).next().filter(|_| persisted.was_member) {
         // A stale leader may just not know this replica yet.
-        let is_sure = continuing_without_me(input).any(|peer| peer.quorum_age < input.elapsed());
+        let is_sure = excluding_me(input).any(|peer| peer.quorum_age < input.elapsed());
         let name = peer.member.name.clone();
         return if is_sure && input.state.options.rejoins() {
             Action::Reset(Reset::Removed(name))
@@ -59,8 +59,8 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
         return Action::Exit(why);
     }
     let is_redundant = is_redundant(input);
-    let mut cluster = input.round.of_cluster(me.cluster);
-    let obstacle = if input.state.options.join.is_empty() {
+    let mut cluster = input.round.in_cluster(me.cluster);
+    let blocker = if input.state.options.join.is_empty() {
         RejoinBlocker::NoPeers
     } else if !cluster.any(|peer| peer.has_leader_within(input.elapsed())) {
         RejoinBlocker::NoLeader(recovery_candidate(input))
@@ -71,7 +71,7 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     } else {
         return Action::Reset(Reset::Untrusted { why, is_redundant });
     };
-    Action::Fence(Reason::Untrusted(why, obstacle))
+    Action::Fence(Reason::Untrusted(why, blocker))
 }
 
 /// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
@@ -86,18 +86,14 @@ fn is_redundant(input: &Input<'_>) -> bool {
 /// Detects an old copy of a disk: a peer knows of later entries or a later incarnation.
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
     let (me, mut members) = (input.me, input.round.responding_members());
-    let distrust = |peer: &PeerInfo| {
-        if peer.known_index > me.last_index {
-            return missing_entries(me, peer);
-        }
-        Distrust::Superseded(peer.member.name.clone())
-    };
     let knows_most = members.clone().max_by_key(|peer| peer.known_index);
+    if let Some(peer) = knows_most.filter(|peer| peer.known_index > me.last_index) {
+        return Some(missing_entries(me, peer));
+    }
     // This disk lacks the votes and acknowledgements of the later incarnation.
     let has_seen_later =
-        |peer: &&PeerInfo| me.last_incarnation > 0 && peer.incarnation_met > me.last_incarnation;
-    let knows_more = knows_most.filter(|peer| peer.known_index > me.last_index);
-    knows_more.or_else(|| members.find(has_seen_later)).map(distrust)
+        |peer: &&PeerInfo| me.last_incarnation > 0 && peer.known_incarnation > me.last_incarnation;
+    members.find(has_seen_later).map(|peer| Distrust::Superseded(peer.member.name.clone()))
 }
 
 /// The finding that this log ends before an entry that `peer` knows to have been durable here.
@@ -127,9 +123,7 @@ fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
 }
 
 /// The up-to-date peers that have a leader, and whose membership lacks this replica.
-pub(super) fn continuing_without_me<'a>(
-    input: &'a Input<'_>,
-) -> impl Iterator<Item = &'a PeerInfo> {
+pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     up_to_date(input)
         .filter(|peer| peer.has_leader && peer.membership.get_node(&input.me.node).is_none())
 }
@@ -148,7 +142,7 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let (confirmed, needed) = configs.find(|(confirmed, needed)| confirmed < needed)?;
     let responded = round.peers.values().filter(|peer| peer.contact > Contact::Called);
     let foreign =
-        responded.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::party).collect();
+        responded.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::to_ref).collect();
     let (silent, recovery) = (round.silent.clone(), recovery_candidate(input));
     Some(Unconfirmed { confirmed, needed, silent, foreign, recovery })
 }

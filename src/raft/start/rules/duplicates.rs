@@ -12,8 +12,8 @@ use super::{Action, Input};
 /// starts at an address other than the one in its log stays fenced across restarts.
 pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
     stored_fence(input, FenceKind::Duplicate).or_else(|| {
-        let known =
-            input.round.responding_members().map(|peer| peer.known_index).max().unwrap_or(0);
+        let members = input.round.responding_members();
+        let known = members.map(|peer| peer.known_index).max().unwrap_or(0);
         // A copy that lacks entries, or is fenced itself, will not start.
         let can_run =
             |other: &PeerInfo| other.is_running() || other.last_index >= known && !other.is_fenced;
@@ -22,7 +22,7 @@ pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
         Some(if other.is_running() && input.state.has_moved() {
             fence_as_clone(input, other)
         } else {
-            Action::Fence(Reason::Duplicate(other.party()))
+            Action::Fence(Reason::Duplicate(other.to_ref()))
         })
     })
 }
@@ -40,7 +40,7 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     {
         // A push may still arrive, so stop Raft first and then decide again.
         let is_sure = !input.is_running() && input.is_live(source);
-        let wait = Action::Wait(Reason::Contender(source.party()));
+        let wait = Action::Wait(Reason::Contender(source.to_ref()));
         return Some(if is_sure { fence_as_clone(input, source) } else { wait });
     }
     if !input.starts_without_leader() {
@@ -49,10 +49,10 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     let has_served =
         |peer: &&PeerInfo| peer.moved_from(me).is_some_and(|moved| !is_unserved(peer, moved));
     if let Some(clone) = others().filter(has_served).find(|clone| clone.lists_me) {
-        return Some(Action::Fence(Reason::ServedClone(clone.party())));
+        return Some(Action::Fence(Reason::ServedClone(clone.to_ref())));
     }
     let undecided = others().find(has_served).filter(|_| input.elapsed() < CALL_WAIT)?;
-    Some(Action::Wait(Reason::Undecided(undecided.party())))
+    Some(Action::Wait(Reason::Undecided(undecided.to_ref())))
 }
 
 /// Whether this replica's cluster has moved away from `source` and has not served since. A quorum
@@ -60,7 +60,7 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
 fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
     let me = input.me;
     let Some(moved) = me.moved_from(source) else { return false };
-    let members = input.round.of_cluster(me.cluster).filter(|peer| peer.initialized).chain([me]);
+    let members = input.round.in_cluster(me.cluster).filter(|peer| peer.initialized).chain([me]);
     let voters: Vec<u64> = me.membership.voter_ids().collect();
     // The cluster may have served before it moved, and `source` may be an old copy.
     let is_shared = |index: u64| {

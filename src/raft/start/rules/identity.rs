@@ -15,7 +15,7 @@ pub(super) fn is_configured_for(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     let has_my_name = |peer: &PeerInfo| {
         peer.contact == Contact::Listed && peer.label == me.label && has_member_named(peer, me)
     };
-    is_linked_to(input, cluster) || input.round.of_cluster(cluster).any(has_my_name)
+    is_linked_to(input, cluster) || input.round.in_cluster(cluster).any(has_my_name)
 }
 
 /// Like `is_configured_for`, but ignores the replica's name, which a cloned cluster also has.
@@ -31,7 +31,7 @@ pub(super) fn is_linked_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
             || is_mutual
             || members().any(|member| me.member.has_same_name_and_address(member))
     };
-    input.round.of_cluster(cluster).any(names_me) || all_addresses_lead_to(input, cluster)
+    input.round.in_cluster(cluster).any(names_me) || all_addresses_lead_to(input, cluster)
 }
 
 pub(super) fn has_member_named(peer: &PeerInfo, me: &PeerInfo) -> bool {

@@ -67,7 +67,7 @@ const MEMBER_RULES: [Rule; 8] = [
     recently_fenced,
     clusters::yielded,
     clusters::contender,
-    clusters::unheard_peers,
+    clusters::silent_peers,
 ];
 
 pub(super) fn decide(state: &NodeState, round: &ProbeRound) -> Action {
@@ -109,7 +109,7 @@ impl Input<'_> {
 
     /// Whether Raft is not running here, and no other member reports a live leader.
     fn starts_without_leader(&self) -> bool {
-        !self.is_running() && !self.round.of_cluster(self.me.cluster).any(PeerInfo::has_live_leader)
+        !self.is_running() && !self.round.in_cluster(self.me.cluster).any(PeerInfo::has_live_leader)
     }
 
     /// Whether an operator has lifted the fence caused by `cluster`.

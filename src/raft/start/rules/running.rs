@@ -5,16 +5,14 @@ use crate::raft::node::state::Watchdog;
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::timings::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
 
-use super::disk::{
-    continuing_without_me, contradicting_majority, missing_entries, recovery_candidate,
-};
+use super::disk::{contradicting_majority, excluding_me, missing_entries, recovery_candidate};
 use super::outvoted::outvoted;
 use super::{Action, Input};
 
 pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     let (me, now) = (input.me, input.round.started_at);
     let is_member = me.membership.get_node(&me.node).is_some();
-    let has_contact = input.round.of_cluster(me.cluster).any(|peer| peer.initialized);
+    let has_contact = input.round.in_cluster(me.cluster).any(|peer| peer.initialized);
     let mut next = Watchdog {
         was_member: before.was_member || is_member,
         last_contact: if has_contact { now } else { before.last_contact },
@@ -50,13 +48,12 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
 
 /// Fences a process that was paused while a copy of its disk started, as other members report.
 fn superseded(input: &Input<'_>) -> Option<Action> {
-    let peer = input
-        .round
-        .responding_members()
-        .find(|peer| peer.incarnation_met > input.me.incarnation)?;
+    let mut members = input.round.responding_members();
+    let peer = members.find(|peer| peer.known_incarnation > input.me.incarnation)?;
     Some(Action::Fence(Reason::Superseded(peer.member.name.clone())))
 }
 
+/// Why the running replica must stop using its disk, if it must.
 fn distrust(input: &Input<'_>) -> Option<Distrust> {
     let (me, name) = (input.me, |peer: &PeerInfo| peer.member.name.clone());
     if let Some(peer) = outvoted(input.round) {
@@ -76,11 +73,8 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
 fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let (conflicting, matching): (Vec<_>, Vec<_>) =
         input.round.responding_members().partition(|it| it.contradicts);
-    conflicting
-        .iter()
-        .copied()
-        .find(|peer| peer.is_leader)
-        .filter(|_| conflicting.len() > matching.len())
+    let leader = conflicting.iter().copied().find(|peer| peer.is_leader);
+    leader.filter(|_| conflicting.len() > matching.len())
 }
 
 fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
@@ -90,9 +84,8 @@ fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let leaders = with_leader.clone().filter(|peer| {
         peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
     });
-    let mut without =
-        continuing_without_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
-    if let Some(peer) = without.next().filter(|_| was_member) {
+    let mut excluding = excluding_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
+    if let Some(peer) = excluding.next().filter(|_| was_member) {
         return Some(Problem::Removed(peer.member.name.clone()));
     }
     // The address may have changed after the last contact with the leader, so the local log lacks it.

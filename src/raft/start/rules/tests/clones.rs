@@ -66,7 +66,7 @@ fn a_clone_has_new_addresses_for_most_voters_and_for_an_unmoved_replica() {
 fn a_running_source_continues_whatever_its_clone_knows() {
     for since in [UNSERVED, SERVED] {
         let knowing = |node| PeerInfo {
-            incarnation_met: u64::MAX,
+            known_incarnation: u64::MAX,
             known_index: 60,
             ..led(running(clone(node, THREE, since)))
         };
@@ -90,7 +90,7 @@ fn a_clone_yields_to_a_live_source_and_stays_fenced_until_the_labels_differ() {
     round.add(peers[1].clone());
     let relabelled = PeerInfo { label: "production".to_owned(), ..peers[0].clone() };
     round.silent = vec![SilentAddress {
-        cause: Cause::Foreign(relabelled.party(), Mismatch::Label),
+        cause: Cause::Foreign(relabelled.to_ref(), Mismatch::Label),
         ..silent(2)
     }];
     assert_eq!(decide(&me, &round), Action::Resume);

@@ -32,7 +32,11 @@ fn empty_replicas_that_cannot_form_a_cluster_report_why() {
         (vec![b.clone(), c.clone(), seeing(4, THREE)], &[], "4 replicas are here, not 3"),
         (vec![b.clone(), PeerInfo { expect: 5, ..c.clone() }], &[], "gate-3 expects 5"),
         (vec![seeing(11, THREE), c.clone()], &[], "the same name"),
-        (vec![PeerInfo { adopted: true, ..b.clone() }, c.clone()], &[], "or to take a new node id"),
+        (
+            vec![PeerInfo { has_cluster_id: true, ..b.clone() }, c.clone()],
+            &[],
+            "or to take a new node id",
+        ),
         (vec![info(&stopped(2, OLD, &[11, 2, 3])), c.clone()], &[], "that has no leader"),
     ] {
         waits(&me, action(&me, &peers, absent, LATE), text);
