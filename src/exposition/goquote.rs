@@ -47,14 +47,8 @@ fn push_escaped(out: &mut String, character: char, quote: char) {
         '\x0b' => 'v',
         '\\' => '\\',
         _ if character == quote => quote,
-        _ if is_printable(character) => {
-            out.push(character);
-            return;
-        }
-        _ => {
-            push_code_point(out, u32::from(character));
-            return;
-        }
+        _ if is_printable(character) => return out.push(character),
+        _ => return push_code_point(out, u32::from(character)),
     };
     out.push('\\');
     out.push(short);

@@ -63,11 +63,9 @@ fn protobuf_parameters(content_type: &str) -> Option<Parameters<'_>> {
     }
 }
 
+/// Whether RFC 2045 requires the character to be quoted in a parameter value.
 fn is_special(character: char) -> bool {
-    matches!(
-        character,
-        '(' | ')' | '<' | '>' | '@' | ',' | ';' | ':' | '\\' | '"' | '/' | '[' | ']' | '?' | '='
-    )
+    "()<>@,;:\\\"/[]?=".contains(character)
 }
 
 /// Splits off a token, which may be empty.

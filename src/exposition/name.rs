@@ -15,14 +15,8 @@ const fn is_legacy_byte(byte: u8) -> bool {
 
 /// Whether the name matches `[a-zA-Z_:][a-zA-Z0-9_:]*`.
 pub fn is_legacy_metric_name(name: &str) -> bool {
-    match name.as_bytes() {
-        [first, rest @ ..] => {
-            is_legacy_byte(*first)
-                && !first.is_ascii_digit()
-                && rest.iter().all(|byte| is_legacy_byte(*byte))
-        }
-        [] => false,
-    }
+    let [first, rest @ ..] = name.as_bytes() else { return false };
+    is_legacy_byte(*first) && !first.is_ascii_digit() && rest.iter().all(|b| is_legacy_byte(*b))
 }
 
 /// Whether the name matches `[a-zA-Z_][a-zA-Z0-9_]*`.
@@ -98,6 +92,7 @@ impl Escaping {
         Cow::Owned(self.escape_all_but(name, |byte| is_legacy_byte(byte) && byte != b':'))
     }
 
+    /// Escapes every character that `is_legacy` rejects, and a leading digit.
     fn escape_all_but(self, name: &str, is_legacy: fn(u8) -> bool) -> String {
         let mut escaped = String::with_capacity(name.len() * 2);
         if self == Escaping::Values {

@@ -35,16 +35,15 @@ pub struct Format {
 impl Format {
     /// The `Content-Type` of the response.
     pub fn content_type(self) -> String {
+        let escaping = self.escaping.as_str();
         let encoding = match self.encoding {
             Encoding::Text => {
-                let text = "text/plain; version=0.0.4; charset=utf-8";
-                return format!("{text}; escaping={}", self.escaping.as_str());
+                return format!("text/plain; version=0.0.4; charset=utf-8; escaping={escaping}");
             }
             Encoding::ProtoDelimited => "delimited",
             Encoding::ProtoText => "text",
             Encoding::ProtoCompact => "compact-text",
         };
-        let escaping = self.escaping.as_str();
         format!(
             "{PROTOBUF_TYPE}; proto={PROTOBUF_MESSAGE}; encoding={encoding}; escaping={escaping}"
         )
@@ -68,7 +67,7 @@ pub fn negotiate(accept: &str) -> Format {
 }
 
 /// One media range of an `Accept` header, with the parameters that affect negotiation.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Clause<'a> {
     media_type: &'a str,
     subtype: &'a str,
@@ -92,15 +91,8 @@ impl<'a> Clause<'a> {
         if subtype.contains('/') {
             return None;
         }
-        let mut clause = Clause {
-            media_type,
-            subtype: subtype.trim_matches(' '),
-            weight: 1.0,
-            version: "",
-            proto: "",
-            encoding: "",
-            escaping: "",
-        };
+        let subtype = subtype.trim_matches(' ');
+        let mut clause = Clause { media_type, subtype, weight: 1.0, ..Clause::default() };
         parameters.split(';').for_each(|parameter| clause.set(parameter));
         Some(clause)
     }

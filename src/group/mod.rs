@@ -38,30 +38,22 @@ pub(crate) mod tests;
 
 pub use apply::overdue::PUSH_OVERDUE;
 pub use apply::rekey::Rekeyed;
-pub use change::codec::DecodeError;
-pub(crate) use change::codec::{decode_mutation, encode_batch, encode_mutation};
-pub use change::deletion::Deletion;
-pub use change::mutation::{
-    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
+pub use change::{
+    Batch, BatchHeader, Change, DecodeError, Deletion, Import, Mutation, PushMode, PushedFamily,
+    StateLimits,
 };
-pub use model::format::{BatchFormat, HashKey};
-pub use model::key::GroupingKey;
-pub(crate) use model::rejection::shorten;
-pub use model::request::{GROUP_EXISTS, Outcome, RequestId};
-pub use model::schedule::{Deadlines, Expected, Schedule};
-pub use model::stored::{Group, StoredFamily};
-pub use model::times::{PUSH_FAILURE_TIME, PUSH_TIME};
+pub(crate) use change::{decode_mutation, encode_batch, encode_mutation};
+pub(crate) use model::shorten;
+pub use model::{
+    BatchFormat, Deadlines, Expected, GROUP_EXISTS, Group, GroupingKey, HashKey, Outcome,
+    PUSH_FAILURE_TIME, PUSH_TIME, RequestId, Schedule, StoredFamily,
+};
 pub use render::body::Exposition;
 pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};
 pub use sanitize::{PushRules, drop_repeated_bounds, is_valid_key, prepare_push};
 pub use select::{Selection, Selector};
-pub use state::dirty::Dirty;
-pub use state::items::Item;
-pub use state::removed::{RemovedGroups, RemovedKeys};
-pub use state::store::GroupStore;
-pub use state::usage::JobUsage;
-pub use state::view::View;
+pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
 
 #[deprecated(note = "a former name")]
 pub use self::{

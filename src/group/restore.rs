@@ -3,27 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::group::check::inspect::{fingerprints, inspect};
+use crate::group::check::{fingerprints, inspect};
 use crate::group::chunked::Chunked;
-use crate::group::model::format::{BatchFormat, HashKey};
-use crate::group::model::hash::{GroupHasher, Hashes};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::packed::Packed;
-use crate::group::model::request::{Outcome, RequestId};
-use crate::group::model::schedule::Deadlines;
-use crate::group::model::stored::{FamilyMember, Group, StoredFamily};
-use crate::group::model::time_families::{time_family, time_help};
-use crate::group::model::times::{GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
-use crate::group::state::deadline_queue::DeadlineQueue;
-use crate::group::state::dirty::DirtyKeys;
-use crate::group::state::families::Families;
-use crate::group::state::index::SeriesIndex;
-use crate::group::state::items::Totals;
-use crate::group::state::items::{DecodedItem, Item, LoadedFamily, LoadedMeta, decode_item};
-use crate::group::state::recent::{DedupWindow, RecentEntry, Stamp};
-use crate::group::state::removed::RemovedGroups;
-use crate::group::state::store::GroupStore;
-use crate::group::state::usage::JobUsage;
+use crate::group::model::{
+    BatchFormat, Deadlines, FamilyMember, Group, GroupHasher, GroupTimes, GroupingKey, HashKey,
+    Hashes, Outcome, PUSH_FAILURE_TIME, PUSH_TIME, Packed, RequestId, StoredFamily, is_time_family,
+    time_family, time_help,
+};
+use crate::group::state::{
+    DeadlineQueue, DecodedItem, DedupWindow, DirtyKeys, Families, GroupStore, Item, JobUsage,
+    LoadedFamily, LoadedMeta, RecentEntry, RemovedGroups, SeriesIndex, Stamp, Totals, decode_item,
+};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
@@ -102,23 +92,23 @@ impl Restore {
 
     /// Adds an item.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
-        let display_key = || display_key(key);
-        let repeated =
-            match decode_item(key, value).ok_or_else(|| RestoreError::Damaged(display_key()))? {
-                DecodedItem::Family { key, name, family } => {
-                    self.groups.entry(key).or_default().families.insert(name, family).is_some()
-                }
-                DecodedItem::Group { key, times, deadlines } => {
-                    let loaded = self.groups.entry(key).or_default();
-                    loaded.deadlines = deadlines.into_stored();
-                    loaded.times.replace(times).is_some()
-                }
-                DecodedItem::Recent { index, stamp, requests } => {
-                    self.recent.insert(index, (stamp, requests)).is_some()
-                }
-                DecodedItem::Meta(meta) => self.meta.replace(meta).is_some(),
-            };
-        if repeated { Err(RestoreError::Repeated(display_key())) } else { Ok(()) }
+        let item =
+            decode_item(key, value).ok_or_else(|| RestoreError::Damaged(display_key(key)))?;
+        let repeated = match item {
+            DecodedItem::Family { key, name, family } => {
+                self.groups.entry(key).or_default().families.insert(name, family).is_some()
+            }
+            DecodedItem::Group { key, times, deadlines } => {
+                let loaded = self.groups.entry(key).or_default();
+                loaded.deadlines = deadlines.into_stored();
+                loaded.times.replace(times).is_some()
+            }
+            DecodedItem::Recent { index, stamp, requests } => {
+                self.recent.insert(index, (stamp, requests)).is_some()
+            }
+            DecodedItem::Meta(meta) => self.meta.replace(meta).is_some(),
+        };
+        if repeated { Err(RestoreError::Repeated(display_key(key))) } else { Ok(()) }
     }
 
     /// Adds an item in the encoding of [`Item::encode`].
@@ -131,12 +121,10 @@ impl Restore {
     pub fn finish(self) -> Result<GroupStore, RestoreError> {
         let (store, expected) = self.build()?;
         let found = store.totals.digest.to_u128();
-        let skip_check = fault_injection::bug(Bug::SnapshotForgets);
-        if expected == found || skip_check {
-            Ok(store)
-        } else {
-            Err(RestoreError::Digest { expected, found })
+        if expected != found && !fault_injection::bug(Bug::SnapshotForgets) {
+            return Err(RestoreError::Digest { expected, found });
         }
+        Ok(store)
     }
 
     /// Like [`Restore::finish`], for items persisted under another hash key. The digest cannot be
@@ -152,7 +140,7 @@ impl Restore {
         let format =
             BatchFormat::of_number(meta.format).ok_or(RestoreError::Format(meta.format))?;
         // The digest covers the format of each entry but not the state's, which must be their maximum.
-        if self.recent.values().any(|((of_entry, _), _)| *of_entry > format) {
+        if self.recent.values().any(|((entry_format, _), _)| *entry_format > format) {
             return Err(RestoreError::Damaged("m".to_owned()));
         }
         let hashes = meta.hash_key.as_ref().map_or(self.hashes, Hashes::new);
@@ -241,10 +229,8 @@ impl StoreBuilder {
             families.push(self.stored_family(&hasher, &name, family)?);
         }
         families.sort_by(|a, b| a.name.cmp(&b.name));
-        let families = families
-            .into_iter()
-            .map(|family| self.add_family(&key, family, slot))
-            .collect::<Result<Vec<_>, _>>()?;
+        let families = families.into_iter().map(|family| self.add_family(&key, family, slot));
+        let families = families.collect::<Result<Vec<_>, _>>()?;
         let digest = times.digest(&hasher, loaded.deadlines.as_deref());
         self.totals.groups += 1;
         self.totals.digest = self.totals.digest.plus(digest);
@@ -261,7 +247,7 @@ impl StoreBuilder {
         loaded: LoadedFamily,
     ) -> Result<StoredFamily, RestoreError> {
         let LoadedFamily { help, kind, metrics, pushed_at } = loaded;
-        let examined = inspect(name, kind, &metrics, &self.hashes.series(name), None)
+        let inspection = inspect(name, kind, &metrics, &self.hashes.series(name), None)
             .filter(|_| !is_time_family(name))
             .ok_or_else(|| RestoreError::Damaged(name.to_owned()))?;
         Ok(StoredFamily {
@@ -270,10 +256,10 @@ impl StoreBuilder {
             help: self.shared_help(name, &help),
             metrics: Packed::new(&metrics),
             pushed_at,
-            series: examined.series,
+            series: inspection.series,
             mark: hasher.mark,
             kind,
-            needs_escaping: examined.needs_escaping,
+            needs_escaping: inspection.needs_escaping,
         })
     }
 
@@ -306,8 +292,8 @@ impl StoreBuilder {
     }
 
     fn shared_name(&self, name: &str) -> Arc<str> {
-        let known = self.by_name.get_key_value(name);
-        known.map_or_else(|| Arc::from(name), |(name, _)| Arc::clone(name))
+        let existing = self.by_name.get_key_value(name);
+        existing.map_or_else(|| Arc::from(name), |(name, _)| Arc::clone(name))
     }
 
     fn shared_help(&self, name: &str, help: &str) -> Arc<str> {

@@ -8,6 +8,8 @@
 use super::{CorruptFile, is_persistence_file};
 use crate::time::clock::UnixNanos;
 
+type Result<T> = std::result::Result<T, CorruptFile>;
+
 /// Seconds from Go's epoch, the year 1, to 1970.
 const UNIX_EPOCH_SECONDS: i64 = 62_135_596_800;
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
@@ -40,7 +42,7 @@ pub(super) struct Family<'a> {
 }
 
 /// Decodes the groups of a file, in arbitrary order.
-pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>, CorruptFile> {
+pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>> {
     if let Some(at) = find_zeroed_page(file) {
         return Err(CorruptFile { what: "zeroed page (typical after a power loss)", at });
     }
@@ -85,18 +87,18 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn corrupt<T>(&self, what: &'static str) -> Result<T, CorruptFile> {
+    fn corrupt<T>(&self, what: &'static str) -> Result<T> {
         Err(CorruptFile { what, at: self.at })
     }
 
-    fn take(&mut self, len: usize) -> Result<&'a [u8], CorruptFile> {
+    fn take(&mut self, len: usize) -> Result<&'a [u8]> {
         let rest = self.file.get(self.at..).unwrap_or_default();
         let Some(taken) = rest.get(..len) else { return self.corrupt("unexpected end of file") };
         self.at += len;
         Ok(taken)
     }
 
-    fn uint(&mut self) -> Result<u64, CorruptFile> {
+    fn uint(&mut self) -> Result<u64> {
         let first = self.take(1)?.first().copied().unwrap_or_default();
         if first < 0x80 {
             return Ok(u64::from(first));
@@ -109,14 +111,14 @@ impl<'a> Reader<'a> {
         Ok(bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
 
-    fn int(&mut self) -> Result<i64, CorruptFile> {
+    fn int(&mut self) -> Result<i64> {
         let bits = self.uint()?;
         let number = (bits >> 1).cast_signed();
         Ok(if bits & 1 == 1 { !number } else { number })
     }
 
     /// Reads a length prefix and returns the offset at which the data after it ends.
-    fn length(&mut self) -> Result<usize, CorruptFile> {
+    fn length(&mut self) -> Result<usize> {
         let length = usize::try_from(self.uint()?).unwrap_or(usize::MAX);
         match self.at.checked_add(length).filter(|end| *end <= self.file.len()) {
             Some(end) => Ok(end),
@@ -124,31 +126,25 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn bytes(&mut self) -> Result<&'a [u8], CorruptFile> {
+    fn bytes(&mut self) -> Result<&'a [u8]> {
         let end = self.length()?;
         self.take(end - self.at)
     }
 
-    /// Reads a map, calling `value` with each key to read its value.
-    fn map<T>(
-        &mut self,
-        mut value: impl FnMut(&mut Self, &'a [u8]) -> Result<T, CorruptFile>,
-    ) -> Result<Vec<T>, CorruptFile> {
+    /// Reads a map, calling `read` with each key to read its value.
+    fn map<T>(&mut self, mut read: impl FnMut(&mut Self, &'a [u8]) -> Result<T>) -> Result<Vec<T>> {
         // The count is untrusted, so nothing is preallocated.
         let count = self.uint()?;
         let mut values = Vec::new();
         for _ in 0..count {
             let key = self.bytes()?;
-            values.push(value(self, key)?);
+            values.push(read(self, key)?);
         }
         Ok(values)
     }
 
     /// Reads a struct, calling `read` with each field number (from 1). Gob omits empty fields.
-    fn fields(
-        &mut self,
-        mut read: impl FnMut(&mut Self, u64) -> Result<(), CorruptFile>,
-    ) -> Result<(), CorruptFile> {
+    fn fields(&mut self, mut read: impl FnMut(&mut Self, u64) -> Result<()>) -> Result<()> {
         let mut field = 0_u64;
         loop {
             match self.uint()? {
@@ -159,7 +155,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn group(&mut self, key: &'a [u8]) -> Result<Group<'a>, CorruptFile> {
+    fn group(&mut self, key: &'a [u8]) -> Result<Group<'a>> {
         let mut group = Group::default();
         self.fields(|reader, field| {
             match field {
@@ -175,7 +171,7 @@ impl<'a> Reader<'a> {
         Ok(group)
     }
 
-    fn family(&mut self, name: &'a [u8]) -> Result<Family<'a>, CorruptFile> {
+    fn family(&mut self, name: &'a [u8]) -> Result<Family<'a>> {
         let mut family = Family { name, at: UnixNanos::default(), message: &[], end: 0 };
         self.fields(|reader, field| {
             match field {
@@ -189,7 +185,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a Go `time.Time`: version, seconds and nanoseconds. The time zone is ignored.
-    fn time(&mut self) -> Result<UnixNanos, CorruptFile> {
+    fn time(&mut self) -> Result<UnixNanos> {
         let bytes = self.bytes()?;
         let parts = bytes.split_first_chunk::<1>().and_then(|([version], rest)| {
             let (seconds, rest) = rest.split_first_chunk::<8>()?;

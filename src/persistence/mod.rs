@@ -64,13 +64,9 @@ pub fn read(file: &[u8], rules: &PushRules<'_>) -> Result<FileContents, CorruptF
 }
 
 fn decode_key(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
-    let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec());
-    let labels: Result<Vec<_>, _> = group
-        .labels
-        .iter()
-        .map(|(name, value)| Ok::<_, std::string::FromUtf8Error>((text(name)?, text(value)?)))
-        .collect();
-    let labels = labels.map_err(|_| "a group whose labels are not UTF-8".to_owned())?;
+    let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
+    let labels = group.labels.iter().map(|(name, value)| Some((text(name)?, text(value)?)));
+    let labels = labels.collect::<Option<Vec<_>>>().ok_or("a group whose labels are not UTF-8")?;
     let key = GroupingKey::new(labels);
     let is_valid = is_valid_key(&key);
     if is_valid { Ok(key) } else { Err(format!("the group {key:?}: its label names are invalid")) }
@@ -92,7 +88,7 @@ impl FileContents {
         let succeeded = || prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules);
         for stored in &group.families {
             let corrupt = |what| CorruptFile { what, at: stored.end };
-            let family = match family_of(stored.message) {
+            let family = match decode_family(stored.message) {
                 Ok(family) if family.name().as_bytes() == stored.name => family,
                 Ok(_) => return Err(corrupt("a family's name does not match its key")),
                 Err(_) if MetricFamily::decode(stored.message).is_err() => {
@@ -134,13 +130,13 @@ fn has_time(time: &MetricFamily) -> bool {
     gauges.map(Gauge::value).any(|seconds| seconds > 0.0)
 }
 
-fn family_of(message: &[u8]) -> Result<MetricFamily, String> {
+/// Validates and decodes one encoded family, and drops its duplicate quantiles and buckets.
+fn decode_family(message: &[u8]) -> Result<MetricFamily, String> {
     let mut delimited = Vec::with_capacity(message.len() + 10);
     encode_varint(message.len() as u64, &mut delimited);
     delimited.extend_from_slice(message);
-    let families =
-        parse_protobuf(&delimited, &ParseRules::UNLIMITED).map_err(|err| err.to_string());
-    let mut family = families?.pop().ok_or_else(|| "it is empty".to_owned())?;
+    let families = parse_protobuf(&delimited, &ParseRules::UNLIMITED);
+    let mut family = families.map_err(|err| err.to_string())?.pop().ok_or("it is empty")?;
     family.metric.iter_mut().for_each(drop_repeated_bounds);
     Ok(family)
 }

@@ -25,7 +25,7 @@ fn first_of_duplicate_quantiles_or_buckets_is_kept() {
     for (kind, series) in [("summary", "s{quantile=\"1\"}"), ("histogram", "s_bucket{le=\"1\"}")] {
         let once = format!("# TYPE s {kind}\n{series} 1\n");
         let twice = parsed(&format!("{once}{series} 2\n"));
-        assert_eq!(family_of(&twice.encode_to_vec()), Ok(parsed(&once)));
+        assert_eq!(decode_family(&twice.encode_to_vec()), Ok(parsed(&once)));
     }
 }
 

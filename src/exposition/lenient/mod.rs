@@ -90,13 +90,12 @@ fn parse_normalized(
     let failure = match first {
         Some(first) if text == body => first,
         _ => {
-            match parse_text_metered(&text, rules, &mut |bytes| reserve(copy.saturating_add(bytes)))
-            {
+            let reserve = &mut |bytes| reserve(copy.saturating_add(bytes));
+            let second = match parse_text_metered(&text, rules, reserve) {
                 Ok(families) => return Ok(text_result(families, text.into(), is_unterminated)),
-                Err(failure) => first
-                    .filter(|_| matches!(failure.error, ParseError::Syntax(_)))
-                    .unwrap_or(failure),
-            }
+                Err(failure) => failure,
+            };
+            first.filter(|_| matches!(second.error, ParseError::Syntax(_))).unwrap_or(second)
         }
     };
     text.truncate(len);

@@ -59,6 +59,7 @@ fn malformed() -> ParseError {
     ParseError::Syntax("proto: cannot parse invalid wire-format data".to_owned())
 }
 
+/// Decodes the families of one body, and counts their series and parts against the limits.
 struct Parser<'r> {
     rules: &'r ParseRules,
     meter: Meter<'r>,
@@ -111,10 +112,8 @@ impl Parser<'_> {
         if let Some(text) = self.rules.labels_error(labels) {
             return Err(reject(text));
         }
-        let metric = Metric::decode(message).map_err(|_| match invalid_utf8_label(message) {
-            Some(text) => reject(text),
-            None => malformed(),
-        })?;
+        let metric = Metric::decode(message)
+            .map_err(|_| invalid_utf8_label(message).map_or_else(malformed, reject))?;
         self.meter
             .charge(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
         for label in &metric.label {
@@ -148,14 +147,11 @@ fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError>
     if !fields.is_at_end() {
         return Err(malformed());
     }
-    let reject = |text: String| Err(ParseError::Syntax(text));
     if let Some(text) = rules.name_error("metric", name.len()) {
-        return reject(text);
+        return Err(ParseError::Syntax(text));
     }
-    match from_utf8(name) {
-        Err(_) => reject(format!("metric family name {} is not valid UTF-8", quote(name))),
-        Ok(name) => Ok(name.to_owned()),
-    }
+    let not_utf8 = |_| format!("metric family name {} is not valid UTF-8", quote(name));
+    from_utf8(name).map(str::to_owned).map_err(not_utf8).map_err(ParseError::Syntax)
 }
 
 fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {

@@ -65,6 +65,7 @@ pub fn dump(metric: &Metric, bytes_max: usize) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
+/// Writes the fields of one message.
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
     layout: Layout,
@@ -311,8 +312,7 @@ fn write_string(out: &mut Vec<u8>, text: &str) {
             '\n' => out.extend_from_slice(b"\\n"),
             '\r' => out.extend_from_slice(b"\\r"),
             '\t' => out.extend_from_slice(b"\\t"),
-            '\0'..=' ' if character != ' ' => write_hex(out, "\\x", u32::from(character), 2),
-            '\x7f' => write_hex(out, "\\x", u32::from(character), 2),
+            '\0'..='\x1f' | '\x7f' => write_hex(out, "\\x", u32::from(character), 2),
             '\u{80}'..='\u{9f}' => write_hex(out, "\\u", u32::from(character), 4),
             _ => out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
         }

@@ -66,8 +66,7 @@ impl<'a> Iterator for MetricsIter<'a> {
     fn next(&mut self) -> Option<MetricRef<'a>> {
         let before = self.fields.rest();
         let (number, value) = self.fields.next()?;
-        let body = value.bytes().filter(|_| number == FAMILY_METRIC);
-        let Some(body) = body else {
+        let Some(body) = value.bytes().filter(|_| number == FAMILY_METRIC) else {
             self.fields = Fields::new(before);
             return None;
         };
@@ -119,7 +118,7 @@ impl<'a> MetricRef<'a> {
         &self,
         kind: MetricType,
     ) -> (Option<ValueRef<'a>>, Option<i64>) {
-        let wanted = match kind {
+        let value_field = match kind {
             MetricType::Gauge => 2,
             MetricType::Counter => 3,
             MetricType::Summary => 4,
@@ -128,7 +127,7 @@ impl<'a> MetricRef<'a> {
         };
         let (mut message, mut timestamp) = (None, None);
         for (number, value) in Fields::new(self.body) {
-            if number == wanted {
+            if number == value_field {
                 message = value.bytes();
             } else if number == METRIC_TIMESTAMP {
                 timestamp = value.unsigned();
@@ -154,14 +153,8 @@ impl<'a> MetricRef<'a> {
 
 /// The last occurrence of a field, which is the one that protobuf decoders use.
 #[inline]
-fn last_field(message: &[u8], wanted: u32) -> Option<Wire<'_>> {
-    let mut found = None;
-    for (number, value) in Fields::new(message) {
-        if number == wanted {
-            found = Some(value);
-        }
-    }
-    found
+fn last_field(message: &[u8], field: u32) -> Option<Wire<'_>> {
+    Fields::new(message).filter(|(number, _)| *number == field).last().map(|(_, value)| value)
 }
 
 fn double_field(message: &[u8], number: u32) -> Option<f64> {

@@ -1,12 +1,9 @@
 //! Applies a log entry: deduplicates its requests, applies each change and advances the digest.
 
 use crate::group::apply::remove;
-use crate::group::change::mutation::{Batch, BatchHeader, Change};
-use crate::group::model::request::{Outcome, RequestId};
-use crate::group::model::times::clamp_future;
-use crate::group::state::recent::{RecentEntry, outcome_to_store};
-use crate::group::state::removed::RemovedGroups;
-use crate::group::state::store::GroupStore;
+use crate::group::change::{Batch, BatchHeader, Change};
+use crate::group::model::{Outcome, RequestId, clamp_future};
+use crate::group::state::{GroupStore, RecentEntry, RemovedGroups, outcome_to_store};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
@@ -33,7 +30,7 @@ impl GroupStore {
         // A leader whose clock is a little behind its predecessor's must not turn back time.
         let at = batch.terms.at.max(clamp_future(self.totals.last_at, batch.terms.at));
         let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
-        let terms = BatchHeader { at, agreed_at, ..batch.terms };
+        let header = BatchHeader { at, agreed_at, ..batch.terms };
         self.removed = RemovedGroups::default();
         let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(batch.mutations.len());
         let mut outcomes = Vec::with_capacity(batch.mutations.len());
@@ -45,7 +42,7 @@ impl GroupStore {
                 continue;
             }
             let before = self.totals;
-            let outcome = self.apply_change(terms, mutation);
+            let outcome = self.apply_change(header, mutation);
             self.charge_push(&mutation.change, &outcome, &before);
             if let Some(outcome) = outcome_to_store(&outcome) {
                 self.recent.index_request(&self.hashes, mutation.id, index);
@@ -53,8 +50,11 @@ impl GroupStore {
             }
             outcomes.push(outcome);
         }
-        self.totals.format = self.totals.format.max(terms.format);
-        self.record_outcomes(index, &terms, requests);
+        self.totals.format = self.totals.format.max(header.format);
+        if !requests.is_empty() {
+            let entry = RecentEntry::new(&self.hashes, index, (header.format, at), requests);
+            self.add_to_window(entry);
+        }
         self.advance(index, at);
         outcomes
     }
@@ -76,16 +76,8 @@ impl GroupStore {
     }
 
     /// Adds the outcomes of an entry to the deduplication window.
-    fn record_outcomes(
-        &mut self,
-        index: u64,
-        terms: &BatchHeader,
-        requests: Vec<(RequestId, Outcome)>,
-    ) {
-        if requests.is_empty() {
-            return;
-        }
-        let new = RecentEntry::new(&self.hashes, index, (terms.format, terms.at), requests);
+    fn add_to_window(&mut self, new: RecentEntry) {
+        let index = new.index;
         self.totals.digest = self.totals.digest.plus(new.digest);
         for old in self.recent.add_and_evict(&self.hashes, new) {
             self.totals.digest = self.totals.digest.minus(old.digest);

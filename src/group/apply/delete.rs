@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::group::change::deletion::Deletion;
-use crate::group::model::request::{Outcome, RequestId};
-use crate::group::model::stored::Group;
+use crate::group::change::Deletion;
+use crate::group::model::{Group, Outcome, RequestId};
 use crate::group::select::Selection;
-use crate::group::state::store::GroupStore;
-use crate::group::state::view::View;
+use crate::group::state::{GroupStore, View};
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::time::clock::UnixNanos;
 
@@ -56,9 +54,8 @@ impl GroupStore {
     ) -> Outcome {
         let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
         let found = selection.find(candidates, || true).unwrap_or_default();
-        self.removed
-            .selected
-            .push((id, found.iter().map(|group| Arc::clone(&group.key)).collect()));
+        let keys = found.iter().map(|group| Arc::clone(&group.key)).collect();
+        self.removed.selected.push((id, keys));
         self.remove(found);
         Outcome::Applied
     }

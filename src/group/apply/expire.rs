@@ -3,13 +3,10 @@
 use std::sync::Arc;
 
 use crate::group::apply::overdue;
-use crate::group::change::mutation::PushMode;
-use crate::group::check::plan::Plan;
-use crate::group::model::request::Outcome;
-use crate::group::model::schedule::{Deadlines, Expected};
-use crate::group::model::stored::Group;
-use crate::group::state::removed::RemovedGroups;
-use crate::group::state::store::GroupStore;
+use crate::group::change::PushMode;
+use crate::group::check::Plan;
+use crate::group::model::{Deadlines, Expected, Group, Outcome};
+use crate::group::state::{GroupStore, RemovedGroups};
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {

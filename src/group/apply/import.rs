@@ -6,13 +6,12 @@
 use std::borrow::Cow;
 
 use crate::group::apply::overdue;
-use crate::group::change::mutation::{
+use crate::group::change::{
     BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
 };
-use crate::group::check::plan::Plan;
-use crate::group::model::request::{GROUP_EXISTS, Outcome, RequestId};
-use crate::group::model::schedule::Deadlines;
-use crate::group::state::store::GroupStore;
+use crate::group::check::Plan;
+use crate::group::model::{Deadlines, GROUP_EXISTS, Outcome, RequestId};
+use crate::group::state::GroupStore;
 
 impl Import {
     /// The imported families, plus `push_overdue` if the group expects pushes.
@@ -27,13 +26,13 @@ impl Import {
 }
 
 impl GroupStore {
-    pub(super) fn import(&mut self, terms: BatchHeader, import: &Import) -> Outcome {
+    pub(super) fn import(&mut self, header: BatchHeader, import: &Import) -> Outcome {
         let families = import.stored_families();
-        match self.plan_import(terms, import, &families) {
+        match self.plan_import(header, import, &families) {
             Ok(plan) => {
-                let now = terms.agreed_at.unwrap_or(terms.at);
+                let now = header.agreed_at.unwrap_or(header.at);
                 let deadlines = Deadlines::default().after_success(&import.schedule, now);
-                self.store_push(plan, PushMode::Replace, terms.at, deadlines);
+                self.store_push(plan, PushMode::Replace, header.at, deadlines);
                 Outcome::Applied
             }
             Err(outcome) => outcome,
@@ -44,7 +43,7 @@ impl GroupStore {
     /// entry. The mutations are equivalent only if they are the next entry applied to this store.
     pub(crate) fn import_in_older_format(
         &self,
-        terms: BatchHeader,
+        header: BatchHeader,
         id: RequestId,
         import: &Import,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
@@ -52,7 +51,7 @@ impl GroupStore {
             return Err(outcome);
         }
         let families = import.stored_families();
-        let plan = self.plan_import(terms, import, &families)?;
+        let plan = self.plan_import(header, import, &families)?;
         // A push would inherit the expiry settings of the group.
         let delete = plan.group.filter(|group| group.is_scheduled()).map(|_| Mutation {
             id: RequestId(id.0.map(|byte| !byte)),
@@ -60,13 +59,13 @@ impl GroupStore {
         });
         let push = Mutation { id, change: import.to_push() };
         // The limits have been checked; after the deletion the push would count as growth.
-        let terms = BatchHeader { limits: StateLimits::default(), ..terms };
-        Ok((terms, delete.into_iter().chain([push]).collect()))
+        let header = BatchHeader { limits: StateLimits::default(), ..header };
+        Ok((header, delete.into_iter().chain([push]).collect()))
     }
 
     fn plan_import<'a>(
         &self,
-        terms: BatchHeader,
+        header: BatchHeader,
         Import { key, replace, .. }: &'a Import,
         families: &'a [PushedFamily],
     ) -> Result<Plan<'a>, Outcome> {
@@ -76,10 +75,10 @@ impl GroupStore {
             return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
         }
         let plan = self.plan(group, key, PushMode::Replace, families)?;
-        if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
+        if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
             return Err(Outcome::Rejected(reason));
         }
-        self.exceeded_limit(terms, &plan.growth())
+        self.exceeded_limit(header, &plan.growth())
             .map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
     }
 }

@@ -4,9 +4,8 @@
 //! and groups that expect no pushes may use the name themselves.
 
 use crate::exposition::wire::encode_metrics;
-use crate::group::change::mutation::PushedFamily;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::time_families::time_metric;
+use crate::group::change::PushedFamily;
+use crate::group::model::{GroupingKey, time_metric};
 use crate::pb::client::{Gauge, Metric, MetricType};
 
 /// The name of the gauge that is 1 while a group's expected push is late.

@@ -4,33 +4,20 @@ use std::sync::Arc;
 
 use crate::group::apply::overdue::{self, PUSH_OVERDUE};
 use crate::group::apply::usage::truncate_reason;
-use crate::group::change::mutation::{BatchHeader, Change, Mutation, PushMode, PushedFamily};
-use crate::group::check::consistency::Checker;
-use crate::group::check::inspect::fingerprints;
-use crate::group::check::plan::{Delta, Growth, Plan, PlannedFamily};
-use crate::group::model::format::BatchFormat;
-use crate::group::model::hash::{Digest, GroupHasher};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::packed::Packed;
-use crate::group::model::request::Outcome;
-use crate::group::model::schedule::{Deadlines, Schedule};
-use crate::group::model::stored::{FamilyMember, Group, StoredFamily};
-use crate::group::model::time_families::{time_family, time_help};
-use crate::group::model::times::{
-    GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, TIME_FAMILIES, is_time_family,
+use crate::group::change::{BatchHeader, Change, Mutation, PushMode, PushedFamily};
+use crate::group::check::{Checker, Delta, Growth, Plan, PlannedFamily, fingerprints};
+use crate::group::model::{
+    BatchFormat, Deadlines, Digest, FamilyMember, Group, GroupHasher, GroupTimes, GroupingKey,
+    Outcome, PUSH_FAILURE_TIME, PUSH_TIME, Packed, Schedule, StoredFamily, TIME_FAMILIES,
+    is_time_family, time_family, time_help,
 };
-use crate::group::state::store::GroupStore;
+use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
 
 /// The minimum gap between a success and a later failure, even within one batch. It exceeds the
 /// resolution of the `f64` timestamps, so that an alert can see which came last.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;
 const MALFORMED: &str = "malformed push";
-
-/// The error text for a push that would exceed a limit.
-fn over_limit(what: &str, flag: &str, count: u64, max: u64) -> String {
-    format!("{count} {what} would be more than the limit of {max} (--limits.{flag})")
-}
 
 /// Copies a group with future times clamped to `now`. Also returns the push time families to rebuild:
 /// `changing`, or both if a time was clamped.
@@ -48,18 +35,18 @@ impl GroupStore {
     /// Applies one change.
     pub(crate) fn apply_change(
         &mut self,
-        terms: BatchHeader,
+        header: BatchHeader,
         Mutation { id, change }: &Mutation,
     ) -> Outcome {
         let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
             Change::Push { key, mode, families, .. } => {
-                self.push(terms, key, schedule, *mode, families)
+                self.push(header, key, schedule, *mode, families)
             }
             Change::FailedPush { key, reason, .. } => {
-                self.record_failure(terms, key, schedule, reason.clone())
+                self.record_failure(header, key, schedule, reason.clone())
             }
-            Change::Import(import) => self.import(terms, import),
+            Change::Import(import) => self.import(header, import),
             Change::Delete { key } => {
                 self.remove(self.groups.get(key).into_iter().cloned().collect());
                 Outcome::Applied
@@ -69,9 +56,9 @@ impl GroupStore {
                 Outcome::Applied
             }
             Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
-            Change::DeleteGroups(deletion) => self.delete_groups(*id, terms.at, deletion),
+            Change::DeleteGroups(deletion) => self.delete_groups(*id, header.at, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) => Outcome::Applied,
-            Change::Expire { until, most } => self.expire(terms.at, *until, *most),
+            Change::Expire { until, most } => self.expire(header.at, *until, *most),
         }
     }
 
@@ -87,7 +74,7 @@ impl GroupStore {
 
     fn push(
         &mut self,
-        terms: BatchHeader,
+        header: BatchHeader,
         key: &GroupingKey,
         schedule: &Schedule,
         mode: PushMode,
@@ -95,7 +82,7 @@ impl GroupStore {
     ) -> Outcome {
         let group = self.groups.get(key).cloned();
         let before = group.as_deref().map(Group::deadlines).unwrap_or_default();
-        let deadlines = before.after_success(schedule, terms.agreed_at.unwrap_or(terms.at));
+        let deadlines = before.after_success(schedule, header.agreed_at.unwrap_or(header.at));
         let with_overdue = deadlines.expected.map(|_| overdue::add_to_push(key, families));
         let families = with_overdue.as_deref().unwrap_or(families);
         let mut plan = match self.plan(group, key, mode, families) {
@@ -105,13 +92,13 @@ impl GroupStore {
         if before.expected.is_some() {
             plan.remove_unless_pushed(PUSH_OVERDUE);
         }
-        if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
-            return self.record_failure(terms, key, schedule, reason);
+        if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
+            return self.record_failure(header, key, schedule, reason);
         }
-        if let Some(text) = self.exceeded_limit(terms, &plan.growth()) {
+        if let Some(text) = self.exceeded_limit(header, &plan.growth()) {
             return Outcome::OverLimit(text);
         }
-        self.store_push(plan, mode, terms.at, deadlines);
+        self.store_push(plan, mode, header.at, deadlines);
         Outcome::Applied
     }
 
@@ -132,30 +119,31 @@ impl GroupStore {
     }
 
     /// Returns an error text if `growth` exceeds a limit. What does not grow passes even above a limit.
-    pub(super) fn exceeded_limit(&self, terms: BatchHeader, growth: &Growth) -> Option<String> {
-        let (totals, max) = (&self.totals, terms.limits);
+    pub(super) fn exceeded_limit(&self, header: BatchHeader, growth: &Growth) -> Option<String> {
+        let (totals, max) = (&self.totals, header.limits);
         let checks = [
             ("groups", "groups", totals.groups, growth.groups, max.groups),
             ("series", "series", totals.series, growth.series, max.series),
             ("bytes", "state-bytes", totals.state_bytes, growth.bytes, max.bytes),
         ];
-        checks.into_iter().find_map(|(what, flag, now, Delta { added, removed: gone }, max)| {
-            let then = now.saturating_add(added).saturating_sub(gone);
-            let exceeds = added > gone && max > 0 && then > max;
-            exceeds.then(|| over_limit(what, flag, then, max))
+        checks.into_iter().find_map(|(what, flag, current, Delta { added, removed }, max)| {
+            let count = current.saturating_add(added).saturating_sub(removed);
+            (added > removed && max > 0 && count > max).then(|| {
+                format!("{count} {what} would be more than the limit of {max} (--limits.{flag})")
+            })
         })
     }
 
     /// Records a failed push on its group, creating the group if that is valid and within the limits.
     fn record_failure(
         &mut self,
-        terms: BatchHeader,
+        header: BatchHeader,
         key: &GroupingKey,
         schedule: &Schedule,
         reason: String,
     ) -> Outcome {
-        let record_failure = |group: &mut Group| {
-            let now = terms.agreed_at.unwrap_or(terms.at);
+        let mark_failed = |group: &mut Group| {
+            let now = header.agreed_at.unwrap_or(header.at);
             let has_succeeded = group.times.succeeded.is_some();
             group.deadlines =
                 group.deadlines().after_failure(schedule, now, has_succeeded).into_stored();
@@ -163,22 +151,22 @@ impl GroupStore {
         };
         if let Some(old) = self.groups.get(key).cloned() {
             let (mut group, changed_times) =
-                with_clamped_times(&old, terms.at, &[PUSH_FAILURE_TIME]);
+                with_clamped_times(&old, header.at, &[PUSH_FAILURE_TIME]);
             let succeeded = group.times.succeeded.unwrap_or_default();
             let after = succeeded.0.saturating_add(FAILURE_AFTER_SUCCESS_NANOS);
-            group.times.failed = Some(terms.at.max(UnixNanos(after)));
-            record_failure(&mut group);
+            group.times.failed = Some(header.at.max(UnixNanos(after)));
+            mark_failed(&mut group);
             let hasher = self.hashes.group(key);
             self.store_group(group, &hasher, changed_times);
         } else if key.is_exposable()
-            && !self.checker(terms.format).has_time_collision(key)
-            && self.exceeded_limit(terms, &Growth::for_new_group(key)).is_none()
+            && !self.checker(header.format).has_time_collision(key)
+            && self.exceeded_limit(header, &Growth::for_new_group(key)).is_none()
         {
-            let times = GroupTimes { created: terms.at, succeeded: None, failed: Some(terms.at) };
+            let times = GroupTimes { created: header.at, succeeded: None, failed: Some(header.at) };
             let hasher = self.hashes.group(key);
             let mut group = self.new_group(key, &hasher, times);
-            record_failure(&mut group);
-            self.store_group(group, &hasher, &[PUSH_FAILURE_TIME, PUSH_TIME]);
+            mark_failed(&mut group);
+            self.store_group(group, &hasher, &TIME_FAMILIES);
         }
         Outcome::Rejected(reason)
     }
@@ -201,7 +189,7 @@ impl GroupStore {
             with_clamped_times(group, at, &[PUSH_TIME])
         } else {
             let times = GroupTimes { created: at, succeeded: None, failed: None };
-            (self.new_group(plan.key, &hasher, times), &[PUSH_FAILURE_TIME, PUSH_TIME])
+            (self.new_group(plan.key, &hasher, times), &TIME_FAMILIES)
         };
         group.times.succeeded = Some(at.max(group.times.failed.unwrap_or(at)));
         group.deadlines = deadlines.into_stored();
@@ -224,9 +212,8 @@ impl GroupStore {
         let slot = self.next_slot;
         self.next_slot += 1;
         self.totals.groups += 1;
-        let key = Arc::new(key.clone());
         Group {
-            key,
+            key: Arc::new(key.clone()),
             families: Vec::new(),
             times,
             deadlines: None,
@@ -277,8 +264,8 @@ impl GroupStore {
         at: UnixNanos,
     ) -> Arc<StoredFamily> {
         let (name, help) = planned.shared_texts();
-        let PlannedFamily { family, replaced, inspection: examined, series_hasher, .. } = planned;
-        if let Some(new) = examined.fingerprints {
+        let PlannedFamily { family, replaced, inspection, series_hasher, .. } = planned;
+        if let Some(new) = inspection.fingerprints {
             if let Some(old) = &replaced {
                 for series in fingerprints(&old.metrics(), &series_hasher) {
                     self.index.remove(series);
@@ -295,10 +282,10 @@ impl GroupStore {
             metrics: Packed::new(&family.metrics),
             pushed_at: at,
             digest,
-            series: examined.series,
+            series: inspection.series,
             mark: group.mark,
             kind: family.kind,
-            needs_escaping: examined.needs_escaping,
+            needs_escaping: inspection.needs_escaping,
         });
         self.dirty.mark_group(&group.key).insert(Arc::clone(&stored.name));
         self.totals.family_items += u64::from(replaced.is_none());
@@ -308,6 +295,7 @@ impl GroupStore {
         stored
     }
 
+    /// Adds a family to the name index and the size totals, in place of `old`.
     fn put_family(
         &mut self,
         key: &Arc<GroupingKey>,
@@ -330,22 +318,18 @@ impl GroupStore {
             self.index.remove(series);
         }
         self.families.remove(&family.name, key);
-        self.totals.series -= u64::from(family.series);
-        self.totals.state_bytes -= family.state_bytes();
+        self.totals.subtract_family(family);
         if !is_time_family(&family.name) {
-            self.totals.family_items -= 1;
-            self.totals.digest = self.totals.digest.minus(family.digest);
             self.dirty.mark_group(key).insert(Arc::clone(&family.name));
         }
     }
 
     /// The name and help text of a push time family, shared with other groups if possible.
     fn time_texts(&self, name: &str) -> (Arc<str>, Arc<str>) {
-        let entry = self.families.get(name);
-        let first = entry.and_then(|entry| Some((entry, &entry.members.iter().next()?.family)));
-        first.map_or_else(
-            || (Arc::from(name), Arc::from(time_help(name))),
-            |(entry, first)| (Arc::clone(&entry.name), Arc::clone(&first.help)),
-        )
+        let shared = self.families.get(name).and_then(|entry| {
+            let first = entry.members.iter().next()?;
+            Some((Arc::clone(&entry.name), Arc::clone(&first.family.help)))
+        });
+        shared.unwrap_or_else(|| (Arc::from(name), Arc::from(time_help(name))))
     }
 }

@@ -5,17 +5,11 @@
 
 use std::sync::Arc;
 
-use crate::group::change::mutation::{BatchHeader, PushMode, PushedFamily};
-use crate::group::check::plan::Plan;
-use crate::group::model::format::HashKey;
-use crate::group::model::hash::Hashes;
-use crate::group::model::stored::{Group, StoredFamily};
-use crate::group::model::times::{TIME_FAMILIES, is_time_family};
+use crate::group::change::{BatchHeader, PushMode, PushedFamily};
+use crate::group::check::Plan;
+use crate::group::model::{Group, HashKey, Hashes, StoredFamily, TIME_FAMILIES, is_time_family};
 use crate::group::restore::{LoadedGroup, StoreBuilder};
-use crate::group::state::dirty::DirtyKeys;
-use crate::group::state::items::{LoadedFamily, Totals};
-use crate::group::state::store::GroupStore;
-use crate::group::state::view::View;
+use crate::group::state::{DirtyKeys, GroupStore, LoadedFamily, Totals, View};
 
 /// A copy of the state, rehashed under a new key.
 #[derive(Debug)]
@@ -28,21 +22,21 @@ pub struct Rekeyed {
 impl View {
     /// Rehashes the state under the key in a batch header; `None` if the header has no key or an earlier
     /// entry has set one. As expensive as loading the entire state.
-    pub fn rekeyed(&self, terms: &BatchHeader) -> Option<Rekeyed> {
-        let key = terms.hash_key.filter(|_| self.totals().hash_key.is_none())?;
+    pub fn rekeyed(&self, header: &BatchHeader) -> Option<Rekeyed> {
+        let key = header.hash_key.filter(|_| self.totals.hash_key.is_none())?;
         Some(self.rehash(key))
     }
 
     /// Rehashes the state under `key`.
     pub(crate) fn rehash(&self, key: HashKey) -> Rekeyed {
-        let (hashes, now) = (Hashes::new(&key), self.totals());
-        let totals = Totals::new(now.format, Some(key));
-        let mut builder = StoreBuilder::new(hashes, totals, (now.applied_index, now.last_at));
+        let (hashes, current) = (Hashes::new(&key), &self.totals);
+        let totals = Totals::new(current.format, Some(key));
+        let mut builder = StoreBuilder::new(hashes, totals, (self.applied_index(), self.last_at()));
         for group in self.groups() {
-            let added = builder.add_group(group.key().clone(), loaded(group));
+            let added = builder.add_group(group.key().clone(), to_loaded(group));
             added.expect("the stored groups are consistent");
         }
-        for recent in self.recent().iter() {
+        for recent in self.recent.iter() {
             builder.add_recent(recent.rekeyed(&hashes));
         }
         Rekeyed { store: builder.finish(), source: self.clone() }
@@ -69,7 +63,7 @@ impl Rekeyed {
             series += group.series();
         }
         store.copy_recent(&now);
-        store.totals.format = now.totals().format;
+        store.totals.format = now.totals.format;
         store.advance(now.applied_index(), now.last_at());
         store.dirty = DirtyKeys::default();
         self.source = now;
@@ -130,7 +124,7 @@ impl GroupStore {
         for old in std::mem::take(&mut self.recent).by_index().iter() {
             self.totals.digest = self.totals.digest.minus(old.digest);
         }
-        for recent in source.recent().iter() {
+        for recent in source.recent.iter() {
             let recent = recent.rekeyed(&self.hashes);
             self.totals.digest = self.totals.digest.plus(recent.digest);
             self.recent.add(&self.hashes, recent);
@@ -139,8 +133,9 @@ impl GroupStore {
     }
 }
 
-fn loaded(group: &Group) -> LoadedGroup {
-    let own = group.families.iter().filter(|family| !is_time_family(&family.name));
+/// Converts a stored group to the input of a [`StoreBuilder`].
+fn to_loaded(group: &Group) -> LoadedGroup {
+    let pushed = group.families.iter().filter(|family| !is_time_family(&family.name));
     let family = |family: &Arc<StoredFamily>| {
         let loaded = LoadedFamily {
             help: family.help.as_ref().to_owned(),
@@ -154,6 +149,6 @@ fn loaded(group: &Group) -> LoadedGroup {
         times: Some(group.times),
         deadlines: group.deadlines.clone(),
         failure: group.failure.clone(),
-        families: own.map(family).collect(),
+        families: pushed.map(family).collect(),
     }
 }

@@ -8,10 +8,8 @@ use std::sync::Arc;
 use hashbrown::HashSet;
 
 use crate::group::chunked::Chunked;
-use crate::group::model::request::Outcome;
-use crate::group::model::stored::Group;
-use crate::group::model::times::is_time_family;
-use crate::group::state::store::GroupStore;
+use crate::group::model::{Group, Outcome};
+use crate::group::state::GroupStore;
 
 /// Removing a family costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
@@ -55,7 +53,7 @@ impl GroupStore {
         for family in &group.families {
             self.drop_family(&group.key, family);
         }
-        self.uncount_group(group);
+        self.subtract_group(group);
         self.dirty.mark_group(&group.key);
     }
 
@@ -70,20 +68,16 @@ impl GroupStore {
         self.index.retain(|slot| !slots.contains(&slot));
         self.subtract_usage(&groups);
         for group in &groups {
-            self.uncount_group(group);
+            self.subtract_group(group);
             for family in &group.families {
-                self.totals.series -= u64::from(family.series);
-                self.totals.state_bytes -= family.state_bytes();
-                if !is_time_family(&family.name) {
-                    self.totals.family_items -= 1;
-                    self.totals.digest = self.totals.digest.minus(family.digest);
-                }
+                self.totals.subtract_family(family);
             }
         }
         self.dirty.mark_removed(groups);
     }
 
-    fn uncount_group(&mut self, group: &Group) {
+    /// Removes a group from the deadline queue, the group count and the digest.
+    fn subtract_group(&mut self, group: &Group) {
         self.deadline_queue.update(Some(group), None);
         self.totals.groups -= 1;
         self.totals.digest = self.totals.digest.minus(group.digest);

@@ -2,14 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::group::change::mutation::Change;
+use crate::group::change::Change;
 use crate::group::chunked::Chunked;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::request::Outcome;
-use crate::group::model::stored::Group;
-use crate::group::state::items::Totals;
-use crate::group::state::store::GroupStore;
-use crate::group::state::usage::JobUsage;
+use crate::group::model::{Group, GroupingKey, Outcome};
+use crate::group::state::{GroupStore, JobUsage, Totals};
 use crate::limits::FAILURE_REASON_BYTES_MAX;
 
 impl GroupStore {

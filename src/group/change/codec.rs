@@ -5,15 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::group::change::deletion::Deletion;
-use crate::group::change::mutation::{
-    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
+use super::{
+    Batch, BatchHeader, Change, Deletion, Import, Mutation, PushMode, PushedFamily, StateLimits,
 };
-use crate::group::model::format::{BatchFormat, decode_hash_key};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::metric_type::{decode_kind, kind_number};
-use crate::group::model::request::decode_request_id;
-use crate::group::model::schedule::{Schedule, millis};
+use crate::group::model::{
+    BatchFormat, GroupingKey, Schedule, decode_hash_key, decode_kind, decode_request_id,
+    kind_number, millis,
+};
 use crate::group::select::Selection;
 use crate::pb::v1;
 use crate::pb::v1::mutation::Change as Encoded;
@@ -55,28 +53,16 @@ impl Batch {
         let batch = v1::Batch::decode(bytes)?;
         let format =
             BatchFormat::of_number(batch.format).ok_or(DecodeError::Format(batch.format))?;
-        let hash_key = match &*batch.hash_key {
-            [] => None,
-            key => Some(
-                decode_hash_key(key)
-                    .filter(|_| format >= BatchFormat::V2)
-                    .ok_or(DecodeError::Malformed("hash key"))?,
-            ),
-        };
-        let limits = StateLimits {
-            groups: batch.groups_max,
-            series: batch.series_max,
-            bytes: batch.bytes_max,
-        };
+        let hash_key = decode_hash_key(&batch.hash_key).filter(|_| format >= BatchFormat::V2);
+        if hash_key.is_none() && !batch.hash_key.is_empty() {
+            return Err(DecodeError::Malformed("hash key"));
+        }
+        let (groups, series, bytes) = (batch.groups_max, batch.series_max, batch.bytes_max);
+        let limits = StateLimits { groups, series, bytes };
         let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
-        Ok(Batch {
-            terms: BatchHeader { format, hash_key, at, agreed_at, limits },
-            mutations: batch
-                .mutations
-                .into_iter()
-                .map(decode_mutation)
-                .collect::<Result<_, _>>()?,
-        })
+        let terms = BatchHeader { format, hash_key, at, agreed_at, limits };
+        let mutations = batch.mutations.into_iter().map(decode_mutation);
+        Ok(Batch { terms, mutations: mutations.collect::<Result<_, _>>()? })
     }
 }
 
@@ -158,12 +144,8 @@ fn encode_key(key: &GroupingKey) -> v1::GroupingKey {
 }
 
 fn encode_family(family: &PushedFamily) -> v1::Family {
-    v1::Family {
-        name: family.name.clone(),
-        help: family.help.clone(),
-        kind: kind_number(family.kind),
-        metrics: family.metrics.clone(),
-    }
+    let PushedFamily { name, help, kind, metrics } = family.clone();
+    v1::Family { name, help, kind: kind_number(kind), metrics }
 }
 
 pub(crate) fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::group::model::stored::Group;
+use crate::group::model::Group;
 use crate::group::select::Selection;
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;

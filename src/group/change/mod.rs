@@ -1,5 +1,12 @@
 //! The changes that log entries carry, and their encoding.
 
-pub(super) mod codec;
-pub(super) mod deletion;
-pub(super) mod mutation;
+mod codec;
+mod deletion;
+mod mutation;
+
+pub use codec::DecodeError;
+pub(crate) use codec::{decode_mutation, encode_batch, encode_mutation};
+pub use deletion::Deletion;
+pub use mutation::{
+    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
+};

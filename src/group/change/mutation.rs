@@ -3,11 +3,8 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::group::change::deletion::Deletion;
-use crate::group::model::format::{BatchFormat, HashKey};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::request::RequestId;
-use crate::group::model::schedule::Schedule;
+use super::Deletion;
+use crate::group::model::{BatchFormat, GroupingKey, HashKey, RequestId, Schedule};
 use crate::group::select::Selection;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;

@@ -4,18 +4,14 @@
 //! the pushed families that sort before it. So the result is deterministic, and an accepted push
 //! leaves a state that can be scraped.
 
+use super::{Plan, PlannedFamily, fingerprints};
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
-use crate::group::check::inspect::fingerprints;
-use crate::group::check::plan::{Plan, PlannedFamily};
-use crate::group::model::format::BatchFormat;
-use crate::group::model::hash::{Fingerprint, Hashes};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::rejection::{Reasons, encoded_metric_reason};
-use crate::group::model::time_families::time_metrics;
-use crate::group::model::times::{PUSH_FAILURE_TIME, PUSH_TIME};
-use crate::group::state::families::Families;
-use crate::group::state::index::SeriesIndex;
+use crate::group::model::{
+    BatchFormat, Fingerprint, GroupingKey, Hashes, PUSH_FAILURE_TIME, PUSH_TIME, Reasons,
+    encoded_metric_reason, time_metrics,
+};
+use crate::group::state::{Families, SeriesIndex};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -48,8 +44,8 @@ impl Checker<'_> {
         let (before, rest) = plan.pushed.split_at_checked(split).unwrap_or_default();
         let split = rest.partition_point(|p| &*p.family.name < PUSH_TIME);
         let (between, after) = rest.split_at_checked(split).unwrap_or_default();
-        let check = |some: &[PlannedFamily<'_>], findings: &mut Findings| {
-            for planned in some {
+        let check = |families: &[PlannedFamily<'_>], findings: &mut Findings| {
+            for planned in families {
                 self.check_family(plan, planned, findings);
             }
         };
@@ -82,8 +78,8 @@ impl Checker<'_> {
             return;
         }
         let metrics = time_metrics(plan.key, at);
-        let taken: Vec<Fingerprint> = fingerprints(&metrics, &self.hashes.series(name)).collect();
-        self.check_series(plan, (name, &metrics), &taken, &mut findings.reasons);
+        let series: Vec<Fingerprint> = fingerprints(&metrics, &self.hashes.series(name)).collect();
+        self.check_series(plan, (name, &metrics), &series, &mut findings.reasons);
     }
 
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
@@ -166,8 +162,8 @@ pub(crate) fn suffix_collision(
         MetricType::Histogram => &["_count", "_sum", "_bucket"],
         _ => &[],
     };
-    let taken = suffixes.iter().map(|suffix| format!("{name}{suffix}"));
-    let other = taken.into_iter().find(|other| present(other).is_some())?;
+    let mut sample_names = suffixes.iter().map(|suffix| format!("{name}{suffix}"));
+    let other = sample_names.find(|other| present(other).is_some())?;
     Some(format!(
         "collected histogram or summary named {} collides with previously collected metric named {}",
         quote(name.as_bytes()),

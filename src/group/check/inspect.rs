@@ -4,8 +4,7 @@ use prost::encoding::encoded_len_varint;
 
 use crate::exposition::name::{is_legacy_label_name, is_legacy_metric_name};
 use crate::exposition::wire::{Fields, MetricRef, MetricsIter};
-use crate::group::model::hash::{Fingerprint, SeriesHasher};
-use crate::group::model::stored::StoredFamily;
+use crate::group::model::{Fingerprint, SeriesHasher, StoredFamily};
 use crate::pb::client::MetricType;
 
 /// Field number of `Metric.label`.
@@ -89,14 +88,14 @@ fn same_series(old: &[u8], new: &[u8]) -> bool {
 fn check_labels(metric: MetricRef<'_>) -> Option<bool> {
     let mut legacy = true;
     let mut before: Option<&str> = None;
-    let mut in_front = true;
+    let mut labels_first = true;
     let mut fields = Fields::new(metric.body());
     for (number, value) in fields.by_ref() {
         if number != METRIC_LABEL {
-            in_front = false;
+            labels_first = false;
             continue;
         }
-        let mut pair = Fields::new(value.bytes().filter(|_| in_front)?);
+        let mut pair = Fields::new(value.bytes().filter(|_| labels_first)?);
         let (Some((1, name)), Some((2, text))) = (pair.next(), pair.next()) else { return None };
         let name = std::str::from_utf8(name.bytes()?).ok()?;
         std::str::from_utf8(text.bytes()?).ok()?;
@@ -119,7 +118,7 @@ fn has_duplicates(fingerprints: &[Fingerprint]) -> bool {
 mod tests {
     use super::*;
     use crate::exposition::wire::encode_metrics;
-    use crate::group::model::hash::Hashes;
+    use crate::group::model::Hashes;
     use crate::pb::client::{LabelPair, Metric, Untyped};
 
     fn metric(labels: &[(&str, &str)]) -> Metric {
@@ -130,7 +129,7 @@ mod tests {
         Metric { label, untyped: Some(Untyped { value: Some(1.0) }), ..Metric::default() }
     }
 
-    fn examined(metrics: &[u8]) -> Option<Inspection> {
+    fn inspect_untyped(metrics: &[u8]) -> Option<Inspection> {
         let hasher = Hashes::new(&[7; 16]).series("a");
         inspect("a", MetricType::Untyped, metrics, &hasher, None)
     }
@@ -149,7 +148,7 @@ mod tests {
             (vec![Metric { untyped: None, ..metric(&[]) }], None),
         ];
         for (metrics, expected) in cases {
-            let found = examined(&encode_metrics(&metrics));
+            let found = inspect_untyped(&encode_metrics(&metrics));
             assert_eq!(found.map(|e| (e.series, e.needs_escaping)), expected, "{metrics:?}");
         }
     }
@@ -157,12 +156,12 @@ mod tests {
     #[test]
     fn corrupt_bytes_are_rejected() {
         let bytes = encode_metrics(&[metric(&[("a", "1"), ("b", "2")]), metric(&[])]);
-        let intact = examined(&bytes).unwrap();
+        let intact = inspect_untyped(&bytes).unwrap();
         for cut in 1..bytes.len() {
-            let found = examined(&bytes[..cut]);
+            let found = inspect_untyped(&bytes[..cut]);
             assert!(found.is_none_or(|f| f.series < intact.series), "cut at {cut}");
         }
-        assert_eq!(examined(b"\x0a\x00"), None);
+        assert_eq!(inspect_untyped(b"\x0a\x00"), None);
     }
 
     #[test]

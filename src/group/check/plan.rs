@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::group::change::mutation::{PushMode, PushedFamily};
-use crate::group::check::inspect::{Inspection, inspect};
-use crate::group::model::hash::{Hashes, SeriesHasher};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::{Group, StoredFamily, family_bytes};
-use crate::group::model::time_families::time_bytes;
-use crate::group::model::times::{TIME_FAMILIES, is_time_family};
-use crate::group::state::families::Families;
+use super::inspect;
+use super::inspect::Inspection;
+use crate::group::change::{PushMode, PushedFamily};
+use crate::group::model::{
+    Group, GroupingKey, Hashes, SeriesHasher, StoredFamily, TIME_FAMILIES, family_bytes,
+    is_time_family, time_bytes,
+};
+use crate::group::state::Families;
 use crate::pb::client::MetricType;
 
 /// The families that a push would store and remove in its group.
@@ -57,15 +57,11 @@ impl<'a> Plan<'a> {
             .map(|family| PlannedFamily::new(hashes, stored, group.as_deref(), family))
             .collect::<Option<Vec<_>>>()?;
         let is_pushed = |name: &str| families.binary_search_by(|f| (*f.name).cmp(name)).is_ok();
-        let removed = match (mode, &group) {
-            (PushMode::Replace, Some(group)) => group
-                .families
-                .iter()
-                .filter(|old| !is_time_family(&old.name) && !is_pushed(&old.name))
-                .map(Arc::clone)
-                .collect(),
-            _ => Vec::new(),
-        };
+        let mut removed = Vec::new();
+        if let (PushMode::Replace, Some(group)) = (mode, &group) {
+            let old = group.families.iter().filter(|old| !is_time_family(&old.name));
+            removed.extend(old.filter(|old| !is_pushed(&old.name)).cloned());
+        }
         Some(Plan { key, group, pushed, removed })
     }
 
@@ -156,24 +152,17 @@ impl<'a> PlannedFamily<'a> {
             return None;
         }
         let replaced = group.and_then(|group| group.family(&family.name)).map(Arc::clone);
-        let series = hashes.series(&family.name);
-        let examined =
-            inspect(&family.name, family.kind, &family.metrics, &series, replaced.as_deref())?;
+        let series_hasher = hashes.series(&family.name);
+        let old = replaced.as_deref();
+        let inspection = inspect(&family.name, family.kind, &family.metrics, &series_hasher, old)?;
         let entry = stored.get(&family.name);
-        let of_group = usize::from(replaced.is_some());
-        let kind_of_others = entry.filter(|entry| entry.members.len() > of_group).map(|e| e.kind);
+        let in_group = usize::from(replaced.is_some());
+        let kind_of_others = entry.filter(|entry| entry.members.len() > in_group).map(|e| e.kind);
         let texts = entry.and_then(|entry| {
             let first = || entry.members.iter().next().map(|first| &first.family);
             let sample = replaced.as_ref().or_else(first)?;
             Some((Arc::clone(&entry.name), Arc::clone(&sample.help)))
         });
-        Some(PlannedFamily {
-            family,
-            replaced,
-            inspection: examined,
-            kind_of_others,
-            texts,
-            series_hasher: series,
-        })
+        Some(PlannedFamily { family, replaced, inspection, kind_of_others, texts, series_hasher })
     }
 }

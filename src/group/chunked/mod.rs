@@ -34,7 +34,9 @@ pub(crate) trait Entry: Clone {
     /// Whether a chunk starts at this entry, decided by its hash and size.
     fn opens_chunk(&self) -> bool;
     /// Whether this entry is so large that it has a chunk of its own.
-    fn fills_chunk(&self) -> bool;
+    fn fills_chunk(&self) -> bool {
+        false
+    }
 }
 
 /// A run of adjacent entries with their cache.
@@ -78,7 +80,7 @@ impl<E: Entry> Page<E> {
     }
 
     /// Unshares the page, clears its cache, and returns its chunks for modification.
-    fn change(self: &mut Arc<Self>) -> &mut Vec<Arc<Chunk<E>>> {
+    fn chunks_mut(self: &mut Arc<Self>) -> &mut Vec<Arc<Chunk<E>>> {
         let page = Arc::make_mut(self);
         page.cache = E::PageCache::default();
         &mut page.chunks
@@ -129,6 +131,7 @@ impl<E: Entry> Default for Chunked<E> {
     }
 }
 
+/// The indexes of a chunk: of its page, and within that page.
 #[derive(Debug, Clone, Copy)]
 struct Position {
     page: usize,
@@ -203,9 +206,7 @@ impl<E: Entry> Chunked<E> {
     /// The entry with this key.
     pub(crate) fn get(&self, key: &E::Key) -> Option<&E> {
         let at = self.locate(key)?;
-        let entries = self.chunk(at)?.entries();
-        let index = entries.binary_search_by(|entry| entry.key().cmp(key)).ok()?;
-        entries.get(index)
+        self.chunk(at)?.entries.get(self.search(at, key).ok()?)
     }
 
     /// Inserts an entry, and returns the one that it replaces, if any.
@@ -291,7 +292,7 @@ impl<E: Entry> Chunked<E> {
 
     /// Unshares a chunk, clears its cache, and returns it for modification.
     fn chunk_mut(&mut self, at: Position) -> Option<&mut Chunk<E>> {
-        let page = Arc::make_mut(&mut self.pages).get_mut(at.page)?.change();
+        let page = Arc::make_mut(&mut self.pages).get_mut(at.page)?.chunks_mut();
         let chunk = Arc::make_mut(page.get_mut(at.chunk)?);
         chunk.cache = E::Cache::default();
         Some(chunk)
@@ -321,16 +322,14 @@ impl<E: Entry> Chunked<E> {
         if let Some(next) = next {
             let before = run.last().or_else(|| self.chunk(previous?)?.entries.last());
             let first = self.chunk(next).and_then(|c| c.entries.first());
-            let joined = matches!((before, first), (Some(b), Some(f)) if !is_boundary(b, f));
-            if joined {
+            if matches!((before, first), (Some(b), Some(f)) if !is_boundary(b, f)) {
                 run.append(&mut self.remove_chunk(next));
             }
         }
         self.remove_chunk(at);
         if let Some(previous) = previous {
             let before = self.chunk(previous).and_then(|c| c.entries.last());
-            let joined = matches!((before, run.first()), (Some(b), Some(f)) if !is_boundary(b, f));
-            if joined {
+            if matches!((before, run.first()), (Some(b), Some(f)) if !is_boundary(b, f)) {
                 let mut longer = self.remove_chunk(previous);
                 longer.append(&mut run);
                 run = longer;
@@ -342,7 +341,7 @@ impl<E: Entry> Chunked<E> {
     /// Removes a chunk. Earlier positions stay valid.
     fn remove_chunk(&mut self, at: Position) -> Vec<E> {
         let pages = Arc::make_mut(&mut self.pages);
-        let Some(page) = pages.get_mut(at.page).map(Page::change) else { return Vec::new() };
+        let Some(page) = pages.get_mut(at.page).map(Page::chunks_mut) else { return Vec::new() };
         if at.chunk >= page.len() {
             return Vec::new();
         }
@@ -354,7 +353,7 @@ impl<E: Entry> Chunked<E> {
         } else if next_len.is_some_and(|next_len| len + next_len <= PAGE_CHUNKS) {
             let mut tail = Arc::unwrap_or_clone(pages.remove(at.page + 1)).chunks;
             if let Some(page) = pages.get_mut(at.page) {
-                page.change().append(&mut tail);
+                page.chunks_mut().append(&mut tail);
             }
         }
         removed.entries
@@ -364,8 +363,8 @@ impl<E: Entry> Chunked<E> {
     fn insert_run(&mut self, run: Vec<E>) {
         let Some(first) = run.first() else { return };
         let position = self.locate(first.key()).map(|at| {
-            let behind = self.chunk(at).and_then(Chunk::first_key) < Some(first.key());
-            Position { chunk: at.chunk + usize::from(behind), ..at }
+            let is_after = self.chunk(at).and_then(Chunk::first_key) < Some(first.key());
+            Position { chunk: at.chunk + usize::from(is_after), ..at }
         });
         let chunks = split(run);
         let pages = Arc::make_mut(&mut self.pages);
@@ -373,11 +372,11 @@ impl<E: Entry> Chunked<E> {
             *pages = into_pages(chunks);
             return;
         };
-        let Some(page) = pages.get_mut(at.page).map(Page::change) else { return };
+        let Some(page) = pages.get_mut(at.page).map(Page::chunks_mut) else { return };
         page.splice(at.chunk..at.chunk, chunks);
         let len = page.len();
         if len > PAGE_CHUNKS.max(pages.len())
-            && let Some(page) = pages.get_mut(at.page).map(Page::change)
+            && let Some(page) = pages.get_mut(at.page).map(Page::chunks_mut)
         {
             let tail = page.split_off(len / 2);
             pages.insert(at.page + 1, Page::new(tail));

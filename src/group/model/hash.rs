@@ -7,11 +7,7 @@ use std::hash::{Hash, Hasher};
 use prost::Message as _;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
-use crate::group::model::format::{BatchFormat, HashKey};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::metric_type::kind_number;
-use crate::group::model::request::{Outcome, RequestId};
-use crate::group::model::schedule::Deadlines;
+use super::{BatchFormat, Deadlines, GroupingKey, HashKey, Outcome, RequestId, kind_number};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 

@@ -16,6 +16,7 @@ pub(crate) const INSTANCE: &str = "instance";
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct GroupingKey {
     labels: Box<[(Box<str>, Box<str>)]>,
+    /// The index of `job` in `labels`; `u32::MAX` if there is none.
     job: u32,
     /// A precomputed sort key, since keys are compared far more often than they are created.
     order: Box<[u8]>,

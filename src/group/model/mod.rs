@@ -1,14 +1,34 @@
 //! Basic types: grouping keys, stored groups, log formats, deadlines and hashes.
 
-pub(super) mod format;
-pub(super) mod hash;
-pub(super) mod key;
-pub(super) mod metric_type;
-pub(super) mod packed;
+mod format;
+mod hash;
+mod key;
+mod metric_type;
+mod packed;
 mod push_path;
-pub(super) mod rejection;
-pub(super) mod request;
-pub(super) mod schedule;
-pub(super) mod stored;
-pub(super) mod time_families;
-pub(super) mod times;
+mod rejection;
+mod request;
+mod schedule;
+mod stored;
+mod time_families;
+mod times;
+
+pub(crate) use format::decode_hash_key;
+pub use format::{BatchFormat, HashKey};
+pub(crate) use hash::{Digest, Fingerprint, GroupHasher, Hashes, IdentityHasher, SeriesHasher};
+pub use key::GroupingKey;
+pub(crate) use key::{INSTANCE, JOB};
+pub(crate) use metric_type::{decode_kind, kind_number};
+pub(crate) use packed::{Packed, unpack};
+pub(crate) use rejection::{Reasons, encoded_metric_reason, metric_reason, shorten};
+pub(crate) use request::decode_request_id;
+pub use request::{GROUP_EXISTS, Outcome, RequestId};
+pub(crate) use schedule::millis;
+pub use schedule::{Deadlines, Expected, Schedule};
+pub(crate) use stored::{CHUNK_BYTES, FamilyMember, family_bytes, opens_chunk_of_bytes};
+pub use stored::{Group, StoredFamily};
+pub(crate) use time_families::{
+    label_pair, time_bytes, time_family, time_help, time_metric, time_metrics,
+};
+pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
+pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};

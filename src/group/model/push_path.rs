@@ -6,8 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::{GroupingKey, JOB};
 use crate::exposition::name::{Escaping, path_label_name};
-use crate::group::model::key::{GroupingKey, JOB};
 
 /// Characters to percent-encode: those that cannot occur in a legacy label name.
 const NON_LEGACY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');

@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
+use super::BatchFormat;
 use crate::exposition::goquote::quote;
 use crate::exposition::prototext::dump;
 use crate::exposition::wire::MetricRef;
-use crate::group::model::format::BatchFormat;
 use crate::limits::REFUSAL_REASONS_MAX;
 use crate::pb::client::Metric;
 

@@ -3,13 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::{Deadlines, Digest, GroupTimes, GroupingKey, Packed};
 use crate::exposition::wire::MetricsIter;
 use crate::group::chunked::Entry;
-use crate::group::model::hash::Digest;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::packed::Packed;
-use crate::group::model::schedule::Deadlines;
-use crate::group::model::times::GroupTimes;
 use crate::group::render_cache::{JoinedCache, RenderCache};
 use crate::pb::client::{MetricFamily, MetricType};
 use crate::time::clock::UnixNanos;
@@ -220,9 +216,5 @@ impl Entry for Arc<Group> {
 
     fn opens_chunk(&self) -> bool {
         self.mark.is_multiple_of(CHUNK_GROUPS)
-    }
-
-    fn fills_chunk(&self) -> bool {
-        false
     }
 }

@@ -5,13 +5,12 @@
 
 use std::sync::Arc;
 
+use super::{
+    Digest, GroupTimes, GroupingKey, INSTANCE, PUSH_TIME, Packed, StoredFamily, TIME_FAMILIES,
+    family_bytes,
+};
 use crate::exposition::name::is_legacy_label_name;
 use crate::exposition::wire::encode_metrics;
-use crate::group::model::hash::Digest;
-use crate::group::model::key::{GroupingKey, INSTANCE};
-use crate::group::model::packed::Packed;
-use crate::group::model::stored::{StoredFamily, family_bytes};
-use crate::group::model::times::{GroupTimes, PUSH_TIME, TIME_FAMILIES};
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 use crate::time::clock::UnixNanos;
 
@@ -33,17 +32,17 @@ pub(crate) fn time_bytes(key: &GroupingKey) -> u64 {
 
 /// A gauge with the group's labels whose value is `at` in seconds, or 0 for `None`.
 pub(crate) fn time_metric(key: &GroupingKey, at: Option<UnixNanos>) -> Metric {
-    let pair = |(name, value): (&str, &str)| LabelPair {
-        name: Some(name.to_owned()),
-        value: Some(value.to_owned()),
-    };
-    let mut label: Vec<LabelPair> = key.labels().map(pair).collect();
+    let mut label: Vec<_> = key.labels().map(|(name, value)| label_pair(name, value)).collect();
     if key.get(INSTANCE).is_none() {
-        label.push(pair((INSTANCE, "")));
+        label.push(label_pair(INSTANCE, ""));
         label.sort_by(|a, b| a.name.cmp(&b.name));
     }
     let value = Some(at.map_or(0.0, UnixNanos::as_seconds));
     Metric { label, gauge: Some(Gauge { value }), ..Metric::default() }
+}
+
+pub(crate) fn label_pair(name: &str, value: &str) -> LabelPair {
+    LabelPair { name: Some(name.to_owned()), value: Some(value.to_owned()) }
 }
 
 /// Builds one push time family from the group's times.

@@ -1,7 +1,6 @@
 //! A group's creation and push times.
 
-use crate::group::model::hash::{Digest, GroupHasher};
-use crate::group::model::schedule::Deadlines;
+use super::{Deadlines, Digest, GroupHasher};
 use crate::limits::CLOCK_BEHIND_MAX;
 use crate::time::clock::UnixNanos;
 

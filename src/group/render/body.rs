@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::group::render_cache::EncodingCache;
-use crate::group::render_cache::deflate::{Deflated, Deflater, Gzip};
+use crate::group::render_cache::deflate::{Deflated, Deflater, GZIP_HEADER, Gzip};
 
 /// Uncached output is collected into frames of about this size.
 const FRAME_BYTES: usize = 64 << 10;
@@ -28,6 +28,7 @@ impl Exposition {
 
 /// A scrape body under construction.
 pub(crate) struct Body<'r> {
+    /// The finished frames.
     done: Exposition,
     /// Bytes for the next frame.
     open: Vec<u8>,
@@ -48,14 +49,11 @@ pub(crate) struct Body<'r> {
 
 impl<'r> Body<'r> {
     pub(crate) fn new(gzip: bool, keep: bool, reserve: &'r mut dyn FnMut(usize) -> bool) -> Self {
-        let started = gzip.then(Gzip::begin);
-        let open = started.as_ref().map_or_else(Vec::new, |(_, header)| header.to_vec());
-        let gzip = started.map(|(gzip, _)| gzip);
         Body {
             done: Exposition::default(),
-            open,
+            open: if gzip { GZIP_HEADER.to_vec() } else { Vec::new() },
             pending: Vec::new(),
-            gzip,
+            gzip: gzip.then_some(Gzip::EMPTY),
             keep,
             deflater: None,
             unshared_bytes: 0,

@@ -17,49 +17,53 @@ use crate::exposition::protobuf::{write_delimited, write_delimited_header};
 use crate::exposition::prototext::{self, Layout};
 use crate::exposition::text::render::{write_header, write_samples};
 use crate::exposition::wire::{MetricsIter, encode_metrics};
-use crate::group::check::consistency::suffix_collision;
+use crate::group::check::suffix_collision;
 use crate::group::chunked::{Chunk, Page};
-use crate::group::model::stored::FamilyMember;
+use crate::group::model::FamilyMember;
 use crate::group::render::body::{Body, Exposition};
 use crate::group::render_cache::deflate::Deflated;
 use crate::group::render_cache::{CachedEncoding, ChunkInfo, RenderCache};
-use crate::group::state::families::FamilyEntry;
-use crate::group::state::view::View;
+use crate::group::state::{FamilyEntry, View};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::{MetricFamily, MetricType};
 
 impl View {
-    /// Renders a scrape body, merging in the replica's self-metrics (`own`). If a self-metric has the
+    /// Renders a scrape body, merging in the replica's `self_metrics`. If a self-metric has the
     /// name of a stored family, its header wins and its samples come first. It is omitted if the types
     /// differ, or if its sample names would collide with a stored family's.
-    pub fn exposition(&self, own: &[MetricFamily], format: Format, gzip: bool) -> Exposition {
+    pub fn exposition(
+        &self,
+        self_metrics: &[MetricFamily],
+        format: Format,
+        gzip: bool,
+    ) -> Exposition {
         let options = RenderOptions { gzip, keep: true };
-        self.exposition_within(own, format, options, &mut |_| true).unwrap_or_default()
+        self.exposition_within(self_metrics, format, options, &mut |_| true).unwrap_or_default()
     }
 
     /// Like [`View::exposition`], within a memory budget. `reserve` is called repeatedly with the total
     /// bytes that the body does not share with the state; if it returns false, the result is `None`.
     pub fn exposition_within(
         &self,
-        own: &[MetricFamily],
+        self_metrics: &[MetricFamily],
         format: Format,
         options: RenderOptions,
         reserve: &mut dyn FnMut(usize) -> bool,
     ) -> Option<Exposition> {
-        let mut own = encode_self_metrics(own);
-        let stored = |name: &str| self.families().get(name).map(|family| family.kind);
-        own.retain(|own| suffix_collision(own.name, own.kind, stored).is_none());
-        own.sort_by(|a, b| a.name.cmp(b.name));
-        let mut gatherer =
-            Gatherer { body: Body::new(options.gzip, options.keep, reserve), format };
-        let mut own = &*own;
-        for chunk in self.families().list().chunks() {
+        let mut self_metrics = encode_self_metrics(self_metrics);
+        let stored = |name: &str| self.families.get(name).map(|family| family.kind);
+        self_metrics.retain(|it| suffix_collision(it.name, it.kind, stored).is_none());
+        self_metrics.sort_by(|a, b| a.name.cmp(b.name));
+        let body = Body::new(options.gzip, options.keep, reserve);
+        let mut gatherer = Gatherer { body, format };
+        let mut self_metrics = &*self_metrics;
+        for chunk in self.families.list().chunks() {
             if !gatherer.body.try_reserve(0) {
                 return None;
             }
             let last = chunk.entries().last().map_or("", |entry| &*entry.name);
             let first = chunk.entries().first().map_or("", |entry| &*entry.name);
-            let (before, rest) = split_at_name(own, |name| name < first);
+            let (before, rest) = split_at_name(self_metrics, |name| name < first);
             let (within, after) = split_at_name(rest, |name| name <= last);
             gatherer.write_self_metrics(before);
             if within.is_empty() {
@@ -67,24 +71,24 @@ impl View {
             } else {
                 gatherer.write_mixed(chunk.entries(), within);
             }
-            own = after;
+            self_metrics = after;
         }
-        gatherer.write_self_metrics(own);
+        gatherer.write_self_metrics(self_metrics);
         gatherer.body.finish()
     }
 
     /// The size of all render caches in bytes. Visits every chunk.
     pub fn cache_bytes(&self) -> u64 {
-        let of_families = self.families().list().chunks().map(|chunk| {
+        let per_chunk = self.families.list().chunks().map(|chunk| {
             let large = chunk.entries().iter().filter(|family| family.is_large());
             let pages = large.flat_map(|family| family.members.pages());
-            let of_page = |page: &Page<FamilyMember>| {
+            let page_bytes = |page: &Page<FamilyMember>| {
                 let chunks = page.iter().map(|chunk| chunk.cache().bytes());
                 page.cache().bytes() + chunks.sum::<usize>()
             };
-            chunk.cache().bytes() + pages.map(of_page).sum::<usize>()
+            chunk.cache().bytes() + pages.map(page_bytes).sum::<usize>()
         });
-        of_families.sum::<usize>() as u64
+        per_chunk.sum::<usize>() as u64
     }
 }
 
@@ -107,22 +111,25 @@ struct SelfMetric<'a> {
 
 fn encode_self_metrics(families: &[MetricFamily]) -> Vec<SelfMetric<'_>> {
     let with_metrics = families.iter().filter(|family| !family.metric.is_empty());
-    let own = with_metrics.map(|family| SelfMetric {
+    let encoded = with_metrics.map(|family| SelfMetric {
         name: family.name(),
         help: family.help(),
         kind: family.r#type(),
         metrics: encode_metrics(&family.metric),
     });
-    own.collect()
+    encoded.collect()
 }
 
+/// Splits sorted self-metrics before the first one whose name fails `is_first`.
 fn split_at_name<'a, 'b>(
-    own: &'a [SelfMetric<'b>],
+    self_metrics: &'a [SelfMetric<'b>],
     is_first: impl Fn(&str) -> bool,
 ) -> (&'a [SelfMetric<'b>], &'a [SelfMetric<'b>]) {
-    own.split_at_checked(own.partition_point(|own| is_first(own.name))).unwrap_or_default()
+    let at = self_metrics.partition_point(|it| is_first(it.name));
+    self_metrics.split_at_checked(at).unwrap_or_default()
 }
 
+/// Renders families into a scrape body in one format.
 struct Gatherer<'r> {
     body: Body<'r>,
     format: Format,
@@ -130,7 +137,7 @@ struct Gatherer<'r> {
 
 impl Gatherer<'_> {
     /// The requested encoding, if renderings in it can be cached.
-    fn form(&self) -> Option<CachedEncoding> {
+    fn cached_encoding(&self) -> Option<CachedEncoding> {
         match self.format.encoding {
             Encoding::Text => Some(CachedEncoding::Text),
             Encoding::ProtoDelimited => Some(CachedEncoding::Delimited),
@@ -139,11 +146,11 @@ impl Gatherer<'_> {
     }
 
     /// The encoding to cache a chunk under; `None` if its output depends on the escaping scheme.
-    fn cacheable_encoding(&self, facts: &ChunkInfo) -> Option<CachedEncoding> {
-        let form = self.form()?;
+    fn cacheable_encoding(&self, info: &ChunkInfo) -> Option<CachedEncoding> {
+        let encoding = self.cached_encoding()?;
         let as_stored =
-            form == CachedEncoding::Delimited && self.format.escaping == Escaping::AllowUtf8;
-        (as_stored || !facts.needs_escaping).then_some(form)
+            encoding == CachedEncoding::Delimited && self.format.escaping == Escaping::AllowUtf8;
+        (as_stored || !info.needs_escaping).then_some(encoding)
     }
 
     fn write_chunk(&mut self, chunk: &Chunk<Arc<FamilyEntry>>) {
@@ -155,16 +162,13 @@ impl Gatherer<'_> {
 
     /// Renders small families that share a chunk.
     fn write_small(&mut self, families: &[Arc<FamilyEntry>], cache: &RenderCache) {
-        let facts = cache.info(|| ChunkInfo {
-            needs_escaping: families
-                .iter()
-                .flat_map(|f| f.members.iter())
-                .any(|m| m.family.needs_escaping),
+        let info = cache.info(|| ChunkInfo {
+            needs_escaping: families.iter().any(|family| family.needs_escaping()),
             help: None,
         });
-        if let Some(form) = self.cacheable_encoding(facts) {
+        if let Some(encoding) = self.cacheable_encoding(info) {
             let format = self.format;
-            self.body.append_cached(cache.for_encoding(form), |out| {
+            self.body.append_cached(cache.for_encoding(encoding), |out| {
                 for family in families {
                     write_family(out, format, Some(family), None);
                 }
@@ -177,21 +181,20 @@ impl Gatherer<'_> {
     }
 
     /// Renders a chunk interleaved with self-metrics. Only the samples of large families are cached.
-    fn write_mixed(&mut self, families: &[Arc<FamilyEntry>], own: &[SelfMetric<'_>]) {
-        let mut own = own;
+    fn write_mixed(&mut self, families: &[Arc<FamilyEntry>], mut self_metrics: &[SelfMetric<'_>]) {
         for family in families {
-            let (before, rest) = split_at_name(own, |name| name < &*family.name);
+            let (before, rest) = split_at_name(self_metrics, |name| name < &*family.name);
             let (same, after) = split_at_name(rest, |name| name <= &*family.name);
             self.write_self_metrics(before);
-            let same = same.first().filter(|own| own.kind == family.kind);
+            let same = same.first().filter(|it| it.kind == family.kind);
             if family.is_large() {
                 self.write_large(family, None, same);
             } else {
                 self.write_family(Some(family), same);
             }
-            own = after;
+            self_metrics = after;
         }
-        self.write_self_metrics(own);
+        self.write_self_metrics(self_metrics);
     }
 
     /// Renders a family whose samples are cached per chunk. `cache` holds its header.
@@ -199,43 +202,45 @@ impl Gatherer<'_> {
         &mut self,
         family: &FamilyEntry,
         cache: Option<&RenderCache>,
-        own: Option<&SelfMetric<'_>>,
+        self_metric: Option<&SelfMetric<'_>>,
     ) {
-        let facts = ChunkInfo { needs_escaping: family.needs_escaping(), help: None };
-        let Some(form) = self.form() else { return self.write_family(Some(family), own) };
-        let cacheable_encoding = self.cacheable_encoding(&facts);
-        if form == CachedEncoding::Delimited && cacheable_encoding.is_none() {
+        let info = ChunkInfo { needs_escaping: family.needs_escaping(), help: None };
+        let Some(encoding) = self.cached_encoding() else {
+            return self.write_family(Some(family), self_metric);
+        };
+        let cacheable_encoding = self.cacheable_encoding(&info);
+        if encoding == CachedEncoding::Delimited && cacheable_encoding.is_none() {
             // The family's length prefix depends on the escaped names.
-            return self.write_family(Some(family), own);
+            return self.write_family(Some(family), self_metric);
         }
         let format = self.format;
-        match cache.filter(|_| own.is_none() && cacheable_encoding.is_some()) {
-            Some(cache) => self.body.append_cached(cache.for_encoding(form), |out| {
+        match cache.filter(|_| self_metric.is_none() && cacheable_encoding.is_some()) {
+            Some(cache) => self.body.append_cached(cache.for_encoding(encoding), |out| {
                 write_preamble(out, format, Some(family), None);
             }),
-            None => write_preamble(self.body.buffer(), format, Some(family), own),
+            None => write_preamble(self.body.buffer(), format, Some(family), self_metric),
         }
         for page in family.members.pages() {
             if !self.body.try_reserve(0) {
                 return;
             }
             match cacheable_encoding.filter(|_| self.body.is_compressed()) {
-                Some(form) => self.write_page(page, form),
+                Some(encoding) => self.write_page(page, encoding),
                 None => page.iter().for_each(|chunk| self.write_chunk_samples(chunk)),
             }
         }
     }
 
-    /// Appends the compressed samples of a page. All its chunks must be cacheable in `form`.
-    fn write_page(&mut self, page: &Page<FamilyMember>, form: CachedEncoding) {
-        let (format, joined) = (self.format, page.cache().for_encoding(form));
+    /// Appends the compressed samples of a page. All its chunks must be cacheable in `encoding`.
+    fn write_page(&mut self, page: &Page<FamilyMember>, encoding: CachedEncoding) {
+        let (format, joined) = (self.format, page.cache().for_encoding(encoding));
         if !self.body.is_caching() && joined.get().is_none() {
             page.iter().for_each(|chunk| self.write_chunk_samples(chunk));
             return;
         }
         let joined = joined.get_or_init(|| {
             Deflated::join(page.iter().map(|chunk| {
-                self.body.deflated(chunk.cache().for_encoding(form), |out| {
+                self.body.deflated(chunk.cache().for_encoding(encoding), |out| {
                     write_members(out, format, chunk.entries());
                 })
             }))
@@ -248,34 +253,35 @@ impl Gatherer<'_> {
         let format = self.format;
         let render = |out: &mut Vec<u8>| write_members(out, format, chunk.entries());
         // Rendering uncompressed protobuf is only a copy, so a cache would not be faster.
-        let is_copy = self.form() == Some(CachedEncoding::Delimited) && !self.body.is_compressed();
-        let cacheable_encoding = self.cacheable_encoding(member_facts(chunk)).filter(|_| !is_copy);
+        let is_copy =
+            self.cached_encoding() == Some(CachedEncoding::Delimited) && !self.body.is_compressed();
+        let cacheable_encoding = self.cacheable_encoding(chunk_info(chunk)).filter(|_| !is_copy);
         // Uncached output needs a reservation before its length is known.
         let is_uncached = cacheable_encoding.is_none() || !self.body.is_caching();
         if !self.body.try_reserve(if is_uncached { estimate_rendered_bytes(chunk) } else { 0 }) {
             return;
         }
         match cacheable_encoding {
-            Some(form) => self.body.append_cached(chunk.cache().for_encoding(form), render),
+            Some(encoding) => self.body.append_cached(chunk.cache().for_encoding(encoding), render),
             None => render(self.body.buffer()),
         }
     }
 
-    fn write_self_metrics(&mut self, own: &[SelfMetric<'_>]) {
-        for own in own {
-            self.write_family(None, Some(own));
+    fn write_self_metrics(&mut self, self_metrics: &[SelfMetric<'_>]) {
+        for self_metric in self_metrics {
+            self.write_family(None, Some(self_metric));
         }
     }
 
-    fn write_family(&mut self, family: Option<&FamilyEntry>, own: Option<&SelfMetric<'_>>) {
+    fn write_family(&mut self, family: Option<&FamilyEntry>, self_metric: Option<&SelfMetric<'_>>) {
         match self.format.encoding {
-            Encoding::ProtoText => self.write_prototext(Layout::Multiline, family, own),
-            Encoding::ProtoCompact => self.write_prototext(Layout::Compact, family, own),
+            Encoding::ProtoText => self.write_prototext(Layout::Multiline, family, self_metric),
+            Encoding::ProtoCompact => self.write_prototext(Layout::Compact, family, self_metric),
             Encoding::Text | Encoding::ProtoDelimited => {
                 // The family is written in one piece, and assembled in a buffer first if names are escaped.
-                let bytes = family.map_or(0, |family| len(family.bytes));
+                let bytes = family.map_or(0, |family| to_usize(family.bytes));
                 if self.body.try_reserve(bytes.saturating_mul(3)) {
-                    write_family(self.body.buffer(), self.format, family, own);
+                    write_family(self.body.buffer(), self.format, family, self_metric);
                 }
             }
         }
@@ -286,14 +292,14 @@ impl Gatherer<'_> {
         &mut self,
         layout: Layout,
         family: Option<&FamilyEntry>,
-        own: Option<&SelfMetric<'_>>,
+        self_metric: Option<&SelfMetric<'_>>,
     ) {
-        let Some(header) = header(family, own) else { return };
+        let Some(header) = header(family, self_metric) else { return };
         let escaping = self.format.escaping;
         prototext::write_header(self.body.buffer(), layout, header, escaping);
-        let own = own.map(|own| Cow::Borrowed(&*own.metrics));
-        for metrics in own.into_iter().chain(members(family).map(|member| member.family.metrics()))
-        {
+        let first = self_metric.map(|it| Cow::Borrowed(&*it.metrics));
+        let stored = members(family).map(|member| member.family.metrics());
+        for metrics in first.into_iter().chain(stored) {
             for metric in MetricsIter::new(&metrics).map_while(|metric| metric.decode()) {
                 if !self.body.try_reserve(0) {
                     return;
@@ -305,7 +311,7 @@ impl Gatherer<'_> {
     }
 }
 
-fn member_facts(chunk: &Chunk<FamilyMember>) -> &ChunkInfo {
+fn chunk_info(chunk: &Chunk<FamilyMember>) -> &ChunkInfo {
     let mut helps = chunk.entries().iter().map(|member| &member.family.help);
     chunk.cache().info(|| ChunkInfo {
         needs_escaping: chunk.entries().iter().any(|member| member.family.needs_escaping),
@@ -319,7 +325,7 @@ fn estimate_rendered_bytes(chunk: &Chunk<FamilyMember>) -> usize {
     stored.saturating_mul(2)
 }
 
-fn len(bytes: u64) -> usize {
+fn to_usize(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
@@ -334,16 +340,16 @@ fn write_family(
     out: &mut Vec<u8>,
     format: Format,
     family: Option<&FamilyEntry>,
-    own: Option<&SelfMetric<'_>>,
+    self_metric: Option<&SelfMetric<'_>>,
 ) {
     let escaped = family.is_some_and(FamilyEntry::needs_escaping);
-    let escaped = format.escaping != Escaping::AllowUtf8 && (escaped || own.is_some());
+    let escaped = format.escaping != Escaping::AllowUtf8 && (escaped || self_metric.is_some());
     if format.encoding == Encoding::Text || !escaped {
-        write_preamble(out, format, family, own);
+        write_preamble(out, format, family, self_metric);
         return write_members(out, format, members(family));
     }
-    let Some(header) = header(family, own) else { return };
-    let mut metrics = own.map_or_else(Vec::new, |own| own.metrics.clone());
+    let Some(header) = header(family, self_metric) else { return };
+    let mut metrics = self_metric.map_or_else(Vec::new, |it| it.metrics.clone());
     for member in members(family) {
         metrics.extend_from_slice(&member.family.metrics());
     }
@@ -355,19 +361,19 @@ fn write_preamble(
     out: &mut Vec<u8>,
     format: Format,
     family: Option<&FamilyEntry>,
-    own: Option<&SelfMetric<'_>>,
+    self_metric: Option<&SelfMetric<'_>>,
 ) {
-    let Some(FamilyHeader { name, help, kind }) = header(family, own) else { return };
-    let own_metrics = own.map_or(&[][..], |own| &own.metrics);
+    let Some(header) = header(family, self_metric) else { return };
+    let FamilyHeader { name, help, kind } = header;
+    let samples = self_metric.map_or(&[][..], |it| &it.metrics);
     if format.encoding == Encoding::Text {
         write_header(out, name, help, kind, format.escaping);
-        write_samples(out, name, kind, own_metrics, format.escaping);
+        write_samples(out, name, kind, samples, format.escaping);
         return;
     }
-    let stored_bytes = family.map_or(0, |family| len(family.bytes));
-    let header = FamilyHeader { name, help, kind };
-    write_delimited_header(out, header, own_metrics.len() + stored_bytes, format.escaping);
-    out.extend_from_slice(own_metrics);
+    let stored_bytes = family.map_or(0, |family| to_usize(family.bytes));
+    write_delimited_header(out, header, samples.len() + stored_bytes, format.escaping);
+    out.extend_from_slice(samples);
 }
 
 /// Writes the stored samples of these members.
@@ -388,12 +394,12 @@ fn write_members<'a>(
 /// The header of a family; `None` if it has no samples.
 fn header<'a>(
     family: Option<&'a FamilyEntry>,
-    own: Option<&'a SelfMetric<'_>>,
+    self_metric: Option<&'a SelfMetric<'_>>,
 ) -> Option<FamilyHeader<'a>> {
-    if let Some(own) = own {
-        return Some(FamilyHeader { name: own.name, help: own.help, kind: own.kind });
+    if let Some(&SelfMetric { name, help, kind, .. }) = self_metric {
+        return Some(FamilyHeader { name, help, kind });
     }
     let family = family.filter(|family| family.series > 0)?;
-    let help = family.members.chunks().find_map(|chunk| member_facts(chunk).help.as_deref());
+    let help = family.members.chunks().find_map(|chunk| chunk_info(chunk).help.as_deref());
     Some(FamilyHeader { name: &family.name, help: help.unwrap_or(""), kind: family.kind })
 }

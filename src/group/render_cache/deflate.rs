@@ -11,7 +11,7 @@ const LEVEL: u32 = 1;
 /// The maximum length of a stored (uncompressed) deflate block.
 const STORED_BLOCK_MAX: usize = 0xffff;
 /// Magic number, deflate, no flags, no mtime, no extra flags, unknown OS.
-const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+pub(crate) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// An empty block that ends the stream.
 const LAST_BLOCK: [u8; 2] = [3, 0];
 
@@ -145,7 +145,7 @@ fn store(plain: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Writes the gzip header and trailer around compressed pieces.
+/// Accumulates the checksum and length of compressed pieces, for the gzip trailer.
 #[derive(Debug)]
 pub(crate) struct Gzip {
     /// The checksum of all pieces so far.
@@ -154,10 +154,8 @@ pub(crate) struct Gzip {
 }
 
 impl Gzip {
-    /// Starts a gzip stream and returns its header.
-    pub(crate) fn begin() -> (Self, &'static [u8]) {
-        (Gzip { checksum: Checksum::EMPTY, len: 0 }, &GZIP_HEADER)
-    }
+    /// A stream without pieces. The caller writes [`GZIP_HEADER`] first.
+    pub(crate) const EMPTY: Gzip = Gzip { checksum: Checksum::EMPTY, len: 0 };
 
     /// Adds a piece to the checksum and length.
     pub(crate) fn add(&mut self, piece: &Deflated) {
@@ -183,8 +181,7 @@ mod tests {
     use super::*;
 
     fn joined<'a>(pieces: impl IntoIterator<Item = &'a Deflated>) -> Vec<u8> {
-        let (mut gzip, header) = Gzip::begin();
-        let mut out = header.to_vec();
+        let (mut gzip, mut out) = (Gzip::EMPTY, GZIP_HEADER.to_vec());
         for piece in pieces {
             gzip.add(piece);
             out.extend_from_slice(&piece.bytes);

@@ -49,8 +49,8 @@ pub(crate) struct JoinedCache {
 }
 
 impl JoinedCache {
-    pub(crate) fn for_encoding(&self, form: CachedEncoding) -> &OnceLock<Deflated> {
-        match form {
+    pub(crate) fn for_encoding(&self, encoding: CachedEncoding) -> &OnceLock<Deflated> {
+        match encoding {
             CachedEncoding::Text => &self.text,
             CachedEncoding::Delimited => &self.delimited,
         }
@@ -64,12 +64,12 @@ impl JoinedCache {
 }
 
 impl RenderCache {
-    pub(crate) fn info(&self, find: impl FnOnce() -> ChunkInfo) -> &ChunkInfo {
-        self.info.get_or_init(find)
+    pub(crate) fn info(&self, compute: impl FnOnce() -> ChunkInfo) -> &ChunkInfo {
+        self.info.get_or_init(compute)
     }
 
-    pub(crate) fn for_encoding(&self, form: CachedEncoding) -> &EncodingCache {
-        match form {
+    pub(crate) fn for_encoding(&self, encoding: CachedEncoding) -> &EncodingCache {
+        match encoding {
             CachedEncoding::Text => &self.text,
             CachedEncoding::Delimited => self.delimited.get_or_init(Box::default),
         }
@@ -77,7 +77,7 @@ impl RenderCache {
 
     /// The cached bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let delimited = self.delimited.get().map_or(0, |form| form.bytes());
+        let delimited = self.delimited.get().map_or(0, |cache| cache.bytes());
         self.text.bytes() + delimited
     }
 }

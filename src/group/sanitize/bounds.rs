@@ -3,20 +3,19 @@
 
 use std::collections::BTreeSet;
 
+use super::{BUCKET_BOUND, QUANTILE};
 use crate::exposition::float::write_float;
 use crate::pb::client::{Bucket, Metric, MetricType, Quantile};
 
 /// Returns an error text if a metric has a duplicate quantile or bucket.
-pub(super) fn fault(kind: MetricType, metric: &Metric) -> Option<String> {
+pub(super) fn error(kind: MetricType, metric: &Metric) -> Option<String> {
     let (label, bound) = match kind {
-        MetricType::Summary => (
-            super::QUANTILE,
-            find_duplicate(&metric.summary.as_ref()?.quantile, Quantile::quantile)?,
-        ),
-        MetricType::Histogram | MetricType::GaugeHistogram => (
-            super::BUCKET_BOUND,
-            find_duplicate(&metric.histogram.as_ref()?.bucket, Bucket::upper_bound)?,
-        ),
+        MetricType::Summary => {
+            (QUANTILE, find_duplicate(&metric.summary.as_ref()?.quantile, Quantile::quantile)?)
+        }
+        MetricType::Histogram | MetricType::GaugeHistogram => {
+            (BUCKET_BOUND, find_duplicate(&metric.histogram.as_ref()?.bucket, Bucket::upper_bound)?)
+        }
         _ => return None,
     };
     let mut shown = Vec::new();

@@ -11,12 +11,12 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use crate::exposition::wire::encode_metrics;
-use crate::group::change::mutation::{Change, PushMode, PushedFamily};
-use crate::group::check::consistency::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
-use crate::group::model::key::{GroupingKey, INSTANCE};
-use crate::group::model::rejection::{Reasons, metric_reason};
-use crate::group::model::time_families::time_metric;
-use crate::group::model::times::{PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
+use crate::group::change::{Change, PushMode, PushedFamily};
+use crate::group::check::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
+use crate::group::model::{
+    GroupingKey, INSTANCE, PUSH_FAILURE_TIME, PUSH_TIME, Reasons, is_time_family, label_pair,
+    metric_reason, time_metric,
+};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 
 pub use bounds::drop_repeated_bounds;
@@ -37,13 +37,13 @@ pub struct PushRules<'a> {
 impl PushRules<'_> {
     /// Returns an error text if a family conflicts with a self-metric by type or by sample names.
     pub fn collision(&self, name: &str, kind: MetricType) -> Option<String> {
-        let own = |name: &str| {
-            let at = self.own.binary_search_by(|(own, _)| (*own).cmp(name)).ok()?;
+        let self_metric_kind = |name: &str| {
+            let at = self.own.binary_search_by(|(other, _)| (*other).cmp(name)).ok()?;
             self.own.get(at).map(|(_, kind)| *kind)
         };
-        match own(name) {
+        match self_metric_kind(name) {
             Some(expected) => (expected != kind).then(|| wrong_family_kind(name, kind, expected)),
-            None => suffix_collision(name, kind, own),
+            None => suffix_collision(name, kind, self_metric_kind),
         }
     }
 }
@@ -69,10 +69,8 @@ pub fn prepare_push(
         }
     }
     let mut reasons = Reasons::default();
-    let families = by_name
-        .into_values()
-        .map(|family| prepare_family(&key, family, rules, &mut reasons))
-        .collect();
+    let prepare = |family| prepare_family(&key, family, rules, &mut reasons);
+    let families = by_name.into_values().map(prepare).collect();
     match reasons.into_text() {
         Some(reason) => Change::FailedPush { key, reason, schedule: None },
         None => Change::Push { key, mode, families, schedule: None },
@@ -82,7 +80,7 @@ pub fn prepare_push(
 /// Whether the key's label names are valid under every escaping scheme. A push to an invalid key must
 /// not reach the state machine, since even its failure time series would break scrapes.
 pub fn is_valid_key(key: &GroupingKey) -> bool {
-    key.is_exposable() && names::labels_fault(&key.labels().map(|(name, _)| name)).is_none()
+    key.is_exposable() && names::labels_error(&key.labels().map(|(name, _)| name)).is_none()
 }
 
 fn time_family(name: &str, key: &GroupingKey) -> MetricFamily {
@@ -103,7 +101,7 @@ fn prepare_family(
     let kind = family.r#type();
     let MetricFamily { name, help, metric: mut metrics, .. } = family;
     let (name, help) = (name.unwrap_or_default(), help.unwrap_or_default());
-    let family_error = rules.collision(&name, kind).or_else(|| names::metric_fault(&name));
+    let family_error = rules.collision(&name, kind).or_else(|| names::metric_name_error(&name));
     for metric in &mut metrics {
         apply_grouping_labels(metric, key);
     }
@@ -125,11 +123,11 @@ fn apply_grouping_labels(metric: &mut Metric, key: &GroupingKey) {
         // Overwrite only the first, so that a repeated label is still detected as a duplicate.
         match metric.label.iter_mut().find(|label| label.name() == name) {
             Some(label) => label.value = Some(value.to_owned()),
-            None => metric.label.push(label(name, value)),
+            None => metric.label.push(label_pair(name, value)),
         }
     }
     if metric.label.iter().all(|label| label.name() != INSTANCE) {
-        metric.label.push(label(INSTANCE, ""));
+        metric.label.push(label_pair(INSTANCE, ""));
     }
     for label in &mut metric.label {
         // Absent and empty mean the same, and must be stored as the same bytes.
@@ -139,10 +137,6 @@ fn apply_grouping_labels(metric: &mut Metric, key: &GroupingKey) {
     metric.label.sort_by(|a, b| a.name.cmp(&b.name));
 }
 
-fn label(name: &str, value: &str) -> LabelPair {
-    LabelPair { name: Some(name.to_owned()), value: Some(value.to_owned()) }
-}
-
 fn check_metrics(
     name: &str,
     kind: MetricType,
@@ -150,16 +144,12 @@ fn check_metrics(
     rules: &PushRules<'_>,
     reasons: &mut Reasons,
 ) {
-    let faults: Vec<Option<String>> =
-        metrics.iter().map(|metric| metric_fault(kind, metric, rules)).collect();
+    let errors: Vec<Option<String>> =
+        metrics.iter().map(|metric| metric_error(kind, metric, rules)).collect();
     // Among metrics with equal labels, all but the first pushed are reported as duplicates.
     let mut repeated = vec![false; metrics.len()];
-    let mut valid: Vec<(usize, &Metric)> = metrics
-        .iter()
-        .enumerate()
-        .zip(&faults)
-        .filter_map(|(metric, fault)| fault.is_none().then_some(metric))
-        .collect();
+    let mut valid: Vec<(usize, &Metric)> = metrics.iter().enumerate().collect();
+    valid.retain(|(index, _)| matches!(errors.get(*index), Some(None)));
     valid.sort_by(|(_, a), (_, b)| canonical_order(a, b));
     for pair in valid.windows(2) {
         let [(_, first), (later, second)] = pair else { continue };
@@ -169,16 +159,16 @@ fn check_metrics(
             *repeated = true;
         }
     }
-    for ((metric, fault), repeated) in metrics.iter().zip(faults).zip(repeated) {
-        let fault = fault.or_else(|| repeated.then(|| COLLECTED_BEFORE.to_owned()));
-        if let Some(fault) = fault {
-            reasons.add(|| metric_reason(name, metric, &fault));
+    for ((metric, error), repeated) in metrics.iter().zip(errors).zip(repeated) {
+        let error = error.or_else(|| repeated.then(|| COLLECTED_BEFORE.to_owned()));
+        if let Some(error) = error {
+            reasons.add(|| metric_reason(name, metric, &error));
         }
     }
 }
 
 /// Returns an error text if a metric is invalid on its own.
-fn metric_fault(kind: MetricType, metric: &Metric, rules: &PushRules<'_>) -> Option<String> {
+fn metric_error(kind: MetricType, metric: &Metric, rules: &PushRules<'_>) -> Option<String> {
     if !has_value_of(metric, kind) {
         return Some(format!("is not a {}", kind.as_str_name()));
     }
@@ -208,9 +198,9 @@ fn metric_fault(kind: MetricType, metric: &Metric, rules: &PushRules<'_>) -> Opt
     }
     let is_histogram = matches!(kind, MetricType::Histogram | MetricType::GaugeHistogram);
     let histogram = metric.histogram.as_ref().filter(|_| is_histogram);
-    names::labels_fault(&metric.label.iter().map(LabelPair::name))
-        .or_else(|| histogram.and_then(|histogram| native::fault(histogram)))
-        .or_else(|| bounds::fault(kind, metric))
+    names::labels_error(&metric.label.iter().map(LabelPair::name))
+        .or_else(|| histogram.and_then(|histogram| native::error(histogram)))
+        .or_else(|| bounds::error(kind, metric))
 }
 
 fn has_value_of(metric: &Metric, kind: MetricType) -> bool {

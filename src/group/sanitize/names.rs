@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
-use crate::group::model::times::is_time_family;
+use crate::group::model::is_time_family;
 
 /// The label that carries the name of the metric.
 const METRIC_NAME: &str = "__name__";
 const ESCAPINGS: [Escaping; 3] = [Escaping::Underscores, Escaping::Dots, Escaping::Values];
 
 /// Returns an error text if Prometheus would reject a scrape that has a series with these label names.
-pub(super) fn labels_fault<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) -> Option<String> {
+pub(super) fn labels_error<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) -> Option<String> {
     if names.clone().all(is_legacy_label_name) {
         return None;
     }
@@ -32,7 +32,7 @@ pub(super) fn labels_fault<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) 
 }
 
 /// Returns an error text if a metric name contains NUL or escapes to a push time family's name.
-pub(super) fn metric_fault(name: &str) -> Option<String> {
+pub(super) fn metric_name_error(name: &str) -> Option<String> {
     if is_legacy_metric_name(name) {
         return None;
     }

@@ -6,8 +6,7 @@ use crate::pb::client::{BucketSpan, Histogram};
 const SCHEMAS: std::ops::RangeInclusive<i32> = -4..=8;
 
 /// Returns an error text if the histogram has native buckets and they are inconsistent.
-pub(super) fn fault(histogram: &Histogram) -> Option<String> {
-    let h = histogram;
+pub(super) fn error(h: &Histogram) -> Option<String> {
     let is_native = !h.positive_span.is_empty()
         || !h.negative_span.is_empty()
         || h.zero_threshold() > 0.0
@@ -19,30 +18,30 @@ pub(super) fn fault(histogram: &Histogram) -> Option<String> {
         return Some(format!("has a native histogram of the unknown schema {}", h.schema()));
     }
     let found = if h.sample_count_float() > 0.0 || h.zero_count_float() > 0.0 {
-        float_fault(h)
+        float_error(h)
     } else {
-        integer_fault(h)
+        integer_error(h)
     };
-    found.map(|fault| format!("has a native histogram {fault}"))
+    found.map(|error| format!("has a native histogram {error}"))
 }
 
-fn float_fault(h: &Histogram) -> Option<String> {
+fn float_error(h: &Histogram) -> Option<String> {
     if h.zero_count_float() < 0.0 || h.sample_count_float() < 0.0 {
         return Some("with a negative count".to_owned());
     }
     let sides = [(&h.positive_span, &h.positive_count), (&h.negative_span, &h.negative_count)];
     sides.into_iter().find_map(|(spans, counts)| {
-        spans_fault(spans, counts.len())
+        spans_error(spans, counts.len())
             .or_else(|| counts.iter().any(|count| *count < 0.0).then(negative_bucket_text))
     })
 }
 
-fn integer_fault(h: &Histogram) -> Option<String> {
+fn integer_error(h: &Histogram) -> Option<String> {
     let mut sum = Some(h.zero_count());
     let sides = [(&h.positive_span, &h.positive_delta), (&h.negative_span, &h.negative_delta)];
     for (spans, deltas) in sides {
-        if let Some(fault) = spans_fault(spans, deltas.len()) {
-            return Some(fault);
+        if let Some(error) = spans_error(spans, deltas.len()) {
+            return Some(error);
         }
         let mut count = 0_i64;
         for delta in deltas {
@@ -68,7 +67,7 @@ fn negative_bucket_text() -> String {
     "with a negative count in a bucket".to_owned()
 }
 
-fn spans_fault(spans: &[BucketSpan], buckets: usize) -> Option<String> {
+fn spans_error(spans: &[BucketSpan], buckets: usize) -> Option<String> {
     if spans.iter().skip(1).any(|span| span.offset() < 0) {
         return Some("whose spans overlap".to_owned());
     }
@@ -123,7 +122,7 @@ mod tests {
         let with_nan =
             Histogram { sample_count: Some(5), sample_sum: Some(f64::NAN), ..integers() };
         for histogram in [classic, empty, with_nan, integers(), floats()] {
-            assert_eq!(fault(&histogram), None, "{histogram:?}");
+            assert_eq!(error(&histogram), None, "{histogram:?}");
         }
     }
 
@@ -174,8 +173,8 @@ mod tests {
                 "with a negative count in a bucket",
             ),
         ] {
-            let fault = fault(&histogram).unwrap();
-            assert_eq!(fault, format!("has a native histogram {expected}"));
+            let error = error(&histogram).unwrap();
+            assert_eq!(error, format!("has a native histogram {expected}"));
         }
     }
 }

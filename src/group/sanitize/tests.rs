@@ -23,7 +23,7 @@ fn family(name: &str, kind: MetricType, metric: Vec<Metric>) -> MetricFamily {
 }
 
 fn untyped(labels: &[(&str, &str)], value: f64) -> Metric {
-    let label = labels.iter().map(|(n, v)| label(n, v)).collect();
+    let label = labels.iter().map(|(n, v)| label_pair(n, v)).collect();
     Metric { label, untyped: Some(Untyped { value: Some(value) }), ..Metric::default() }
 }
 
@@ -187,7 +187,7 @@ fn pushes_that_the_pushgateway_accepts_pass() {
 fn pushes_that_would_break_a_scrape_are_rejected() {
     let j = key(&[("job", "j")]);
     let bucket_bound = Metric {
-        label: vec![label("le", "1")],
+        label: vec![label_pair("le", "1")],
         histogram: Some(Histogram::default().into()),
         ..Metric::default()
     };

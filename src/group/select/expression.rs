@@ -35,20 +35,20 @@ pub(super) struct Compiled {
 
 impl Expression {
     /// Parses an expression in the syntax of Prometheus.
-    pub(super) fn new(text: &str, allowance: &mut RegexBudget) -> Result<Expression, String> {
+    pub(super) fn new(text: &str, budget: &mut RegexBudget) -> Result<Expression, String> {
         let text = &dialect::translate(text)?;
         let parsed = ParserBuilder::new().nest_limit(EXPRESSION_DEPTH_MAX).build().parse(text);
         let parsed = parsed.map_err(|error| error.kind().to_string())?;
-        allowance.charge(&parsed)?;
+        budget.charge(&parsed)?;
         let mut translator = TranslatorBuilder::new().dot_matches_new_line(true).build();
         let hir = translator.translate(text, &parsed).map_err(|error| error.kind().to_string())?;
         if hir.properties().look_set().contains_word_unicode() {
             return Err(r"Unicode word boundaries are not supported; use (?-u:\b)".to_owned());
         }
-        let spelt_out = expand(&hir);
-        let fits = |bytes| nfa(&spelt_out, bytes, EXPRESSION_DEPTH_MAX).is_some();
+        let expanded = expand(&hir);
+        let fits = |bytes| nfa(&expanded, bytes, EXPRESSION_DEPTH_MAX).is_some();
         if !fits(EXPRESSION_SMALL_BYTES) {
-            allowance.charge_large()?;
+            budget.charge_large()?;
             if !fits(EXPRESSION_BYTES_MAX) {
                 return Err(
                     r"it is too large; use smaller classes, such as [a-z] for \pL".to_owned()
@@ -56,7 +56,7 @@ impl Expression {
             }
         }
         let longest = hir.properties().maximum_len().unwrap_or(usize::MAX);
-        Ok(Expression { expanded: spelt_out, states: states(&hir), longest })
+        Ok(Expression { expanded, states: states(&hir), longest })
     }
 
     /// Builds an expression that matches exactly these strings, in one step per byte.
@@ -66,9 +66,9 @@ impl Expression {
     }
 
     /// Reads an expanded expression from the log; `None` if it does not compile.
-    pub(super) fn from_log(spelt_out: String) -> Option<Expression> {
-        compile(&spelt_out)?;
-        Some(Expression { expanded: spelt_out, states: 0, longest: usize::MAX })
+    pub(super) fn from_log(expanded: String) -> Option<Expression> {
+        compile(&expanded)?;
+        Some(Expression { expanded, states: 0, longest: usize::MAX })
     }
 
     pub(super) fn expanded(&self) -> &str {
@@ -99,8 +99,8 @@ impl Compiled {
 }
 
 /// Compiles with generous limits, so that no version rejects what another has accepted.
-fn compile(spelt_out: &str) -> Option<Compiled> {
-    let nfa = nfa(spelt_out, 16 * EXPRESSION_BYTES_MAX, 16 * EXPRESSION_DEPTH_MAX)?;
+fn compile(expanded: &str) -> Option<Compiled> {
+    let nfa = nfa(expanded, 16 * EXPRESSION_BYTES_MAX, 16 * EXPRESSION_DEPTH_MAX)?;
     let config =
         DFA::config().cache_capacity(EXPRESSION_CACHE_BYTES).skip_cache_capacity_check(true);
     let dfa = DFA::builder().configure(config).build_from_nfa(nfa).ok()?;
@@ -108,11 +108,11 @@ fn compile(spelt_out: &str) -> Option<Compiled> {
 }
 
 /// Builds an NFA without captures, which would need memory per group and state.
-fn nfa(spelt_out: &str, bytes_max: usize, depth_max: u32) -> Option<NFA> {
+fn nfa(expanded: &str, bytes_max: usize, depth_max: u32) -> Option<NFA> {
     let config =
         thompson::Config::new().which_captures(WhichCaptures::None).nfa_size_limit(Some(bytes_max));
     let syntax = syntax::Config::new().nest_limit(depth_max);
-    NFA::compiler().configure(config).syntax(syntax).build(spelt_out).ok()
+    NFA::compiler().configure(config).syntax(syntax).build(expanded).ok()
 }
 
 /// Estimates the number of NFA states: the pattern's length with counted repetitions unrolled.

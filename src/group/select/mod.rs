@@ -13,8 +13,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use crate::group::model::key::{GroupingKey, JOB};
-use crate::group::model::stored::Group;
+use crate::group::model::{Group, GroupingKey, JOB};
 use crate::limits::{SELECTION_EXCEPTED_BYTES_MAX, SELECTION_EXPRESSIONS_MAX};
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;

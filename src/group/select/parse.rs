@@ -16,19 +16,19 @@ impl Selector {
         if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTION_BYTES_MAX {
             return Err(format!("selectors may have at most {SELECTION_BYTES_MAX} bytes in total"));
         }
-        let mut parser = Parser { rest: "", allowance: RegexBudget::default() };
-        let one = |text| {
+        let mut parser = Parser { rest: "", budget: RegexBudget::default() };
+        let parse = |text| {
             parser.rest = text;
             let shown = str::replace(text, char::is_control, " ");
             parser.selector().map_err(|why| format!("invalid selector `{shown}`: {why}"))
         };
-        texts.iter().copied().map(one).collect()
+        texts.iter().copied().map(parse).collect()
     }
 }
 
 struct Parser<'a> {
     rest: &'a str,
-    allowance: RegexBudget,
+    budget: RegexBudget,
 }
 
 impl Parser<'_> {
@@ -65,7 +65,7 @@ impl Parser<'_> {
 
     fn expression(&mut self, text: &str) -> Result<Value, String> {
         let with_context = |why| format!("regular expression {}: {why}", quote(text.as_bytes()));
-        Expression::new(text, &mut self.allowance).map(Value::Regex).map_err(with_context)
+        Expression::new(text, &mut self.budget).map(Value::Regex).map_err(with_context)
     }
 
     fn word(&mut self) -> String {

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::Group;
+use crate::group::model::{Group, GroupingKey};
 use crate::time::clock::UnixNanos;
 
 type Due = (UnixNanos, Arc<GroupingKey>);

@@ -3,13 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::Group;
-use crate::group::model::times::is_time_family;
-use crate::group::state::items::{
+use super::View;
+use super::items::{
     family_key, family_value, group_key, group_value, meta_item, recent_key, recent_value,
 };
-use crate::group::state::view::View;
+use crate::group::model::{Group, GroupingKey, is_time_family};
 
 /// The keys of changed items. An item that changes twice is recorded once.
 #[derive(Debug, Clone, Default)]
@@ -38,15 +36,11 @@ impl DirtyKeys {
 /// The changed items with a view of their values. Encoding is deferred, so it does not block applying.
 #[derive(Debug)]
 pub struct Dirty {
-    names: DirtyKeys,
-    view: View,
+    pub(super) keys: DirtyKeys,
+    pub(super) view: View,
 }
 
 impl Dirty {
-    pub(crate) fn new(names: DirtyKeys, now: View) -> Self {
-        Dirty { names, view: now }
-    }
-
     /// The state after the changes, for a caller that rewrites everything.
     pub(crate) fn into_view(self) -> View {
         self.view
@@ -54,18 +48,18 @@ impl Dirty {
 
     /// Estimates how many of the items belong to groups that were removed in bulk.
     pub(crate) fn removed_in_bulk(&self) -> usize {
-        self.names.removed.iter().map(|group| group.families.len()).sum()
+        self.keys.removed.iter().map(|group| group.families.len()).sum()
     }
 
     /// Encodes the changed items as keys and values, with `None` for a deleted item. The last item is
     /// always the state's metadata.
     pub fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-        for group in std::mem::take(&mut self.names.removed) {
+        for group in std::mem::take(&mut self.keys.removed) {
             let names = group.families.iter().map(|family| Arc::clone(&family.name));
-            self.names.mark_group(&group.key).extend(names.filter(|name| !is_time_family(name)));
+            self.keys.mark_group(&group.key).extend(names.filter(|name| !is_time_family(name)));
         }
         let mut items = Vec::new();
-        for (key, names) in &self.names.groups {
+        for (key, names) in &self.keys.groups {
             let group = self.view.group(key);
             items.push((group_key(key), group.map(group_value)));
             for name in names {
@@ -73,11 +67,11 @@ impl Dirty {
                 items.push((family_key(key, name), family.map(|family| family_value(family))));
             }
         }
-        for index in &self.names.recent {
-            let recent = self.view.recent().get(index);
+        for index in &self.keys.recent {
+            let recent = self.view.recent.get(index);
             items.push((recent_key(*index), recent.map(|recent| recent_value(recent))));
         }
-        let meta = meta_item(self.view.totals());
+        let meta = meta_item(&self.view.totals);
         items.push((meta.key.into(), Some(meta.value.into())));
         items
     }

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry};
-use crate::group::model::hash::Hashes;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::{CHUNK_BYTES, FamilyMember, StoredFamily, opens_chunk_of_bytes};
+use crate::group::model::{
+    CHUNK_BYTES, FamilyMember, GroupingKey, Hashes, StoredFamily, opens_chunk_of_bytes,
+};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
@@ -22,6 +22,7 @@ pub(crate) struct FamilyEntry {
     pub(crate) bytes: u64,
     /// Number of members with a metric or label name that needs escaping.
     escaped: u64,
+    /// The hash of the name that decides chunk boundaries.
     mark: u32,
 }
 
@@ -37,17 +38,17 @@ impl FamilyEntry {
     }
 
     /// Updates the totals for an added and a removed member.
-    fn count(&mut self, added: Option<&StoredFamily>, removed: Option<&StoredFamily>) {
-        let size = |f: Option<&StoredFamily>| {
-            let size = |f: &StoredFamily| {
-                [u64::from(f.series), f.metrics.len() as u64, u64::from(f.needs_escaping)]
-            };
-            f.map_or([0; 3], size)
-        };
-        let ([series, bytes, escaped], less) = (size(added), size(removed));
-        self.series = self.series + series - less[0];
-        self.bytes = self.bytes + bytes - less[1];
-        self.escaped = self.escaped + escaped - less[2];
+    fn update_totals(&mut self, added: Option<&StoredFamily>, removed: Option<&StoredFamily>) {
+        if let Some(family) = added {
+            self.series += u64::from(family.series);
+            self.bytes += family.metrics.len() as u64;
+            self.escaped += u64::from(family.needs_escaping);
+        }
+        if let Some(family) = removed {
+            self.series -= u64::from(family.series);
+            self.bytes -= family.metrics.len() as u64;
+            self.escaped -= u64::from(family.needs_escaping);
+        }
     }
 }
 
@@ -91,7 +92,7 @@ impl Families {
             let entry = Arc::make_mut(entry);
             let old = entry.members.insert(member.clone()).map(|old| old.family);
             entry.kind = member.family.kind;
-            entry.count(Some(&member.family), old.as_deref());
+            entry.update_totals(Some(&member.family), old.as_deref());
         });
         if found.is_none() {
             let mark = hashes.mark(member.family.name.as_bytes());
@@ -104,7 +105,7 @@ impl Families {
         let emptied = self.list.modify(name, |entry| {
             let entry = Arc::make_mut(entry);
             let old = entry.members.remove(key).map(|old| old.family);
-            entry.count(None, old.as_deref());
+            entry.update_totals(None, old.as_deref());
             entry.members.is_empty()
         });
         if emptied == Some(true) {
@@ -145,7 +146,7 @@ impl Families {
             mark,
         };
         for member in &members {
-            entry.count(Some(&member.family), None);
+            entry.update_totals(Some(&member.family), None);
         }
         entry.members = Chunked::from_sorted(members);
         entry

@@ -4,7 +4,7 @@ use std::hash::BuildHasherDefault;
 
 use hashbrown::HashMap;
 
-use crate::group::model::hash::{Fingerprint, IdentityHasher};
+use crate::group::model::{Fingerprint, IdentityHasher};
 
 /// Number of shards. Resizing a map moves all its entries; small maps keep that pause short.
 const SHARDS: usize = 256;

@@ -12,16 +12,12 @@
 use bytes::Bytes;
 use prost::Message;
 
-use crate::group::model::format::{BatchFormat, HashKey, decode_hash_key};
-use crate::group::model::hash::Digest;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::metric_type::{decode_kind, kind_number};
-use crate::group::model::packed::unpack;
-use crate::group::model::request::{Outcome, RequestId, decode_request_id};
-use crate::group::model::schedule::Deadlines;
-use crate::group::model::stored::{Group, StoredFamily};
-use crate::group::model::times::GroupTimes;
-use crate::group::state::recent::{RecentEntry, Stamp};
+use super::{RecentEntry, Stamp};
+use crate::group::model::{
+    BatchFormat, Deadlines, Digest, Group, GroupTimes, GroupingKey, HashKey, Outcome, RequestId,
+    StoredFamily, decode_hash_key, decode_kind, decode_request_id, is_time_family, kind_number,
+    unpack,
+};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::MetricType;
 use crate::pb::v1;
@@ -44,6 +40,7 @@ pub(crate) struct Totals {
     pub(crate) groups: u64,
     /// Number of families in all groups, excluding the push time families.
     pub(crate) family_items: u64,
+    /// Number of log entries in the deduplication window.
     pub(crate) recent_indexes: u64,
     pub(crate) series: u64,
     pub(crate) state_bytes: u64,
@@ -64,6 +61,16 @@ impl Totals {
             series: 0,
             state_bytes: 0,
             digest: Digest::default(),
+        }
+    }
+
+    /// Subtracts a removed family from the counters and the digest.
+    pub(crate) fn subtract_family(&mut self, family: &StoredFamily) {
+        self.series -= u64::from(family.series);
+        self.state_bytes -= family.state_bytes();
+        if !is_time_family(&family.name) {
+            self.family_items -= 1;
+            self.digest = self.digest.minus(family.digest);
         }
     }
 }
@@ -208,16 +215,11 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
         (&FAMILY, rest) => {
             let (key, name) = GroupingKey::read_canonical(rest)?;
             let value = v1::StoredFamily::decode(value).ok()?;
-            Some(DecodedItem::Family {
-                key,
-                name: std::str::from_utf8(name).ok()?.to_owned(),
-                family: LoadedFamily {
-                    metrics: read_metrics(&value)?,
-                    help: value.help,
-                    kind: decode_kind(value.kind)?,
-                    pushed_at: UnixNanos(value.pushed_at_nanos),
-                },
-            })
+            let name = std::str::from_utf8(name).ok()?.to_owned();
+            let (metrics, kind) = (read_metrics(&value)?, decode_kind(value.kind)?);
+            let pushed_at = UnixNanos(value.pushed_at_nanos);
+            let family = LoadedFamily { help: value.help, kind, metrics, pushed_at };
+            Some(DecodedItem::Family { key, name, family })
         }
         (&GROUP, rest) => {
             let (key, []) = GroupingKey::read_canonical(rest)? else { return None };

@@ -1,12 +1,25 @@
 //! The data structures of the state: the store, its indexes, views and persisted items.
 
-pub(super) mod deadline_queue;
-pub(super) mod dirty;
-pub(super) mod families;
-pub(super) mod index;
-pub(super) mod items;
-pub(super) mod recent;
-pub(super) mod removed;
-pub(super) mod store;
-pub(super) mod usage;
-pub(super) mod view;
+mod deadline_queue;
+mod dirty;
+mod families;
+mod index;
+mod items;
+mod recent;
+mod removed;
+mod store;
+mod usage;
+mod view;
+
+pub(crate) use deadline_queue::DeadlineQueue;
+pub use dirty::Dirty;
+pub(crate) use dirty::DirtyKeys;
+pub(crate) use families::{Families, FamilyEntry};
+pub(crate) use index::SeriesIndex;
+pub use items::Item;
+pub(crate) use items::{DecodedItem, LoadedFamily, LoadedMeta, Totals, decode_item};
+pub(crate) use recent::{DedupWindow, RecentEntry, Stamp, outcome_to_store};
+pub use removed::{RemovedGroups, RemovedKeys};
+pub use store::GroupStore;
+pub use usage::JobUsage;
+pub use view::View;

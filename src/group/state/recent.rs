@@ -9,10 +9,7 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 
 use crate::group::chunked::{Chunked, Entry};
-use crate::group::model::format::BatchFormat;
-use crate::group::model::hash::{Digest, Hashes};
-use crate::group::model::rejection::shorten;
-use crate::group::model::request::{Outcome, RequestId};
+use crate::group::model::{BatchFormat, Digest, Hashes, Outcome, RequestId, shorten};
 use crate::limits::{RECENT_REQUESTS_MAX, RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::time::clock::UnixNanos;
 
@@ -97,10 +94,6 @@ impl Entry for Arc<RecentEntry> {
     fn opens_chunk(&self) -> bool {
         self.index.is_multiple_of(CHUNK_INDEXES)
     }
-
-    fn fills_chunk(&self) -> bool {
-        false
-    }
 }
 
 /// Maps the keyed hash of a request id to the log index that applied it. If two ids ever collide, the
@@ -147,12 +140,8 @@ impl DedupWindow {
     /// Records the log index at which a request was applied.
     pub(crate) fn index_request(&mut self, hashes: &Hashes, id: RequestId, index: u64) {
         let hash = hashes.request(&id);
-        let new = Location { hash, index };
-        *self
-            .by_id
-            .entry(hash, |location| location.hash == hash, |location| location.hash)
-            .or_insert(new)
-            .get_mut() = new;
+        let entry = self.by_id.entry(hash, |other| other.hash == hash, |other| other.hash);
+        entry.insert(Location { hash, index });
     }
 
     /// Adds an entry, evicts those that are too old or too many, and returns the evicted ones.
@@ -194,9 +183,8 @@ impl DedupWindow {
         self.by_index.remove(&oldest.index);
         for id in &oldest.ids {
             let hash = hashes.request(id);
-            let here =
-                |location: &Location| location.hash == hash && location.index == oldest.index;
-            if let Ok(found) = self.by_id.find_entry(hash, here) {
+            let is_match = |other: &Location| other.hash == hash && other.index == oldest.index;
+            if let Ok(found) = self.by_id.find_entry(hash, is_match) {
                 found.remove();
             }
         }

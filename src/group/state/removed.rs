@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::group::model::key::GroupingKey;
-use crate::group::model::request::RequestId;
+use crate::group::model::{GroupingKey, RequestId};
 
 /// The keys of the groups that one change removed.
 pub type RemovedKeys = Arc<[Arc<GroupingKey>]>;

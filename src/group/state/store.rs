@@ -2,19 +2,12 @@
 
 use std::sync::Arc;
 
+use super::{
+    DeadlineQueue, DedupWindow, Dirty, DirtyKeys, Families, JobUsage, RemovedGroups, SeriesIndex,
+    Totals, View,
+};
 use crate::group::chunked::Chunked;
-use crate::group::model::format::{BatchFormat, HashKey};
-use crate::group::model::hash::Hashes;
-use crate::group::model::stored::Group;
-use crate::group::state::deadline_queue::DeadlineQueue;
-use crate::group::state::dirty::{Dirty, DirtyKeys};
-use crate::group::state::families::Families;
-use crate::group::state::index::SeriesIndex;
-use crate::group::state::items::Totals;
-use crate::group::state::recent::DedupWindow;
-use crate::group::state::removed::RemovedGroups;
-use crate::group::state::usage::JobUsage;
-use crate::group::state::view::View;
+use crate::group::model::{BatchFormat, Group, HashKey, Hashes};
 
 /// The replicated state: all groups, their indexes and the deduplication window.
 #[derive(Debug, Clone)]
@@ -62,18 +55,18 @@ impl GroupStore {
 
     /// Returns an immutable view of the current state. Costs only a few reference count increments.
     pub fn view(&self) -> View {
-        View::new(
-            self.groups.clone(),
-            self.jobs.clone(),
-            self.families.clone(),
-            self.recent.by_index().clone(),
-            self.totals,
-        )
+        View {
+            groups: self.groups.clone(),
+            jobs: self.jobs.clone(),
+            families: self.families.clone(),
+            recent: self.recent.by_index().clone(),
+            totals: self.totals,
+        }
     }
 
     /// Takes the items that changed since the last call. The caller encodes them with
     /// [`Dirty::into_items`], off the apply path.
     pub fn take_dirty(&mut self) -> Dirty {
-        Dirty::new(std::mem::take(&mut self.dirty), self.view())
+        Dirty { keys: std::mem::take(&mut self.dirty), view: self.view() }
     }
 }

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry};
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::Group;
+use crate::group::model::{Group, GroupingKey};
 
 /// Average number of jobs per chunk.
 const CHUNK_JOBS: u32 = 16;
@@ -41,7 +40,7 @@ impl JobUsage {
 
     /// Computes the usage of every job from groups sorted by key.
     pub(crate) fn from_groups(groups: &[Arc<Group>]) -> Chunked<JobUsage> {
-        let of_job = |groups: &[Arc<Group>]| {
+        let job_usage = |groups: &[Arc<Group>]| {
             Some(JobUsage {
                 groups: groups.len() as u64,
                 series: groups.iter().map(|group| group.series()).sum(),
@@ -50,7 +49,7 @@ impl JobUsage {
             })
         };
         let by_job = groups.chunk_by(|a, b| a.key.job() == b.key.job());
-        Chunked::from_sorted(by_job.filter_map(of_job).collect())
+        Chunked::from_sorted(by_job.filter_map(job_usage).collect())
     }
 }
 
@@ -65,9 +64,5 @@ impl Entry for JobUsage {
 
     fn opens_chunk(&self) -> bool {
         self.mark.is_multiple_of(CHUNK_JOBS)
-    }
-
-    fn fills_chunk(&self) -> bool {
-        false
     }
 }

@@ -2,42 +2,26 @@
 
 use std::sync::Arc;
 
-use crate::group::chunked::Chunked;
-use crate::group::model::format::BatchFormat;
-use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::Group;
-use crate::group::model::times::is_time_family;
-use crate::group::state::families::Families;
-use crate::group::state::items::{
-    Item, Totals, family_key, family_value, group_key, group_value, meta_item, recent_key,
-    recent_value,
+use super::items::{
+    family_key, family_value, group_key, group_value, meta_item, recent_key, recent_value,
 };
-use crate::group::state::recent::RecentEntry;
-use crate::group::state::usage::JobUsage;
+use super::{Families, Item, JobUsage, RecentEntry, Totals};
+use crate::group::chunked::Chunked;
+use crate::group::model::{BatchFormat, Group, GroupingKey, is_time_family};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
 /// The state after some log entry. Cheap to clone; readers and the writer never block each other.
 #[derive(Debug, Clone)]
 pub struct View {
-    groups: Chunked<Arc<Group>>,
-    jobs: Chunked<JobUsage>,
-    families: Families,
-    recent: Chunked<Arc<RecentEntry>>,
-    totals: Totals,
+    pub(super) groups: Chunked<Arc<Group>>,
+    pub(super) jobs: Chunked<JobUsage>,
+    pub(crate) families: Families,
+    pub(crate) recent: Chunked<Arc<RecentEntry>>,
+    pub(crate) totals: Totals,
 }
 
 impl View {
-    pub(crate) fn new(
-        groups: Chunked<Arc<Group>>,
-        jobs: Chunked<JobUsage>,
-        families: Families,
-        recent: Chunked<Arc<RecentEntry>>,
-        totals: Totals,
-    ) -> Self {
-        View { groups, jobs, families, recent, totals }
-    }
-
     /// All groups, sorted by key.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.iter().map(|group| &**group)
@@ -106,34 +90,16 @@ impl View {
 
     /// Encodes the entire state as items, for a snapshot.
     pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
-        let of_recent =
-            |recent: &Arc<RecentEntry>| Item::new(recent_key(recent.index), recent_value(recent));
+        let recent = self.recent.iter().filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
         std::iter::once_with(|| meta_item(&self.totals))
             .chain(self.groups.iter().flat_map(|group| group_items(group)))
-            .chain(
-                self.recent
-                    .iter()
-                    .filter(|_| !fault_injection::bug(Bug::SnapshotForgets))
-                    .map(of_recent),
-            )
-    }
-
-    pub(crate) fn recent(&self) -> &Chunked<Arc<RecentEntry>> {
-        &self.recent
-    }
-
-    pub(crate) fn totals(&self) -> &Totals {
-        &self.totals
-    }
-
-    pub(crate) fn families(&self) -> &Families {
-        &self.families
+            .chain(recent.map(|entry| Item::new(recent_key(entry.index), recent_value(entry))))
     }
 }
 
 /// Encodes a group's items lazily, since one group can be a large part of the state.
 fn group_items(group: &Group) -> impl Iterator<Item = Item> + '_ {
-    let own = std::iter::once_with(|| Item::new(group_key(&group.key), group_value(group)));
+    let first = std::iter::once_with(|| Item::new(group_key(&group.key), group_value(group)));
     let families = group.families.iter().filter(|f| !is_time_family(&f.name));
-    own.chain(families.map(|f| Item::new(family_key(&group.key, &f.name), family_value(f))))
+    first.chain(families.map(|f| Item::new(family_key(&group.key, &f.name), family_value(f))))
 }

@@ -54,7 +54,7 @@ fn each_kind_of_entry_stays_within_its_bound() {
     let everything = selection(r#"job=~".+""#);
     let rehash = BatchHeader { hash_key: Some([3; 16]), ..entry([]).terms };
     let reason = "x".repeat(100_000);
-    for (name, batch, of_state) in [
+    for (name, batch, state_allowance) in [
         ("a push of one family", entry([put("j/i=1", &body(1, 5000))]), 0),
         ("a push of many families", entry([put("j/i=1", &body(5000, 1))]), 0),
         ("a failed push", entry([Change::FailedPush { key: key("f"), reason, schedule: None }]), 0),
@@ -71,13 +71,14 @@ fn each_kind_of_entry_stays_within_its_bound() {
         ("the end of an upgrade", entry([Change::Upgrade, Change::AnnounceHashKey([3; 16])]), 0),
         ("a hash key", Batch { terms: rehash, mutations: Vec::new() }, 3 * state),
     ] {
-        let (most, max) = (peak(&store, &batch), (64 << 10) + 32 * batch.encode().len() + of_state);
-        assert!(most <= max, "{name} takes {most} bytes, not {max}");
+        let (peak_bytes, max) =
+            (peak(&store, &batch), (64 << 10) + 32 * batch.encode().len() + state_allowance);
+        assert!(peak_bytes <= max, "{name} takes {peak_bytes} bytes, not {max}");
     }
 }
 
 /// A deletion as the first release of format 3 logged it: every repetition is a capture group.
-fn as_logged_before(expressions: &[String]) -> Change {
+fn format_3_deletion(expressions: &[String]) -> Change {
     let selector = |value: &String| {
         let matcher = v1::Matcher {
             label: "i".into(),
@@ -101,12 +102,12 @@ fn selectors_in_a_log_match_within_32_mib_however_many_an_entry_has() {
     let hosts = ["web-9999.example.com:9100", "web-0042.example.com", &letters];
     let store = Fixture::with(hosts.map(|host| put(&format!("j/i={host}"), "m 1\n"))).store;
     let hosts: Vec<_> = (0..700).map(|n| format!("(?:web\\-{n:04}([\0-\u{10ffff}])*)")).collect();
-    let hosts = as_logged_before(&[format!(r"(?:\A(?:{})\z)", hosts.join("|"))]);
-    let captures = as_logged_before(&[format!(r"\A{}\z", "([ab])?".repeat(2700))]);
-    let large = as_logged_before(&vec![r"\A([ab])*a([ab]){15000}c\z".to_owned(); 4]);
+    let hosts = format_3_deletion(&[format!(r"(?:\A(?:{})\z)", hosts.join("|"))]);
+    let captures = format_3_deletion(&[format!(r"\A{}\z", "([ab])?".repeat(2700))]);
+    let large = format_3_deletion(&vec![r"\A([ab])*a([ab]){15000}c\z".to_owned(); 4]);
     for changes in [vec![hosts.clone()], vec![captures], vec![large; 10]] {
-        let most = peak(&store, &entry(changes));
-        assert!(most < MATCHING_BYTES, "{most}");
+        let peak_bytes = peak(&store, &entry(changes));
+        assert!(peak_bytes < MATCHING_BYTES, "{peak_bytes}");
     }
     let mut fixture = Fixture { store, next: 9, ..Fixture::new() };
     fixture.apply(hosts);
@@ -114,7 +115,7 @@ fn selectors_in_a_log_match_within_32_mib_however_many_an_entry_has() {
 }
 
 #[test]
-fn groups_created_after_the_trial_cannot_make_a_deletion_slow() {
+fn groups_created_after_the_dry_run_cannot_make_a_deletion_slow() {
     let mut fixture = Fixture::with([put("j/v=ab", "m 1\n")]);
     let costly = selection(r#"job="j",v=~".*a[ab]{0,9000}""#);
     let deletion = Change::DeleteGroups(Deletion::new(costly, &fixture.store.view()).into());
@@ -149,7 +150,7 @@ fn an_entry_is_expensive_by_what_it_touches() {
 }
 
 #[test]
-fn groups_that_a_wrong_clock_has_dated_ahead_count_as_tried() {
+fn groups_created_in_the_future_count_as_covered_by_the_dry_run() {
     let mut store = GroupStore::new(HASH_KEY);
     let ahead = entry([put(&format!("j/v={}", "ab".repeat(50_000)), "m 1\n")]);
     store.apply(1, &ahead);

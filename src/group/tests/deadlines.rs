@@ -29,12 +29,12 @@ fn jobs(fixture: &Fixture) -> String {
 fn every_push_renews_the_ttl_and_client_ttls_override_rules() {
     let (mut fixture, none) = (Fixture::new(), Schedule::default());
     for (body, schedule, expires) in [
-        ("refused 1 5\n", rule(10), Some(11)),
+        ("rejected 1 5\n", rule(10), Some(11)),
         ("a 1\n", rule(20), Some(22)),
         ("a 1\n", none, None),
         ("a 1\n", ttl(100), Some(104)),
         ("a 1\n", none, Some(105)),
-        ("refused 1 5\n", rule(10), Some(106)),
+        ("rejected 1 5\n", rule(10), Some(106)),
         ("a 1\n", ttl(0), None),
         ("a 1\n", rule(10), None),
     ] {
@@ -45,7 +45,7 @@ fn every_push_renews_the_ttl_and_client_ttls_override_rules() {
 
 #[test]
 fn a_rejected_push_cannot_shorten_the_ttl_of_accepted_data() {
-    let (mut fixture, rejected) = (Fixture::new(), "refused 1 5\n");
+    let (mut fixture, rejected) = (Fixture::new(), "rejected 1 5\n");
     for (body, seconds, expires) in [
         (rejected, 10, Some(11)),
         ("a 1\n", 0, None),
@@ -70,8 +70,8 @@ fn a_rule_counts_from_when_an_expected_push_is_due() {
 
 #[test]
 fn groups_expire_only_by_an_entry_and_earliest_first() {
-    let lives = [("a", 30), ("b", 1), ("c", 10), ("d", 50), ("e", 0)];
-    let mut fixture = Fixture::with(lives.map(|(job, s)| put(job, "m 1\n").scheduled(ttl(s))));
+    let ttls = [("a", 30), ("b", 1), ("c", 10), ("d", 50), ("e", 0)];
+    let mut fixture = Fixture::with(ttls.map(|(job, s)| put(job, "m 1\n").scheduled(ttl(s))));
     for (until, left) in [(2, "abcde"), (40, "ade"), (53, "de"), (54, "e"), (9999, "e")] {
         fixture.apply(expire(until));
         assert_eq!(jobs(&fixture), left);
@@ -85,7 +85,7 @@ fn only_a_successful_push_clears_overdue() {
         (put("j", "a 1\n").scheduled(every(10)), Some("0")),
         (expire(10), Some("0")),
         (expire(11), Some("1")),
-        (put("j", "refused 1 5\n"), Some("1")),
+        (put("j", "rejected 1 5\n"), Some("1")),
         (put("j", "push_overdue 7\n"), Some("0")),
         (expire(15), Some("1")),
         (post("j", "a 1\n").scheduled(every(0)), None),
@@ -103,11 +103,11 @@ fn only_a_successful_push_clears_overdue() {
 #[test]
 fn a_selection_deletes_matching_groups_that_are_old_enough() {
     let mut fixture = Fixture::with(["a", "b", "c", "d", "e"].map(|job| put(job, "m 1\n")));
-    fixture.apply(put("a", "refused 1 5\n"));
+    fixture.apply(put("a", "rejected 1 5\n"));
     let selectors = Selector::parse_all(&[r#"job=~"a|b|e""#, r#"job="d""#]).unwrap();
     let before = Some(UnixNanos(5 * SECOND));
     fixture.apply(Change::DeleteSelected(Selection { selectors, before }));
     assert_eq!(jobs(&fixture), "ace");
-    let gone = fixture.store.take_removed().selected.remove(0).1;
-    assert_eq!(gone.iter().map(|key| key.job()).collect::<String>(), "bd");
+    let deleted = fixture.store.take_removed().selected.remove(0).1;
+    assert_eq!(deleted.iter().map(|key| key.job()).collect::<String>(), "bd");
 }

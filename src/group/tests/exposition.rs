@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use super::*;
-use crate::group::model::stored::CHUNK_BYTES;
+use crate::group::model::CHUNK_BYTES;
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 
-fn own(name: &str, kind: MetricType, value: f64) -> MetricFamily {
+fn self_metric(name: &str, kind: MetricType, value: f64) -> MetricFamily {
     let mut metric = Metric::default();
     match kind {
         MetricType::Counter => metric.counter.get_or_insert_default().value = Some(value),
@@ -45,15 +45,15 @@ fn self_metrics_are_merged_by_name() {
         "j",
         "b 1\n# HELP d pushed\n# TYPE d gauge\nd 4\n# TYPE e gauge\ne 5\nf 6\n",
     )]);
-    let own = [
-        own("z", MetricType::Gauge, 26.0),
-        own("a", MetricType::Counter, 1.0),
-        own("d", MetricType::Gauge, 40.0),
-        own("e", MetricType::Counter, 50.0),
-        MetricFamily { metric: vec![], ..own("c", MetricType::Gauge, 0.0) },
+    let self_metrics = [
+        self_metric("z", MetricType::Gauge, 26.0),
+        self_metric("a", MetricType::Counter, 1.0),
+        self_metric("d", MetricType::Gauge, 40.0),
+        self_metric("e", MetricType::Counter, 50.0),
+        MetricFamily { metric: vec![], ..self_metric("c", MetricType::Gauge, 0.0) },
     ];
     let view = fixture.store.view();
-    let text = String::from_utf8(view.exposition(&own, TEXT, false).to_vec()).unwrap();
+    let text = String::from_utf8(view.exposition(&self_metrics, TEXT, false).to_vec()).unwrap();
     let labels = "{instance=\"\",job=\"j\"}";
     let expected = format!(
         "# HELP a own a\n# TYPE a counter\na 1\n\
@@ -64,27 +64,28 @@ fn self_metrics_are_merged_by_name() {
          # HELP z own z\n# TYPE z gauge\nz 26\n"
     );
     assert_eq!(without_times(&text), expected);
-    all_bodies(&view, &own);
+    all_bodies(&view, &self_metrics);
 }
 
 #[test]
 fn an_empty_state_exposes_self_metrics() {
     let view = GroupStore::new(HASH_KEY).view();
-    let own = [own("a", MetricType::Gauge, 1.0)];
-    let text = view.exposition(&own, TEXT, false).to_vec();
+    let self_metrics = [self_metric("a", MetricType::Gauge, 1.0)];
+    let text = view.exposition(&self_metrics, TEXT, false).to_vec();
     assert_eq!(text, b"# HELP a own a\n# TYPE a gauge\na 1\n");
-    all_bodies(&view, &own);
+    all_bodies(&view, &self_metrics);
     assert_eq!(view.exposition(&[], TEXT, false), crate::group::Exposition::default());
 }
 
 #[test]
-fn names_are_escaped_as_asked() {
+fn names_are_escaped_as_negotiated() {
     let metric = Metric {
         label: vec![LabelPair { name: Some("x-y".to_owned()), value: Some("1".to_owned()) }],
         gauge: Some(Gauge { value: Some(1.0) }),
         ..Metric::default()
     };
-    let family = MetricFamily { metric: vec![metric], ..own("foo.bar", MetricType::Gauge, 0.0) };
+    let family =
+        MetricFamily { metric: vec![metric], ..self_metric("foo.bar", MetricType::Gauge, 0.0) };
     let change = prepare_push(key("j"), PushMode::Merge, vec![family], &RULES);
     let fixture = Fixture::with([change, put("k", "foo_baz 1\n")]);
     let view = fixture.store.view();
@@ -122,7 +123,7 @@ fn large() -> Fixture {
 fn a_large_state_renders_the_same_bytes_whatever_its_history() {
     let fixture = large();
     let view = fixture.store.view();
-    let large = view.families().get("large").unwrap();
+    let large = view.families.get("large").unwrap();
     assert!(large.bytes > 3 * CHUNK_BYTES as u64 && large.members.chunks().count() > 2);
     let mut restore = crate::group::Restore::new(HASH_KEY);
     for item in view.items() {
@@ -130,8 +131,11 @@ fn a_large_state_renders_the_same_bytes_whatever_its_history() {
     }
     let restored = restore.finish().unwrap();
     assert_eq!(all_bodies(&view, &[]), all_bodies(&restored.view(), &[]));
-    let own = [own("large", MetricType::Untyped, 1.0), own("small_2_2", MetricType::Gauge, 1.0)];
-    assert_eq!(all_bodies(&view, &own), all_bodies(&restored.view(), &own));
+    let self_metrics = [
+        self_metric("large", MetricType::Untyped, 1.0),
+        self_metric("small_2_2", MetricType::Gauge, 1.0),
+    ];
+    assert_eq!(all_bodies(&view, &self_metrics), all_bodies(&restored.view(), &self_metrics));
 }
 
 #[test]
@@ -139,16 +143,16 @@ fn unchanged_chunks_are_neither_rendered_nor_copied_again() {
     let mut fixture = large();
     let before = fixture.store.view();
     let first = before.exposition(&[], TEXT, true);
-    let kept = before.cache_bytes();
+    let cached = before.cache_bytes();
     // Each piece is cached alone, and again joined with the others of its page.
-    assert!(kept > 0 && kept < 2 * first.len as u64);
+    assert!(cached > 0 && cached < 2 * first.len as u64);
     assert_eq!(before.exposition(&[], TEXT, true), first);
-    assert_eq!(before.cache_bytes(), kept);
+    assert_eq!(before.cache_bytes(), cached);
     fixture.apply(post("job5", "large{series=\"0\"} 77\n"));
     let after = fixture.store.view();
     let left = after.cache_bytes();
     // All pieces but the changed one stay cached. The joined copy is dropped: they share one page.
-    assert!(left > kept * 2 / 5, "{left} of {kept} bytes are still cached");
+    assert!(left > cached * 2 / 5, "{left} of {cached} bytes are still cached");
     assert_ne!(gunzip(&after.exposition(&[], TEXT, true).to_vec()), gunzip(&first.to_vec()));
     assert_eq!(before.exposition(&[], TEXT, true), first, "the old view is unchanged");
 }
@@ -159,11 +163,11 @@ fn a_non_caching_scrape_gets_the_same_bytes_and_fills_no_cache() {
     let view = fixture.store.view();
     let delimited = Format { encoding: Encoding::ProtoDelimited, ..TEXT };
     for (format, gzip) in [(TEXT, false), (TEXT, true), (delimited, false), (delimited, true)] {
-        let kept = view.cache_bytes();
+        let cached = view.cache_bytes();
         let first = without_caching(&view, &[], format, gzip);
-        assert_eq!(view.cache_bytes(), kept);
+        assert_eq!(view.cache_bytes(), cached);
         assert_eq!(view.exposition(&[], format, gzip).to_vec(), first);
-        assert!(view.cache_bytes() > kept);
+        assert!(view.cache_bytes() > cached);
         assert_eq!(without_caching(&view, &[], format, gzip), first);
     }
 }
@@ -172,20 +176,28 @@ fn a_non_caching_scrape_gets_the_same_bytes_and_fills_no_cache() {
 #[test]
 fn a_non_caching_scrape_keeps_the_order() {
     let fixture = large();
-    let own = [own("large", MetricType::Untyped, 1.0), own("small_2_2", MetricType::Gauge, 1.0)];
+    let self_metrics = [
+        self_metric("large", MetricType::Untyped, 1.0),
+        self_metric("small_2_2", MetricType::Gauge, 1.0),
+    ];
     let escaped = Format { escaping: Escaping::Underscores, ..TEXT };
     for (format, gzip) in [(TEXT, false), (TEXT, true), (escaped, false), (escaped, true)] {
         let view = fixture.store.view();
-        let first = without_caching(&view, &own, format, gzip);
+        let first = without_caching(&view, &self_metrics, format, gzip);
         let first = if gzip { gunzip(&first) } else { first };
-        let kept = view.exposition(&own, format, gzip).to_vec();
-        assert_eq!(first, if gzip { gunzip(&kept) } else { kept });
+        let cached = view.exposition(&self_metrics, format, gzip).to_vec();
+        assert_eq!(first, if gzip { gunzip(&cached) } else { cached });
     }
 }
 
-fn without_caching(view: &View, own: &[MetricFamily], format: Format, gzip: bool) -> Vec<u8> {
+fn without_caching(
+    view: &View,
+    self_metrics: &[MetricFamily],
+    format: Format,
+    gzip: bool,
+) -> Vec<u8> {
     let options = RenderOptions { gzip, keep: false };
-    view.exposition_within(own, format, options, &mut |_| true).unwrap().to_vec()
+    view.exposition_within(self_metrics, format, options, &mut |_| true).unwrap().to_vec()
 }
 
 /// Only bytes that are not shared with the state's caches count against the budget.
@@ -200,34 +212,34 @@ fn rendering_stops_at_the_memory_budget() {
             let what = format!("{encoding:?} gzip {gzip} keep {keep}");
             let format = Format { encoding, ..TEXT };
             let within = |max: usize| {
-                let mut asked = 0;
-                let mut room = |bytes: usize| {
-                    asked = asked.max(bytes);
+                let mut requested = 0;
+                let mut reserve = |bytes: usize| {
+                    requested = requested.max(bytes);
                     bytes <= max
                 };
-                let made =
-                    view.exposition_within(&[], format, RenderOptions { gzip, keep }, &mut room);
-                (made, asked)
+                let body =
+                    view.exposition_within(&[], format, RenderOptions { gzip, keep }, &mut reserve);
+                (body, requested)
             };
-            let (complete, most) = within(usize::MAX);
+            let (complete, peak) = within(usize::MAX);
             let complete = complete.unwrap();
             // When compressed, the pieces of this state are so short that they are copied.
             if keep && !gzip && encoding == Encoding::Text {
-                assert!(most < complete.len / 2, "{what}: {most} of {} bytes", complete.len);
+                assert!(peak < complete.len / 2, "{what}: {peak} of {} bytes", complete.len);
             } else if !keep && !gzip {
-                assert!(most >= complete.len, "{what}: {most} of {} bytes", complete.len);
+                assert!(peak >= complete.len, "{what}: {peak} of {} bytes", complete.len);
             }
-            assert_eq!(within(most).0, Some(complete), "{what}");
-            let (none, asked) = within(most / 2);
+            assert_eq!(within(peak).0, Some(complete), "{what}");
+            let (none, requested) = within(peak / 2);
             assert_eq!(none, None, "{what}");
             // Rendering stops when the budget runs out, not at the end of the body.
-            assert!(asked < most / 2 + most / 4 + (64 << 10), "{what}: {asked} of {most}");
+            assert!(requested < peak / 2 + peak / 4 + (64 << 10), "{what}: {requested} of {peak}");
         }
     }
 }
 
 #[test]
-fn large_pieces_are_frames_of_their_own() {
+fn large_pieces_are_shared_between_scrapes() {
     let lines: Vec<String> = (0..2000).map(|n| format!("a{{n=\"{n}\"}} 1\n")).collect();
     let body = lines.concat();
     let fixture = Fixture::with([put("j", &body)]);

@@ -16,12 +16,12 @@ fn native(path: &str, buckets: usize) -> Change {
         ..Histogram::default()
     };
     let Change::Push { key, mode, families, schedule } = put(path, "h 1\n") else { panic!() };
-    let of = |family: &PushedFamily| {
+    let with_histogram = |family: &PushedFamily| {
         let mut metric = MetricsIter::new(&family.metrics).next().unwrap().decode().unwrap();
         (metric.untyped, metric.histogram) = (None, Some(histogram.into()));
         metric
     };
-    let metrics = encode_metrics(&[of(&families[0])]).into();
+    let metrics = encode_metrics(&[with_histogram(&families[0])]).into();
     let family = PushedFamily {
         name: "h".into(),
         help: String::new(),
@@ -67,9 +67,9 @@ fn the_digest_has_the_texts_of_the_first_format_only() {
 /// entries are ignored.
 #[test]
 fn the_first_hash_key_in_the_log_rekeys_the_state() {
-    let run = |made_with: HashKey, later: HashKey| {
+    let run = |initial_key: HashKey, later: HashKey| {
         let mut fixture = Fixture::new();
-        fixture.store = GroupStore::new(made_with);
+        fixture.store = GroupStore::new(initial_key);
         for n in 0..300 {
             fixture.apply(post(&format!("j/n={n}"), "a 1\nb 2\n"));
         }

@@ -145,11 +145,11 @@ fn family() -> impl Strategy<Value = MetricFamily> {
     })
 }
 
-const BEGIN: i64 = 1_700_000_000_000_000_000;
+const START: i64 = 1_700_000_000_000_000_000;
 
 /// A time within the span of the batches, or far beyond it.
 fn moment() -> impl Strategy<Value = UnixNanos> + Clone {
-    prop_oneof![0..40_i64, Just(9999)].prop_map(|steps| UnixNanos(BEGIN + steps * 300_000_000))
+    prop_oneof![0..40_i64, Just(9999)].prop_map(|steps| UnixNanos(START + steps * 300_000_000))
 }
 
 fn schedule() -> impl Strategy<Value = Schedule> {
@@ -196,8 +196,8 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
             Change::DeleteGroups(deletion.into())
         });
     // Most other pushes are rejected, and so set no expected push.
-    let sound = pick(&["a", "b/z=1", "c"]).prop_map(|path| post(path, ""));
-    let push = prop_oneof![3 => push, 1 => sound];
+    let valid = pick(&["a", "b/z=1", "c"]).prop_map(|path| post(path, ""));
+    let push = prop_oneof![3 => push, 1 => valid];
     prop_oneof![
         30 => (push, schedule()).prop_map(|(push, schedule)| push.scheduled(schedule)),
         4 => (moment(), 1..4_u32).prop_map(|(until, most)| Change::Expire { until, most }),
@@ -219,19 +219,19 @@ pub(crate) fn batches(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<
         .prop_map(|(groups, series, bytes)| StateLimits { groups, series, bytes });
     // Steps of 300 ms, and occasionally of two minutes.
     let step = prop_oneof![20 => -1_i64..5, 1 => pick(&[-400, 400])];
-    let form = pick(&[
+    let format_and_key = pick(&[
         (BatchFormat::V1, None),
         (BatchFormat::V2, None),
         (BatchFormat::V2, Some([1; 16])),
         (BatchFormat::V3, Some([2; 16])),
         (BatchFormat::V4, None),
     ]);
-    let batch = (step, limits, form, vec(mutation, 0..5));
+    let batch = (step, limits, format_and_key, vec(mutation, 0..5));
     vec(batch, len).prop_map(|batches| {
-        let mut at = BEGIN;
+        let mut at = START;
         let batch = |(step, limits, (format, hash_key), mutations)| {
             at += step * 300_000_000;
-            let agreed_at = (step == 4).then_some(UnixNanos(BEGIN));
+            let agreed_at = (step == 4).then_some(UnixNanos(START));
             Batch {
                 terms: BatchHeader { format, hash_key, at: UnixNanos(at), agreed_at, limits },
                 mutations,

@@ -22,8 +22,8 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
-use crate::group::check::inspect::label_bytes;
-use crate::group::state::deadline_queue::DeadlineQueue;
+use crate::group::check::label_bytes;
+use crate::group::state::DeadlineQueue;
 use crate::group::{
     Batch, BatchFormat, BatchHeader, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome,
     PushMode, PushRules, RenderOptions, RequestId, StateLimits, View, prepare_push,
@@ -123,8 +123,8 @@ pub(crate) fn text(view: &View) -> String {
 /// The samples of a scrape without the push times and without comments.
 pub(crate) fn samples(view: &View) -> Vec<String> {
     let text = text(view);
-    let own = |line: &&str| !line.starts_with('#') && !line.starts_with("push_");
-    text.lines().filter(own).map(str::to_owned).collect()
+    let is_sample = |line: &&str| !line.starts_with('#') && !line.starts_with("push_");
+    text.lines().filter(is_sample).map(str::to_owned).collect()
 }
 
 pub(crate) fn gunzip(bytes: &[u8]) -> Vec<u8> {
@@ -134,14 +134,14 @@ pub(crate) fn gunzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// The bodies that a scrape can have, in all formats, plain and compressed.
-pub(crate) fn all_bodies(view: &View, own: &[MetricFamily]) -> Vec<Vec<u8>> {
+pub(crate) fn all_bodies(view: &View, self_metrics: &[MetricFamily]) -> Vec<Vec<u8>> {
     let mut bodies = Vec::new();
     for encoding in
         [Encoding::Text, Encoding::ProtoDelimited, Encoding::ProtoText, Encoding::ProtoCompact]
     {
         for escaping in [Escaping::AllowUtf8, Escaping::Underscores, Escaping::Values] {
             let body = |gzip| {
-                let body = view.exposition(own, Format { encoding, escaping }, gzip);
+                let body = view.exposition(self_metrics, Format { encoding, escaping }, gzip);
                 let bytes = body.to_vec();
                 assert_eq!(bytes.len(), body.len);
                 bytes

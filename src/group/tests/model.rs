@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::apply::overdue;
-use crate::group::model::rejection::{Reasons, metric_reason};
+use crate::group::model::{Reasons, metric_reason};
 use crate::group::{
     Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
@@ -33,7 +33,7 @@ const MINUTE: i64 = 60_000_000_000;
 
 impl Group {
     /// Clamps times that are more than a minute ahead, which a wrong clock has set.
-    fn correct(&mut self, now: i64) {
+    fn clamp_future(&mut self, now: i64) {
         for time in [&mut self.created, &mut self.succeeded, &mut self.failed] {
             if *time - now > MINUTE {
                 *time = now;
@@ -61,11 +61,11 @@ impl Model {
         let mut outcomes = Vec::new();
         for mutation in &batch.mutations {
             let outcome = match self.requests.get(&mutation.id) {
-                Some(known) => known.clone(),
+                Some(previous) => previous.clone(),
                 None => self.change(batch, &mutation.change),
             };
-            if let Some(remembered) = crate::group::state::recent::outcome_to_store(&outcome) {
-                self.requests.entry(mutation.id).or_insert(remembered);
+            if let Some(stored) = crate::group::state::outcome_to_store(&outcome) {
+                self.requests.entry(mutation.id).or_insert(stored);
             }
             outcomes.push(outcome);
         }
@@ -103,7 +103,7 @@ impl Model {
                 let old = next.remove(key);
                 let is_new = old.is_none();
                 let mut group = old.unwrap_or_else(|| self.new_group());
-                group.correct(self.last_at.0);
+                group.clamp_future(self.last_at.0);
                 group.families.remove(PUSH_OVERDUE);
                 group.deadlines = group.deadlines.after_success(&schedule, now);
                 let expects = group.deadlines.expected.is_some();
@@ -187,13 +187,13 @@ impl Model {
 
     fn fail(&mut self, batch: &Batch, key: &GroupingKey, reason: String) -> Outcome {
         if let Some(group) = self.groups.get_mut(key) {
-            group.correct(self.last_at.0);
+            group.clamp_future(self.last_at.0);
             group.failed = self.last_at.0.max(group.succeeded + 1000);
         } else if key.labels().all(|(name, _)| !name.starts_with("__")) {
-            let twin = self.groups.keys().any(|other| time_labels(other) == time_labels(key));
+            let collides = self.groups.keys().any(|other| time_labels(other) == time_labels(key));
             let mut next = self.groups.clone();
             next.insert(key.clone(), Group { failed: self.last_at.0, ..self.new_group() });
-            if !twin && over_limit(batch, &self.groups, &next).is_none() {
+            if !collides && over_limit(batch, &self.groups, &next).is_none() {
                 self.groups = next;
             }
         }
@@ -224,7 +224,7 @@ impl Model {
             }
         }
         let mut reasons = Reasons::default();
-        let about = |name: &str, metric: &Metric, what: &str| {
+        let reason_for = |name: &str, metric: &Metric, what: &str| {
             let mut metric = metric.clone();
             if batch.terms.format >= BatchFormat::V2 {
                 (metric.summary, metric.histogram) = (None, None);
@@ -237,14 +237,14 @@ impl Model {
                 continue;
             }
             let shown = |kind: MetricType| kind.as_str_name();
-            let there = present.entry(name.clone()).or_insert((family.kind, Vec::new()));
-            if there.0 != family.kind {
+            let existing = present.entry(name.clone()).or_insert((family.kind, Vec::new()));
+            if existing.0 != family.kind {
                 for metric in &family.metrics {
-                    let what = format!("is not a {}", shown(there.0));
-                    reasons.add(|| about(&name, metric, &what));
+                    let what = format!("is not a {}", shown(existing.0));
+                    reasons.add(|| reason_for(&name, metric, &what));
                 }
                 if family.metrics.is_empty() {
-                    let (is, should) = (shown(family.kind), shown(there.0));
+                    let (is, should) = (shown(family.kind), shown(existing.0));
                     reasons.add(|| {
                         format!(
                             "gathered metric family {name} has type {is} but should have {should}"
@@ -254,9 +254,9 @@ impl Model {
                 continue;
             }
             for metric in &family.metrics {
-                if there.1.iter().any(|other| other.label == metric.label) {
+                if existing.1.iter().any(|other| other.label == metric.label) {
                     let what = "was collected before with the same name and label values";
-                    reasons.add(|| about(&name, metric, what));
+                    reasons.add(|| reason_for(&name, metric, what));
                 }
             }
         }
@@ -356,8 +356,8 @@ fn collision(
 
 fn over_limit(batch: &Batch, old: &Groups, new: &Groups) -> Option<String> {
     let series = |groups: &Groups| {
-        let of = |g: &Group| 2 + g.families.values().map(|f| f.metrics.len() as u64).sum::<u64>();
-        groups.values().map(of).sum::<u64>()
+        let size = |g: &Group| 2 + g.families.values().map(|f| f.metrics.len() as u64).sum::<u64>();
+        groups.values().map(size).sum::<u64>()
     };
     let max = batch.terms.limits;
     for (what, flag, max, old, new) in [
@@ -375,9 +375,9 @@ fn over_limit(batch: &Batch, old: &Groups, new: &Groups) -> Option<String> {
 }
 
 fn bytes(groups: &Groups) -> u64 {
-    let of = |(name, family): (String, Family)| {
+    let size = |(name, family): (String, Family)| {
         192 + name.len() + family.help.len() + encode_metrics(&family.metrics).len()
     };
     let families = groups.iter().flat_map(|(key, group)| all_families(key, group));
-    families.map(of).sum::<usize>() as u64
+    families.map(size).sum::<usize>() as u64
 }

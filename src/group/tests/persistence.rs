@@ -20,7 +20,7 @@ pub(super) fn assert_same(a: &GroupStore, b: &GroupStore) {
     assert_index(b);
     let (a, b) = (a.view(), b.view());
     assert_eq!(a.digest(), b.digest());
-    assert_eq!(a.totals(), b.totals());
+    assert_eq!(a.totals, b.totals);
     assert_eq!(a.items().collect::<Vec<_>>(), b.items().collect::<Vec<_>>());
     assert_eq!(all_bodies(&a, &[]), all_bodies(&b, &[]));
 }
@@ -58,23 +58,23 @@ proptest! {
         takes in prop::collection::vec(prop::bool::weighted(0.3), 30),
     ) {
         let mut store = GroupStore::new(HASH_KEY);
-        let mut kept: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
+        let mut database: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
         for ((batch, index), take) in batches.iter().zip(1..).zip(takes) {
             store.apply(index, batch);
             if take || index == batches.len() as u64 {
                 for (key, value) in store.take_dirty().into_items() {
                     match value {
-                        Some(value) => drop(kept.insert(key, value)),
-                        None => drop(kept.remove(&key)),
+                        Some(value) => drop(database.insert(key, value)),
+                        None => drop(database.remove(&key)),
                     }
                 }
                 let expected: BTreeMap<Vec<u8>, Vec<u8>> =
                     store.view().items().map(|i| (i.key.to_vec(), i.value.to_vec())).collect();
-                prop_assert_eq!(&kept, &expected);
+                prop_assert_eq!(&database, &expected);
             }
         }
         let mut restored = Restore::new(HASH_KEY);
-        for (key, value) in &kept {
+        for (key, value) in &database {
             restored.push(key, value).unwrap();
         }
         assert_same(&store, &restored.finish().unwrap());
@@ -116,7 +116,7 @@ fn restoring_no_items_fails() {
 }
 
 #[test]
-fn any_missing_repeated_or_changed_item_is_noticed() {
+fn any_missing_repeated_or_changed_item_is_detected() {
     for store in [example(), keyed_example()] {
         assert_detects_any_change(&store);
     }
@@ -147,7 +147,7 @@ fn assert_detects_any_change(store: &GroupStore) {
 }
 
 #[test]
-fn another_hash_key_is_noticed() {
+fn another_hash_key_is_detected() {
     let mut restore = Restore::new([1; 16]);
     for item in example().view().items() {
         restore.push(&item.key, &item.value).unwrap();

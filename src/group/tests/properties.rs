@@ -64,23 +64,23 @@ proptest! {
     #[test]
     fn the_same_entries_make_the_same_state_and_bytes(
         batches in batches(1..30),
-        looks in prop::collection::vec(0..4_u8, 30),
+        reads in prop::collection::vec(0..4_u8, 30),
     ) {
-        let (mut quiet, mut watched) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
-        let outcomes = apply_all(&mut quiet, 1, &batches);
+        let (mut unread, mut observed) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
+        let outcomes = apply_all(&mut unread, 1, &batches);
         let mut views = Vec::new();
-        for (((batch, index), look), expected) in batches.iter().zip(1..).zip(looks).zip(outcomes) {
+        for (((batch, index), read), expected) in batches.iter().zip(1..).zip(reads).zip(outcomes) {
             let batch = Batch::decode(batch.encode()).unwrap();
-            prop_assert_eq!(watched.apply(index, &batch), expected);
-            match look {
-                0 => drop(watched.take_dirty()),
-                1 => views.push((watched.view(), all_bodies(&watched.view(), &[]))),
-                2 => drop(all_bodies(&watched.view(), &[])),
+            prop_assert_eq!(observed.apply(index, &batch), expected);
+            match read {
+                0 => drop(observed.take_dirty()),
+                1 => views.push((observed.view(), all_bodies(&observed.view(), &[]))),
+                2 => drop(all_bodies(&observed.view(), &[])),
                 _ => {}
             }
         }
-        prop_assert_eq!(quiet.view().digest(), watched.view().digest());
-        prop_assert_eq!(all_bodies(&quiet.view(), &[]), all_bodies(&watched.view(), &[]));
+        prop_assert_eq!(unread.view().digest(), observed.view().digest());
+        prop_assert_eq!(all_bodies(&unread.view(), &[]), all_bodies(&observed.view(), &[]));
         for (view, bodies) in views {
             prop_assert_eq!(all_bodies(&view, &[]), bodies);
         }
@@ -114,7 +114,7 @@ proptest! {
 
     #[test]
     fn batches_may_be_split(batches in batches(1..20)) {
-        let (mut whole, mut split) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
+        let (mut unsplit, mut split) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
         let mut index = 0;
         for (batch, n) in batches.iter().zip(1..) {
             let mut outcomes = Vec::new();
@@ -124,10 +124,10 @@ proptest! {
                 outcomes.append(&mut split.apply(index, &part));
             }
             if !batch.mutations.is_empty() {
-                prop_assert_eq!(whole.apply(n, batch), outcomes);
+                prop_assert_eq!(unsplit.apply(n, batch), outcomes);
             }
         }
-        prop_assert_eq!(all_bodies(&whole.view(), &[]), all_bodies(&split.view(), &[]));
-        prop_assert_eq!(contents(&whole.view()), contents(&split.view()));
+        prop_assert_eq!(all_bodies(&unsplit.view(), &[]), all_bodies(&split.view(), &[]));
+        prop_assert_eq!(contents(&unsplit.view()), contents(&split.view()));
     }
 }

@@ -434,8 +434,8 @@ fn old_requests_are_evicted_entry_by_entry() {
         let mutations = ids.map(|n| Mutation { id: id(n), change: change() }).collect();
         store.apply(index, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     }
-    let remembered: Vec<u64> = store.recent.by_index().iter().map(|r| r.index).collect();
-    assert_eq!(remembered, [3, 4, 5, 6]);
+    let window: Vec<u64> = store.recent.by_index().iter().map(|r| r.index).collect();
+    assert_eq!(window, [3, 4, 5, 6]);
     assert_eq!(store.recent.find(&store.hashes, id(2 * per_entry - 1), (6, &[])), None);
     assert_eq!(
         store.recent.find(&store.hashes, id(2 * per_entry), (6, &[])),

@@ -6,7 +6,7 @@ use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 
 /// Entries above the minimum count are evicted by age in log time, a few at a time.
 #[test]
-fn requests_are_remembered_by_count_and_by_time() {
+fn the_window_is_bounded_by_count_and_by_age() {
     let (min, span) = (RECENT_REQUESTS_MIN as u64, RECENT_SPAN.as_secs());
     let mut store = GroupStore::new(HASH_KEY);
     let mut index = 0;
@@ -26,7 +26,7 @@ fn requests_are_remembered_by_count_and_by_time() {
         }
         store = restore.finish().unwrap();
         assert_eq!(store.view().digest(), view.digest());
-        (first, view.recent().len())
+        (first, view.recent.len())
     };
     for _ in 0..4 {
         apply(100, min / 2);

@@ -3,7 +3,7 @@
 //! Each line of `tests/data/released/entries-*.txt` has the digest after an entry, and the entry as
 //! base64 of snappy. They cover everything that a format fixes: all kinds of rejections with texts up
 //! to the maximum length, limits, retries and backward clock steps. Changing a rule or a text requires
-//! a new format (see [`crate::group::model::format`]).
+//! a new format (see `model/format.rs`).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;

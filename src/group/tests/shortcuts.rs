@@ -11,7 +11,7 @@ use super::usage::sizes;
 use super::*;
 use crate::group::Group;
 
-fn after(batches: &[Batch]) -> GroupStore {
+fn store_after(batches: &[Batch]) -> GroupStore {
     let mut store = GroupStore::new(HASH_KEY);
     for (batch, index) in batches.iter().zip(1..) {
         let terms = BatchHeader { hash_key: None, ..batch.terms };
@@ -25,7 +25,7 @@ proptest! {
 
     #[test]
     fn bulk_removal_equals_removal_one_by_one(batches in batches(5..30), chosen: u32) {
-        let (mut plain, mut fast) = (after(&batches), after(&batches));
+        let (mut plain, mut fast) = (store_after(&batches), store_after(&batches));
         let some = |store: &GroupStore| -> Vec<Arc<Group>> {
             let numbered = store.groups.iter().zip(0..);
             numbered.filter(|(_, n)| chosen >> n & 1 == 1).map(|(it, _)| Arc::clone(it)).collect()
@@ -40,7 +40,7 @@ proptest! {
 
     #[test]
     fn catching_up_equals_rehashing_the_later_state(batches in batches(6..30)) {
-        let mut store = after(&batches[..3]);
+        let mut store = store_after(&batches[..3]);
         let mut early = store.view().rehash([9; 16]);
         for (batch, index) in batches[3..].iter().zip(4..) {
             let terms = BatchHeader { hash_key: None, ..batch.terms };
@@ -58,7 +58,7 @@ proptest! {
 
     #[test]
     fn an_import_has_the_same_effect_in_format_3(batches in batches(5..30), import in import()) {
-        let (mut newest, mut older) = (after(&batches), after(&batches));
+        let (mut newest, mut older) = (store_after(&batches), store_after(&batches));
         let last = batches.last().unwrap().terms;
         let terms = BatchHeader::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
         let mutation = Mutation { id: id(999), change: Change::Import(import.clone().into()) };

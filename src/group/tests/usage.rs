@@ -29,7 +29,7 @@ proptest! {
 }
 
 #[test]
-fn pushes_and_reasons_outlast_a_success_a_delete_and_a_new_key() {
+fn counts_and_failure_reasons_survive_a_push_a_delete_and_a_rekey() {
     let mut fixture = Fixture::with([put("a/i=1", "m 1\n"), put("a/i=2", "m 1\n")]);
     let reason = format!("first{}last", "é".repeat(9000));
     fixture.apply(Change::FailedPush { key: key("a/i=2"), reason, schedule: None });

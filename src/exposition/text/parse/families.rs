@@ -235,17 +235,11 @@ impl Family {
         if self.metrics.is_empty() {
             return None;
         }
-        for metric in &mut self.metrics {
-            if let Some(histogram) = metric.histogram.as_mut() {
-                make_uniform(histogram);
-            }
+        for histogram in self.metrics.iter_mut().filter_map(|metric| metric.histogram.as_mut()) {
+            make_uniform(histogram);
         }
-        Some(MetricFamily {
-            name: Some(self.name),
-            help: self.help,
-            r#type: self.kind.map(i32::from),
-            metric: self.metrics,
-        })
+        let Family { name, help, kind, metrics: metric, .. } = self;
+        Some(MetricFamily { name: Some(name), help, r#type: kind.map(i32::from), metric })
     }
 }
 

@@ -48,7 +48,7 @@ pub(in crate::exposition) fn parse_text_metered(
         current: None,
     };
     let mut line = 1;
-    while parser.line().map_err(|fault| ParseFailure { line, error: fault.in_line(line) })? {
+    while parser.line().map_err(|error| ParseFailure { line, error: error.in_line(line) })? {
         line += 1;
     }
     Ok(parser.families.finish())

@@ -61,21 +61,16 @@ pub(super) fn set_value(
 }
 
 fn set_histogram(histogram: &mut Histogram, number: Number, name: &str) -> LineResult<()> {
+    let negative = |what| format!("negative {what} for histogram {}", quote(name.as_bytes()));
+    let count = |what| histogram_count(number.value).ok_or_else(|| negative(what));
     match number.role {
         Role::Sum => histogram.sample_sum = Some(number.value),
         Role::Count => {
-            let (integer, float) = histogram_count(number.value).ok_or_else(|| {
-                format!("negative count for histogram {}", quote(name.as_bytes()))
-            })?;
-            (histogram.sample_count, histogram.sample_count_float) = (integer, float);
+            (histogram.sample_count, histogram.sample_count_float) = count("count")?;
         }
         Role::Value => {
             let Some(bound) = number.bound else { return Ok(()) };
-            let (cumulative_count, cumulative_count_float) = histogram_count(number.value)
-                .ok_or_else(|| {
-                    let name = quote(name.as_bytes());
-                    format!("negative bucket population for histogram {name}")
-                })?;
+            let (cumulative_count, cumulative_count_float) = count("bucket population")?;
             histogram.bucket.push(Bucket {
                 upper_bound: Some(bound),
                 cumulative_count,
