@@ -41,12 +41,8 @@ impl<C, I> AcceptedConnection<C, I> {
         F: Future<Output = Option<D>>,
     {
         let AcceptedConnection { connection, info, preface, _permit: permit } = self;
-        Some(AcceptedConnection {
-            connection: handshake(connection).await?,
-            info,
-            preface,
-            _permit: permit,
-        })
+        let connection = handshake(connection).await?;
+        Some(AcceptedConnection { connection, info, preface, _permit: permit })
     }
 }
 
@@ -82,16 +78,16 @@ pub(super) fn limit_connections<C: Connected>(
 impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for AcceptedConnection<C, I> {
     fn poll_read(
         mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = Pin::new(&mut self.connection).poll_read(context, buffer);
+        let before = buf.filled().len();
+        let read = Pin::new(&mut self.connection).poll_read(cx, buf);
         let Some((missing, deadline)) = &mut self.preface else { return read };
-        *missing = missing.saturating_sub(buffer.filled().len() - before);
+        *missing = missing.saturating_sub(buf.filled().len() - before);
         if *missing == 0 {
             self.preface = None;
-        } else if read.is_pending() && deadline.as_mut().poll(context).is_ready() {
+        } else if read.is_pending() && deadline.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         read
@@ -101,26 +97,26 @@ impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for AcceptedConnection<C, I> {
 impl<C: AsyncWrite + Unpin, I: Unpin> AsyncWrite for AcceptedConnection<C, I> {
     fn poll_write(
         mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
+        cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.connection).poll_write(context, bytes)
+        Pin::new(&mut self.connection).poll_write(cx, bytes)
     }
 
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.connection).poll_flush(context)
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.connection).poll_flush(cx)
     }
 
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.connection).poll_shutdown(context)
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.connection).poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.connection).poll_write_vectored(context, pieces)
+        Pin::new(&mut self.connection).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -154,9 +150,9 @@ mod tests {
                 .unwrap();
             client.write_all(&vec![b'x'; sent]).await.unwrap();
             let read_all = async {
-                let (mut received, mut buffer) = (0, [0; 40]);
+                let (mut received, mut buf) = (0, [0; 40]);
                 loop {
-                    match connection.read(&mut buffer).await {
+                    match connection.read(&mut buf).await {
                         Ok(count) => received += count,
                         Err(err) => return (received, err.kind()),
                     }

@@ -1,7 +1,6 @@
 //! The gRPC client for calls to peers.
 
 use std::error::Error;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -20,13 +19,18 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
-use crate::pb::v1;
 use crate::pb::v1::cluster_client::ClusterClient;
+use crate::pb::v1::{
+    self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
+    ProposeResponse, ReadIndexRequest, ReadIndexResponse,
+};
 use crate::raft::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
 };
 use crate::tls::BoxedIo;
 use crate::tls::peers::PeerCredentials;
+
+type Client = ClusterClient<Channel>;
 
 /// The production [`Transport`]: gRPC over TCP.
 pub(crate) struct TcpTransport(pub(crate) PeerSecurity);
@@ -66,16 +70,12 @@ async fn connect_tcp(uri: Uri, security: PeerSecurity) -> Result<TokioIo<BoxedIo
 }
 
 /// A lazily connected gRPC client, or the configuration error that every call then returns.
-pub(crate) struct Connection(Result<ClusterClient<Channel>, String>);
+pub(crate) struct Connection(Result<Client, String>);
 
 impl Connection {
     /// Creates a command-line tool's client for `host:port` or `unix:PATH`.
-    pub(crate) fn for_tool(
-        lane: Lane,
-        address: &str,
-        proof: Option<&PeerCredentials>,
-    ) -> Connection {
-        match PeerSecurity::for_tool(proof) {
+    pub(crate) fn for_tool(lane: Lane, address: &str, tls: Option<&PeerCredentials>) -> Connection {
+        match PeerSecurity::for_tool(tls) {
             Ok(security) => Connection::new(lane, address, security),
             Err(why) => Connection(Err(why)),
         }
@@ -116,12 +116,8 @@ impl Connection {
     }
 
     /// Asks the replica to drain its clients before it is removed.
-    pub(crate) fn leave(
-        &self,
-        call: Call,
-        request: v1::LeaveRequest,
-    ) -> ResponseFuture<v1::LeaveResponse> {
-        self.send(call, request, |mut client, request| async move { client.leave(request).await })
+    pub(crate) fn leave(&self, call: Call, request: LeaveRequest) -> ResponseFuture<LeaveResponse> {
+        self.send(call, request, async |mut client, request| client.leave(request).await)
     }
 
     /// Streams a snapshot file in chunks. The timeout applies only until the response starts.
@@ -130,9 +126,8 @@ impl Connection {
         call: Call,
         request: v1::ExportSnapshotRequest,
     ) -> ResponseFuture<ResponseStream<v1::SnapshotChunk>> {
-        let chunks = self.send(call, request, |mut client, request| async move {
-            client.export_snapshot(request).await
-        });
+        let send = async |mut client: Client, request| client.export_snapshot(request).await;
+        let chunks = self.send(call, request, send);
         async move { Ok(response_stream(chunks.await?)) }.boxed()
     }
 
@@ -141,7 +136,7 @@ impl Connection {
         &self,
         call: Call,
         message: T,
-        send: impl FnOnce(ClusterClient<Channel>, Request<T>) -> F + Send + 'static,
+        send: impl FnOnce(Client, Request<T>) -> F + Send + 'static,
     ) -> ResponseFuture<A>
     where
         T: Send + 'static,
@@ -154,7 +149,7 @@ impl Connection {
             route::write(call.route, request.metadata_mut());
             spans::write(request.metadata_mut());
             match tokio::time::timeout(call.timeout, send(client, request)).await {
-                Ok(reply) => reply.map_err(|status| call_error(&status)).and_then(grpc_only),
+                Ok(reply) => reply.map_err(|status| to_call_error(&status)).and_then(grpc_only),
                 Err(_) => Err(CallError::Timeout),
             }
         }
@@ -166,20 +161,17 @@ impl Connection {
 /// whose messages have not arrived yet.
 fn grpc_only<A>(reply: Response<A>) -> Result<A, CallError> {
     let content_type = reply.metadata().get("content-type");
-    if content_type.is_some_and(|content_type| {
-        content_type.as_encoded_bytes().starts_with(b"application/grpc")
-    }) {
+    if content_type.is_some_and(|value| value.as_encoded_bytes().starts_with(b"application/grpc")) {
         return Ok(reply.into_inner());
     }
     Err(CallError::Lost("this address is not a replica's peer port (is it a proxy?)".to_owned()))
 }
 
 fn response_stream<T: Send + 'static>(messages: Streaming<T>) -> ResponseStream<T> {
-    messages.map(|message| message.map_err(|status| call_error(&status))).boxed()
+    messages.map(|message| message.map_err(|status| to_call_error(&status))).boxed()
 }
 
-/// Maps a gRPC status to a [`CallError`].
-fn call_error(status: &Status) -> CallError {
+fn to_call_error(status: &Status) -> CallError {
     let never_connected = causes(status).any(<dyn Error>::is::<tonic::ConnectError>);
     let text = match causes(status).last().map(ToString::to_string) {
         Some(root) if root != status.message() => format!("{}: {root}", status.message()),
@@ -204,20 +196,12 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 }
 
 impl Peer for Connection {
-    fn identify(
-        &self,
-        call: Call,
-        request: v1::IdentifyRequest,
-    ) -> ResponseFuture<v1::IdentifyResponse> {
-        self.send(
-            call,
-            request,
-            |mut client, request| async move { client.identify(request).await },
-        )
+    fn identify(&self, call: Call, request: IdentifyRequest) -> ResponseFuture<IdentifyResponse> {
+        self.send(call, request, async |mut client, request| client.identify(request).await)
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {
-        self.send(call, request, |mut client, request| async move { client.vote(request).await })
+        self.send(call, request, async |mut client, request| client.vote(request).await)
     }
 
     fn append(
@@ -225,9 +209,8 @@ impl Peer for Connection {
         call: Call,
         requests: RequestStream<v1::AppendRequest>,
     ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
-        let replies = self.send(call, Outbound(requests), |mut client, request| async move {
-            client.append(request).await
-        });
+        let send = async |mut client: Client, request| client.append(request).await;
+        let replies = self.send(call, Outbound(requests), send);
         async move { Ok(response_stream(replies.await?)) }.boxed()
     }
 
@@ -236,9 +219,8 @@ impl Peer for Connection {
         call: Call,
         chunks: RequestStream<v1::SnapshotChunk>,
     ) -> ResponseFuture<v1::InstallSnapshotResponse> {
-        self.send(call, Outbound(chunks), |mut client, request| async move {
-            client.install_snapshot(request).await
-        })
+        let send = async |mut client: Client, request| client.install_snapshot(request).await;
+        self.send(call, Outbound(chunks), send)
     }
 
     fn transfer_leader(
@@ -246,29 +228,19 @@ impl Peer for Connection {
         call: Call,
         request: v1::TransferLeaderRequest,
     ) -> ResponseFuture<v1::TransferLeaderResponse> {
-        self.send(call, request, |mut client, request| async move {
-            client.transfer_leader(request).await
-        })
+        self.send(call, request, async |mut client, request| client.transfer_leader(request).await)
     }
 
-    fn propose(
-        &self,
-        call: Call,
-        request: v1::ProposeRequest,
-    ) -> ResponseFuture<v1::ProposeResponse> {
-        self.send(call, request, |mut client, request| async move { client.propose(request).await })
+    fn propose(&self, call: Call, request: ProposeRequest) -> ResponseFuture<ProposeResponse> {
+        self.send(call, request, async |mut client, request| client.propose(request).await)
     }
 
     fn read_index(
         &self,
         call: Call,
-        request: v1::ReadIndexRequest,
-    ) -> ResponseFuture<v1::ReadIndexResponse> {
-        self.send(
-            call,
-            request,
-            |mut client, request| async move { client.read_index(request).await },
-        )
+        request: ReadIndexRequest,
+    ) -> ResponseFuture<ReadIndexResponse> {
+        self.send(call, request, async |mut client, request| client.read_index(request).await)
     }
 
     fn change_members(
@@ -276,9 +248,7 @@ impl Peer for Connection {
         call: Call,
         request: v1::ChangeMembersRequest,
     ) -> ResponseFuture<v1::ChangeMembersResponse> {
-        self.send(call, request, |mut client, request| async move {
-            client.change_members(request).await
-        })
+        self.send(call, request, async |mut client, request| client.change_members(request).await)
     }
 }
 
@@ -325,7 +295,7 @@ mod tests {
             let peer = Connection::for_tool(Lane::Control, &proxy(status).await.to_string(), None);
             let opened = peer.append(call, stream::pending().boxed()).await;
             assert!(matches!(opened, Err(CallError::Lost(_))), "{status}");
-            let reply = peer.identify(call, v1::IdentifyRequest::default()).await;
+            let reply = peer.identify(call, IdentifyRequest::default()).await;
             assert!(matches!(reply, Err(CallError::Lost(_) | CallError::Failed(_))), "{reply:?}");
         }
     }

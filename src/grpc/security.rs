@@ -109,6 +109,7 @@ impl PeerSecurity {
         ended.filter_map(|connection| std::future::ready(connection.ok().flatten().map(Ok)))
     }
 
+    /// Runs the TLS handshake if the caller starts one. Returns `None` if the caller is rejected.
     async fn admit(&self, stream: TcpStream) -> Option<BoxedIo> {
         let Some((mode, tls)) = &self.tls else { return Some(Box::new(stream)) };
         let (from, mut first) = (stream.peer_addr().ok()?, [0]);

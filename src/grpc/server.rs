@@ -14,8 +14,8 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
-use crate::pb::v1;
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
+use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
 use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
 
 /// Pause after a failed accept, for example when file descriptors have run out.
@@ -30,8 +30,8 @@ pub(crate) async fn serve(
     service: Service,
     stop: CancellationToken,
 ) {
-    serve_all(security.secure_incoming(limit_connections(connections(listener))), service, stop)
-        .await;
+    let connections = security.secure_incoming(limit_connections(connections(listener)));
+    serve_all(connections, service, stop).await;
 }
 
 /// Serves local command-line tools on a Unix socket until `stop` is cancelled.
@@ -101,7 +101,7 @@ fn set_socket_options(connection: TcpStream) -> std::io::Result<TcpStream> {
     connection.set_nodelay(true)?;
     // If the kernel does not support this, keep-alive pings detect a dead peer later.
     #[cfg(target_os = "linux")]
-    let _unknown = socket2::SockRef::from(&connection)
+    let _unsupported = socket2::SockRef::from(&connection)
         .set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
     Ok(connection)
 }
@@ -112,7 +112,7 @@ struct ClusterService {
     stop: CancellationToken,
 }
 
-fn status(err: CallError) -> Status {
+fn to_status(err: CallError) -> Status {
     match err {
         CallError::Unreachable(text) | CallError::Lost(text) => Status::unavailable(text),
         CallError::Timeout => Status::deadline_exceeded("timed out waiting for a response"),
@@ -132,10 +132,7 @@ type RpcResult<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
 impl Cluster for ClusterService {
-    async fn identify(
-        &self,
-        request: Request<v1::IdentifyRequest>,
-    ) -> RpcResult<v1::IdentifyResponse> {
+    async fn identify(&self, request: Request<IdentifyRequest>) -> RpcResult<v1::IdentifyResponse> {
         let route = route::read(request.metadata())?;
         Ok(Response::new(self.service.identify(route, &request.into_inner())))
     }
@@ -144,7 +141,7 @@ impl Cluster for ClusterService {
         let route = route::read(request.metadata())?;
         let span = spans::server_span(request.metadata(), "vote", "Vote");
         let reply = span.scope(self.service.vote(route, request.into_inner())).await;
-        span.end(reply).map(Response::new).map_err(status)
+        span.end(reply).map(Response::new).map_err(to_status)
     }
 
     type AppendStream = stream::BoxStream<'static, Result<v1::AppendResponse, Status>>;
@@ -157,8 +154,8 @@ impl Cluster for ClusterService {
         // A leader never ends its stream, and requests after Raft has stopped would fail.
         let requests =
             messages(request.into_inner()).take_until(self.stop.clone().cancelled_owned());
-        let replies: ResponseStream<_> = self.service.append(route, requests).map_err(status)?;
-        Ok(Response::new(replies.map(|reply| reply.map_err(status)).boxed()))
+        let replies: ResponseStream<_> = self.service.append(route, requests).map_err(to_status)?;
+        Ok(Response::new(replies.map(|reply| reply.map_err(to_status)).boxed()))
     }
 
     async fn install_snapshot(
@@ -169,7 +166,7 @@ impl Cluster for ClusterService {
         let span = spans::server_span(request.metadata(), "install snapshot", "InstallSnapshot");
         let reply =
             span.scope(self.service.install_snapshot(route, messages(request.into_inner()))).await;
-        span.end(reply).map(Response::new).map_err(status)
+        span.end(reply).map(Response::new).map_err(to_status)
     }
 
     async fn transfer_leader(
@@ -178,26 +175,20 @@ impl Cluster for ClusterService {
     ) -> RpcResult<v1::TransferLeaderResponse> {
         let route = route::read(request.metadata())?;
         let reply = self.service.transfer_leader(route, request.into_inner()).await;
-        reply.map(Response::new).map_err(status)
+        reply.map(Response::new).map_err(to_status)
     }
 
-    async fn propose(
-        &self,
-        request: Request<v1::ProposeRequest>,
-    ) -> RpcResult<v1::ProposeResponse> {
+    async fn propose(&self, request: Request<ProposeRequest>) -> RpcResult<v1::ProposeResponse> {
         let route = route::read(request.metadata())?;
         let reply = self.service.propose(route, request.into_inner()).await;
-        reply.map(Response::new).map_err(status)
+        reply.map(Response::new).map_err(to_status)
     }
 
-    async fn read_index(
-        &self,
-        request: Request<v1::ReadIndexRequest>,
-    ) -> RpcResult<v1::ReadIndexResponse> {
+    async fn read_index(&self, request: Request<ReadIndexRequest>) -> RpcResult<ReadIndexResponse> {
         let route = route::read(request.metadata())?;
         let span = spans::server_span(request.metadata(), "confirm lead", "ReadIndex");
         let reply = span.scope(self.service.read_index(route, request.into_inner())).await;
-        span.end(reply).map(Response::new).map_err(status)
+        span.end(reply).map(Response::new).map_err(to_status)
     }
 
     async fn change_members(
@@ -209,7 +200,7 @@ impl Cluster for ClusterService {
         let record = audit::begin_change(route, &request);
         let reply = span.scope(self.service.change_members(route, request.into_inner())).await;
         audit::end_change(record, &reply);
-        span.end(reply).map(Response::new).map_err(status)
+        span.end(reply).map(Response::new).map_err(to_status)
     }
 
     async fn leave(&self, request: Request<v1::LeaveRequest>) -> RpcResult<v1::LeaveResponse> {
@@ -217,7 +208,7 @@ impl Cluster for ClusterService {
         let record = audit::begin("member-leave", route, &request);
         let reply = self.service.leave(route, request.into_inner()).await;
         audit::end(record, &reply);
-        reply.map(Response::new).map_err(status)
+        reply.map(Response::new).map_err(to_status)
     }
 
     type ExportSnapshotStream = stream::BoxStream<'static, Result<v1::SnapshotChunk, Status>>;
@@ -230,7 +221,7 @@ impl Cluster for ClusterService {
         let record = audit::begin("snapshot", route, &request);
         let chunks = self.service.export_snapshot(route, request.into_inner()).await;
         audit::end(record, &chunks);
-        let chunks = chunks.map_err(status)?;
-        Ok(Response::new(chunks.map(|chunk| chunk.map_err(status)).boxed()))
+        let chunks = chunks.map_err(to_status)?;
+        Ok(Response::new(chunks.map(|chunk| chunk.map_err(to_status)).boxed()))
     }
 }

@@ -14,7 +14,7 @@ mod yaml;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
-pub(crate) use sources::{Sources, decode_text};
+pub(crate) use sources::{Sources, decode_text, with_path};
 use watcher::{Event, FileWatcher};
 
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};

@@ -1,6 +1,7 @@
 //! Reads configuration files, and records their metadata and contents to detect changes.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 
+use super::yaml;
 use crate::limits::CONFIG_FILE_BYTES_MAX;
 
 /// Reads and tracks the files from which one value is loaded. Errors start with the file's path.
@@ -67,24 +69,22 @@ impl Sources {
         };
         let content = read.as_ref().cloned().unwrap_or_default();
         self.files.entry(path.to_owned()).or_insert(Source { stamp, content });
-        read.map_err(|error| format!("{}: {error}", path.display()))
+        read.map_err(with_path(path))
     }
 
     /// Reads a text file, with Windows encodings and line endings normalized.
     pub(crate) fn text(&mut self, path: &Path) -> Result<String, String> {
-        decode_text(&self.bytes(path)?).map_err(|why| format!("{}: {why}", path.display()))
+        decode_text(&self.bytes(path)?).map_err(with_path(path))
     }
 
     /// Parses a file with a single YAML document. An empty file is an empty mapping.
     pub(crate) fn yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        super::yaml::parse(&self.text(path)?)
-            .map_err(|error| format!("{}: {error}", path.display()))
+        yaml::parse(&self.text(path)?).map_err(with_path(path))
     }
 
     /// Parses the first YAML document of a file and ignores the rest, as Prometheus does.
     pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        super::yaml::parse(super::yaml::first_document(&self.text(path)?))
-            .map_err(|error| format!("{}: {error}", path.display()))
+        yaml::parse(yaml::first_document(&self.text(path)?)).map_err(with_path(path))
     }
 
     pub(super) fn stamps(&self) -> Stamps {
@@ -118,6 +118,11 @@ impl Sources {
         let files = self.files.iter().filter_map(both);
         files.filter(|(_, new, old)| new.content.len() < old.content.len())
     }
+}
+
+/// Returns a function that prefixes an error with `path`, for `map_err`.
+pub(crate) fn with_path<E: Display>(path: &Path) -> impl Fn(E) -> String {
+    move |err| format!("{}: {err}", path.display())
 }
 
 fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::ReloadDecision;
+use super::ReloadDecision::{self, Accept, Defer, Reject, WeakensAccess};
 use super::sources::{Sources, Stamps};
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 
@@ -61,30 +61,20 @@ impl<T> FileWatcher<T> {
             Ok(value) => value,
             Err(error) => return self.is_new_report(&error).then_some(Event::Failed(error)),
         };
-        let verdict = match (self.check)(current, &value) {
-            ReloadDecision::Accept if sources.is_truncated(&self.active) => {
-                ReloadDecision::Defer("a file looks truncated")
-            }
-            ReloadDecision::WeakensAccess(_) if sources.is_truncated(&self.active) => {
-                ReloadDecision::Reject(
-                    "a file looks truncated and would weaken access control; if the change is \
+        let decision = match (self.check)(current, &value) {
+            Accept if sources.is_truncated(&self.active) => Defer("a file looks truncated"),
+            WeakensAccess(_) if sources.is_truncated(&self.active) => Reject(
+                "a file looks truncated and would weaken access control; if the change is \
                  intended, add a comment to the file",
-                )
-            }
-            verdict => verdict,
+            ),
+            decision => decision,
         };
-        match verdict {
-            ReloadDecision::Reject(why) => {
-                self.is_new_report(why).then(|| Event::Failed(why.to_owned()))
-            }
-            ReloadDecision::Defer(why) | ReloadDecision::WeakensAccess(why)
-                if stable_for < RELOAD_DOUBT =>
-            {
+        match decision {
+            Reject(why) => self.is_new_report(why).then(|| Event::Failed(why.to_owned())),
+            Defer(why) | WeakensAccess(why) if stable_for < RELOAD_DOUBT => {
                 self.is_new_report(why).then_some(Event::Deferred(why))
             }
-            ReloadDecision::Accept
-            | ReloadDecision::Defer(_)
-            | ReloadDecision::WeakensAccess(_) => {
+            Accept | Defer(_) | WeakensAccess(_) => {
                 (self.active, self.pending) = (sources, None);
                 Some(Event::Reloaded(value))
             }

@@ -51,7 +51,7 @@ pub(super) fn append_checksum(out: &mut Vec<u8>) {
 }
 
 /// Verifies and strips the checksum that [`append_checksum`] added.
-pub(super) fn verify_checksum(sealed: &[u8]) -> Option<&[u8]> {
-    let (body, checksum) = sealed.split_last_chunk::<4>()?;
+pub(super) fn verify_checksum(record: &[u8]) -> Option<&[u8]> {
+    let (body, checksum) = record.split_last_chunk::<4>()?;
     (crc32fast::hash(body) == u32::from_le_bytes(*checksum)).then_some(body)
 }

@@ -50,6 +50,14 @@ pub(crate) struct DataDir {
     metadata_lock: Mutex<()>,
 }
 
+pub(super) fn read_error(path: &Path) -> impl Fn(io::Error) -> Error {
+    Error::wrap(Subject::DataDir, Action::Read, path)
+}
+
+pub(super) fn write_error(path: &Path) -> impl Fn(io::Error) -> Error {
+    Error::wrap(Subject::DataDir, Action::Write, path)
+}
+
 pub(super) fn in_use(path: &Path) -> Error {
     Error::new(Kind::InUse, Subject::DataDir, Action::Open, path, "another process holds its lock")
 }
@@ -66,15 +74,11 @@ impl DataDir {
         let lock_path = path.join("LOCK");
         let mut options = OpenOptions::new();
         let file = options.create(true).truncate(false).write(true).open(&lock_path).map_err(io)?;
-        match file.try_lock() {
-            Ok(()) => Ok(DataDir {
-                path: path.to_path_buf(),
-                _lock: file,
-                metadata_lock: Mutex::default(),
-            }),
-            Err(TryLockError::WouldBlock) => Err(in_use(path)),
-            Err(TryLockError::Error(e)) => Err(io(e)),
-        }
+        file.try_lock().map_err(|err| match err {
+            TryLockError::WouldBlock => in_use(path),
+            TryLockError::Error(e) => io(e),
+        })?;
+        Ok(DataDir { path: path.to_path_buf(), _lock: file, metadata_lock: Mutex::default() })
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -107,8 +111,7 @@ impl DataDir {
             for (needed, subject) in
                 [(self.high_water(), Subject::HighWater), (self.raft_log(), Subject::RaftLog)]
             {
-                let exists = fs::exists(&needed);
-                if !exists.map_err(|e| Error::io(subject, Action::Open, &needed, &e))? {
+                if !fs::exists(&needed).map_err(Error::wrap(subject, Action::Open, &needed))? {
                     return Err(Error::corrupt(subject, &needed, "it does not exist"));
                 }
             }
@@ -133,12 +136,12 @@ impl DataDir {
     pub(crate) fn prepare(&self) -> Result<(), Error> {
         high_water::create(&self.high_water())?;
         let log = self.raft_log();
-        fsutil::create_dir(&log).map_err(|e| Error::io(Subject::RaftLog, Action::Open, &log, &e))
+        fsutil::create_dir(&log).map_err(Error::wrap(Subject::RaftLog, Action::Open, &log))
     }
 
     /// Replaces the identity, durably and atomically.
     pub(crate) fn write_identity(&self, identity: &Identity) -> Result<(), Error> {
-        let io = |e| Error::io(Subject::Identity, Action::Write, &self.path, &e);
+        let io = Error::wrap(Subject::Identity, Action::Write, &self.path);
         fault_injection::at(FailPoint::IdentityWriteBefore).map_err(io)?;
         identity::write(&self.path.join("IDENTITY"), identity)?;
         fault_injection::at(FailPoint::IdentityWriteAfter).map_err(io)
@@ -148,14 +151,13 @@ impl DataDir {
     /// [`DataDir::identity`] completes the move at the next start.
     pub(crate) fn set_aside(&self) -> Result<PathBuf, Error> {
         self.check_movable()?;
-        let io = |path: &Path, e| Error::io(Subject::DataDir, Action::Write, path, &e);
-        let mut asides = self.set_aside_paths();
-        let free = asides.find(|path| !path.exists());
+        let mut candidates = (1..=SET_ASIDE_MAX).map(|n| self.path.join(format!("set-aside-{n}")));
+        let free = candidates.find(|path| !path.exists());
         let target = free.unwrap_or_else(|| self.path.join("set-aside"));
-        fsutil::create_dir(&target).map_err(|e| io(&target, e))?;
+        fsutil::create_dir(&target).map_err(write_error(&target))?;
         let marker = self.path.join(MOVING);
         fsutil::replace_file(&marker, target.as_os_str().as_encoded_bytes())
-            .map_err(|e| io(&marker, e))?;
+            .map_err(write_error(&marker))?;
         self.finish_moving(&target)?;
         Ok(target)
     }
@@ -163,55 +165,38 @@ impl DataDir {
     /// Fails if any entry is a mount point, which would leave a move half done.
     pub(super) fn check_movable(&self) -> Result<(), Error> {
         for path in CONTENT.map(|name| self.path.join(name)) {
-            let is_mount = fsutil::is_mount_point(&path);
-            if is_mount.map_err(|e| Error::io(Subject::DataDir, Action::Read, &path, &e))? {
-                let detail = "it is a mount point, which cannot be moved";
-                return Err(Error::new(
-                    Kind::Obstructed,
-                    Subject::DataDir,
-                    Action::Write,
-                    &path,
-                    detail,
-                ));
+            if fsutil::is_mount_point(&path).map_err(read_error(&path))? {
+                return Err(Error::obstructed(&path, "it is a mount point, which cannot be moved"));
             }
         }
         Ok(())
     }
 
-    /// All possible `set-aside-N` paths, in order.
-    fn set_aside_paths(&self) -> impl Iterator<Item = PathBuf> {
-        (1..=SET_ASIDE_MAX).map(|number| self.path.join(format!("set-aside-{number}")))
-    }
-
     /// Completes a [`DataDir::set_aside`] that a crash interrupted.
     fn resume_moving(&self) -> Result<(), Error> {
         let marker = self.path.join(MOVING);
-        let target = match fs::read(&marker) {
-            Ok(target) => PathBuf::from(OsString::from_vec(target)),
-            Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(err) => return Err(Error::io(Subject::DataDir, Action::Read, &marker, &err)),
-        };
+        let target = fsutil::if_found(fs::read(&marker)).map_err(read_error(&marker))?;
+        let Some(target) = target else { return Ok(()) };
+        let target = PathBuf::from(OsString::from_vec(target));
         // Use only the name: the data directory itself may have been moved since.
-        let name = target.file_name().ok_or_else(|| {
-            Error::corrupt(Subject::DataDir, &marker, "it names no target directory")
-        })?;
+        let corrupt = || Error::corrupt(Subject::DataDir, &marker, "it names no target directory");
+        let name = target.file_name().ok_or_else(corrupt)?;
         self.finish_moving(&self.path.join(name))
     }
 
     fn finish_moving(&self, target: &Path) -> Result<(), Error> {
-        let io = |path: &Path, e| Error::io(Subject::DataDir, Action::Write, path, &e);
         // The marker is removed last, after the identity has moved.
         for name in CONTENT {
             let path = self.path.join(name);
-            if fs::exists(&path).map_err(|e| io(&path, e))? {
-                fsutil::rename(&path, &target.join(name)).map_err(|e| io(&path, e))?;
+            if fs::exists(&path).map_err(write_error(&path))? {
+                fsutil::rename(&path, &target.join(name)).map_err(write_error(&path))?;
             }
         }
-        fsutil::sync_dir(target).map_err(|e| io(target, e))?;
-        fsutil::sync_dir(&self.path).map_err(|e| io(&self.path, e))?;
+        fsutil::sync_dir(target).map_err(write_error(target))?;
+        fsutil::sync_dir(&self.path).map_err(write_error(&self.path))?;
         let marker = self.path.join(MOVING);
-        fs::remove_file(&marker).map_err(|e| io(&marker, e))?;
-        fsutil::sync_dir(&self.path).map_err(|e| io(&self.path, e))
+        fs::remove_file(&marker).map_err(write_error(&marker))?;
+        fsutil::sync_dir(&self.path).map_err(write_error(&self.path))
     }
 
     /// Reads the log indexes known to be durable on each peer.
@@ -275,22 +260,19 @@ impl DataDir {
 
     /// Free space on the directory's file system.
     pub(crate) fn free_bytes(&self) -> Result<u64, Error> {
-        fsutil::free_bytes(&self.path)
-            .map_err(|e| Error::io(Subject::DataDir, Action::Read, &self.path, &e))
+        fsutil::free_bytes(&self.path).map_err(read_error(&self.path))
     }
 
     /// Returns a path that shows that the directory was in use. An interrupted first start leaves
     /// only an initial mark and an empty log directory, which do not count.
     fn find_data(&self) -> Result<Option<PathBuf>, Error> {
         for dir in [self.raft_log(), self.state(), self.snapshots()] {
-            let found = fsutil::has_entries(&dir)
-                .map_err(|e| Error::io(Subject::DataDir, Action::Read, &dir, &e))?;
-            if found {
+            if fsutil::has_entries(&dir).map_err(read_error(&dir))? {
                 return Ok(Some(dir));
             }
         }
         let mark = self.high_water();
-        if !fs::exists(&mark).map_err(|e| Error::io(Subject::HighWater, Action::Read, &mark, &e))? {
+        if !fs::exists(&mark).map_err(Error::wrap(Subject::HighWater, Action::Read, &mark))? {
             return Ok(None);
         }
         let (_, latest) = SlotFile::open(&mark, Subject::HighWater)?;

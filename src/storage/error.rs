@@ -1,8 +1,7 @@
 //! Storage errors. Each displays as one line with the path, the cause and a remedy.
 
-use std::fmt;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
 /// The class of a storage error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,24 +63,36 @@ pub(crate) struct Error {
 }
 
 impl Error {
-    /// Creates an error for corrupt data at `path`.
     pub(crate) fn corrupt(subject: Subject, path: &Path, detail: impl fmt::Display) -> Error {
         Error::new(Kind::Corrupt, subject, Action::Read, path, detail)
     }
 
-    /// Wraps an I/O error.
-    pub(crate) fn io(subject: Subject, verb: Action, path: &Path, cause: &io::Error) -> Error {
-        Error::new(Kind::Io, subject, verb, path, cause)
+    /// Creates an error for a mount point or foreign file at `path` in the data directory.
+    pub(super) fn obstructed(path: &Path, detail: &str) -> Error {
+        Error::new(Kind::Obstructed, Subject::DataDir, Action::Write, path, detail)
+    }
+
+    pub(crate) fn io(subject: Subject, action: Action, path: &Path, cause: &io::Error) -> Error {
+        Error::new(Kind::Io, subject, action, path, cause)
+    }
+
+    /// Returns a function that wraps an I/O error, for `map_err`.
+    pub(super) fn wrap(
+        subject: Subject,
+        action: Action,
+        path: &Path,
+    ) -> impl Fn(io::Error) -> Error + Copy {
+        move |cause| Error::io(subject, action, path, &cause)
     }
 
     pub(crate) fn new(
         kind: Kind,
         subject: Subject,
-        verb: Action,
+        action: Action,
         path: &Path,
         detail: impl fmt::Display,
     ) -> Error {
-        Error { kind, subject, action: verb, path: path.to_path_buf(), detail: one_line(detail) }
+        Error { kind, subject, action, path: path.to_path_buf(), detail: one_line(detail) }
     }
 
     /// Whether the process must exit, because written data may not be on disk: a sync failed, or the
@@ -91,20 +102,16 @@ impl Error {
     }
 
     fn message(&self) -> String {
-        let (verb, subject) = (self.action, self.subject);
-        let (path, detail, advice) = (self.path.display(), &self.detail, self.advice());
-        match self.kind {
-            Kind::Corrupt => format!("{subject} is corrupt: {path}: {detail}; {advice}"),
-            Kind::Io => format!("cannot {verb} {subject}: {path}: {detail}; {advice}"),
-            Kind::Missing => format!("{subject} is missing: {path}: {detail}; {advice}"),
-            Kind::InUse => format!("{subject} is in use: {path}: {detail}; {advice}"),
-            Kind::UnknownFormat => {
-                format!("{subject} has an unknown format: {path}: {detail}; {advice}")
-            }
-            Kind::Obstructed => {
-                format!("cannot replace the content of {subject}: {path}: {detail}; {advice}")
-            }
-        }
+        let (action, subject) = (self.action, self.subject);
+        let problem = match self.kind {
+            Kind::Corrupt => format!("{subject} is corrupt"),
+            Kind::Io => format!("cannot {action} {subject}"),
+            Kind::Missing => format!("{subject} is missing"),
+            Kind::InUse => format!("{subject} is in use"),
+            Kind::UnknownFormat => format!("{subject} has an unknown format"),
+            Kind::Obstructed => format!("cannot replace the content of {subject}"),
+        };
+        format!("{problem}: {}: {}; {}", self.path.display(), self.detail, self.advice())
     }
 
     fn advice(&self) -> &'static str {

@@ -18,20 +18,20 @@ struct ReadFault {
 
 /// Makes `times` reads under `dir` fail, after `after` successful ones.
 pub(crate) fn fail_reads(dir: &Path, after: u64, times: u64) {
-    faults().push(ReadFault { dir: dir.to_path_buf(), after, times });
+    FAULTS.lock().push(ReadFault { dir: dir.to_path_buf(), after, times });
 }
 
 /// Removes the faults for `dir`. Returns whether any injected failures were still pending.
 pub(crate) fn clear_faults(dir: &Path) -> bool {
-    let mut faults = faults();
+    let mut faults = FAULTS.lock();
     let before = faults.len();
     faults.retain(|fault| fault.dir != dir);
     faults.len() < before
 }
 
 /// Hook before each read of a file. Fails if a fault is due.
-pub(super) fn read(path: &Path) -> io::Result<()> {
-    let mut faults = faults();
+pub(super) fn before_read(path: &Path) -> io::Result<()> {
+    let mut faults = FAULTS.lock();
     let Some(at) = faults.iter().position(|fault| path.starts_with(&fault.dir)) else {
         return Ok(());
     };
@@ -45,8 +45,4 @@ pub(super) fn read(path: &Path) -> io::Result<()> {
         faults.remove(at);
     }
     Err(rustix::io::Errno::IO.into())
-}
-
-fn faults() -> parking_lot::MutexGuard<'static, Vec<ReadFault>> {
-    FAULTS.lock()
 }

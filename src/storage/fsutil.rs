@@ -2,10 +2,23 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+#[cfg(not(test))]
+pub(super) use self::no_hooks::{before_read, before_rename, before_sync, before_write};
 #[cfg(test)]
-use super::{failing, power};
+pub(super) use super::failing::before_read;
+#[cfg(test)]
+pub(super) use super::power::{before_rename, before_sync, before_write};
+
+/// Turns a "not found" error into `None`.
+pub(super) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
 
 /// Syncs a directory. Without this, a power loss can undo the creation or renaming of a file.
 pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
@@ -14,7 +27,7 @@ pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
 
 /// Runs `sync` for a file or directory, and notifies the simulated disk.
 pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    power::sync(path);
+    before_sync(path);
     sync()
 }
 
@@ -29,47 +42,33 @@ pub(crate) fn evict_from_page_cache(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Test hook before a write. `old` returns the bytes that are about to be overwritten.
-pub(crate) fn before_write(
-    path: &Path,
-    offset: u64,
-    len: usize,
-    old: impl FnOnce() -> io::Result<Vec<u8>>,
-) -> io::Result<()> {
-    power::write(path, offset, len, old)
-}
-
-/// Test hook before a read. It may inject an error.
-pub(crate) fn before_read(path: &Path) -> io::Result<()> {
-    failing::read(path)
-}
-
 /// Renames a file. The new name is durable once the directory is synced.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    power::rename(from, to);
+    before_rename(from, to);
     fs::rename(from, to)
 }
 
 /// No-op hooks for builds without tests.
 #[cfg(not(test))]
-mod power {
+#[expect(clippy::unnecessary_wraps, reason = "the hooks of tests can fail")]
+mod no_hooks {
     use std::io;
     use std::path::Path;
 
-    pub(super) const fn sync(_: &Path) {}
+    pub(crate) const fn before_sync(_: &Path) {}
 
-    pub(super) const fn rename(_: &Path, _: &Path) {}
+    pub(crate) const fn before_rename(_: &Path, _: &Path) {}
 
-    #[expect(clippy::unnecessary_wraps, reason = "a simulated disk reads what is there")]
-    pub(super) fn write<T>(_: &Path, _: u64, _: usize, _old: T) -> io::Result<()> {
+    pub(crate) fn before_write(
+        _: &Path,
+        _: u64,
+        _: usize,
+        _old: impl FnOnce() -> io::Result<Vec<u8>>,
+    ) -> io::Result<()> {
         Ok(())
     }
-}
 
-#[cfg(not(test))]
-mod failing {
-    #[expect(clippy::unnecessary_wraps, reason = "a simulated disk may fail")]
-    pub(super) fn read(_: &std::path::Path) -> std::io::Result<()> {
+    pub(crate) fn before_read(_: &Path) -> io::Result<()> {
         Ok(())
     }
 }
@@ -111,30 +110,21 @@ pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
 
 /// Disk usage of the files under `path`. Files that are deleted during the scan count as 0.
 pub(crate) fn bytes_on_disk(path: &Path) -> io::Result<u64> {
-    use std::os::unix::fs::MetadataExt as _;
     let mut total = 0;
     for entry in fs::read_dir(path)? {
         let entry = entry?;
-        match entry.metadata() {
-            Ok(meta) if meta.is_dir() => match bytes_on_disk(&entry.path()) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                bytes => total += bytes.unwrap_or(0),
-            },
-            Ok(meta) => total += meta.blocks().saturating_mul(512),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-            Err(e) => return Err(e),
-        }
+        total += match if_found(entry.metadata())? {
+            Some(meta) if meta.is_dir() => if_found(bytes_on_disk(&entry.path()))?.unwrap_or(0),
+            Some(meta) => meta.blocks().saturating_mul(512),
+            None => 0,
+        };
     }
     Ok(total)
 }
 
 /// Whether `path` is a mount point, which cannot be renamed.
 pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
-    use std::os::unix::fs::MetadataExt as _;
-    let meta = match fs::symlink_metadata(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
-        meta => meta?,
-    };
+    let Some(meta) = if_found(fs::symlink_metadata(path))? else { return Ok(false) };
     // A bind mount within one file system has the same device number; only statx detects it.
     #[cfg(target_os = "linux")]
     if let Ok(stat) = rustix::fs::statx(
@@ -152,10 +142,7 @@ pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
 
 /// Truncates all files under `path`. Unlike removal, this also frees the space of open files.
 pub(super) fn truncate_files(path: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?,
-    };
+    let Some(entries) = if_found(fs::read_dir(path))? else { return Ok(()) };
     for entry in entries {
         let entry = entry?;
         let emptied = match entry.file_type()? {
@@ -166,18 +153,15 @@ pub(super) fn truncate_files(path: &Path) -> io::Result<()> {
             _ => Ok(()),
         };
         // A file that was removed concurrently needs no truncation.
-        emptied.or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(e) })?;
+        if_found(emptied)?;
     }
     Ok(())
 }
 
 /// Whether a directory exists and is not empty.
 pub(super) fn has_entries(dir: &Path) -> io::Result<bool> {
-    match fs::read_dir(dir) {
-        Ok(mut entries) => Ok(entries.next().transpose()?.is_some()),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(e) => Err(e),
-    }
+    let Some(mut entries) = if_found(fs::read_dir(dir))? else { return Ok(false) };
+    Ok(entries.next().transpose()?.is_some())
 }
 
 #[cfg(test)]

@@ -46,8 +46,8 @@ impl HardState {
     }
 
     /// Decodes; `None` for anything that [`HardState::encode`] did not produce.
-    pub(super) fn decode(sealed: &[u8]) -> Option<HardState> {
-        let mut fields = FieldReader(codec::verify_checksum(sealed)?);
+    pub(super) fn decode(encoded: &[u8]) -> Option<HardState> {
+        let mut fields = FieldReader(codec::verify_checksum(encoded)?);
         let (sequence, first, next) = (fields.u64()?, fields.u64()?, fields.u64()?);
         let mut field = || {
             let present = fields.array::<1>()? != [0];

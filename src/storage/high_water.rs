@@ -78,7 +78,7 @@ impl HighWater {
             let shared = shared.clone();
             move || shared.sync_loop()
         });
-        let thread = thread.map_err(|e| Error::io(Subject::HighWater, Action::Open, path, &e))?;
+        let thread = thread.map_err(Error::wrap(Subject::HighWater, Action::Open, path))?;
         Ok((HighWater { shared, thread: Some(thread) }, mark))
     }
 

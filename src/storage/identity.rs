@@ -28,10 +28,9 @@ pub(crate) struct Identity {
 
 /// Reads the file; `None` when there is none.
 pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
-    let content = match fs::read(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|e| Error::io(Subject::Identity, Action::Read, path, &e))?,
-    };
+    let content = fsutil::if_found(fs::read(path));
+    let content = content.map_err(Error::wrap(Subject::Identity, Action::Read, path))?;
+    let Some(content) = content else { return Ok(None) };
     let corrupt = |detail| Error::corrupt(Subject::Identity, path, detail);
     let body = codec::verify_checksum(&content).ok_or_else(|| corrupt("checksum mismatch"))?;
     let mut fields = FieldReader(body);
@@ -53,10 +52,8 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
 
 /// Writes the file durably and atomically.
 pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
-    let invalid = |text: &str| {
-        let cause = io::Error::new(io::ErrorKind::InvalidInput, text);
-        Error::io(Subject::Identity, Action::Write, path, &cause)
-    };
+    let io = Error::wrap(Subject::Identity, Action::Write, path);
+    let invalid = |text: &str| io(io::Error::new(io::ErrorKind::InvalidInput, text));
     if identity.node == 0 {
         return Err(invalid("the node id is 0"));
     }
@@ -69,8 +66,7 @@ pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
     out.extend_from_slice(&identity.node.to_le_bytes());
     codec::put_short_bytes(&mut out, identity.name.as_bytes()).expect("the length was checked");
     codec::append_checksum(&mut out);
-    fsutil::replace_file(path, &out)
-        .map_err(|e| Error::io(Subject::Identity, Action::Write, path, &e))
+    fsutil::replace_file(path, &out).map_err(io)
 }
 
 #[cfg(test)]

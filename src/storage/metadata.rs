@@ -3,8 +3,8 @@
 //! The file records its owner's identity, because an older version leaves it behind when it resets
 //! the directory. It is not needed to read the data: a missing or corrupt file yields the defaults.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 use super::codec::{self, FieldReader};
 use super::error::{Action, Error, Subject};
@@ -136,11 +136,9 @@ impl NodeMetadata {
 
 /// Reads the file. Returns the default if it is missing, corrupt or belongs to another identity.
 pub(super) fn read(path: &Path, identity: &Identity) -> Result<NodeMetadata, Error> {
-    let content = match fs::read(path) {
-        Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(NodeMetadata::default()),
-        read => read.map_err(|err| Error::io(Subject::Metadata, Action::Read, path, &err))?,
-    };
-    Ok(parse(&content, identity).unwrap_or_default())
+    let content = fsutil::if_found(fs::read(path));
+    let content = content.map_err(Error::wrap(Subject::Metadata, Action::Read, path))?;
+    Ok(content.and_then(|content| parse(&content, identity)).unwrap_or_default())
 }
 
 /// Ignores trailing bytes, which are fields of a newer version.
@@ -150,8 +148,8 @@ fn parse(content: &[u8], identity: &Identity) -> Option<NodeMetadata> {
     if header != (*MAGIC, identity.cluster, identity.node) {
         return None;
     }
-    let (incarnation, expect) = (fields.u64()?, fields.u64()?);
-    let (distrusted, replaced) = (string(&mut fields)?, string(&mut fields)?);
+    let (incarnation, bootstrap_expect) = (fields.u64()?, fields.u64()?);
+    let (distrust_reason, replaced) = (string(&mut fields)?, string(&mut fields)?);
     let (groups, name, settled) = (fields.u64()?, string(&mut fields)?, fields.array()? == [1]);
     let sources = read_list(&mut fields, FieldReader::array)?;
     let upgraded = read_upgrade(&mut fields);
@@ -162,8 +160,8 @@ fn parse(content: &[u8], identity: &Identity) -> Option<NodeMetadata> {
     let fence = (!replaced.is_empty()).then_some(fence);
     let older = NodeMetadata {
         incarnation,
-        bootstrap_expect: expect,
-        distrust_reason: distrusted,
+        bootstrap_expect,
+        distrust_reason,
         fence,
         lineage,
         upgraded,
@@ -181,12 +179,8 @@ fn read_newer_fields(
     metadata.lineage.replaces_sources = replaces_sources == 1;
     metadata.lineage.unserved = unserved == 1;
     let cluster = fields.array()?;
-    let by = ReplicaRef {
-        cluster,
-        name: string(fields)?,
-        address: string(fields)?,
-        label: string(fields)?,
-    };
+    let (name, address, label) = (string(fields)?, string(fields)?, string(fields)?);
+    let by = ReplicaRef { cluster, name, address, label };
     let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
     let kind = kinds.into_iter().find(|known| *known as u8 == kind);
     metadata.fence = kind.map(|kind| Fence { kind, by });
@@ -209,10 +203,8 @@ fn read_list<'a, T>(
 
 /// Reads the upgrade record, which older versions do not write. Format 0 means none.
 fn read_upgrade(fields: &mut FieldReader<'_>) -> Option<UpgradeRecord> {
-    let format = u32::from_le_bytes(fields.array()?);
-    let upgraded =
-        UpgradeRecord { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? };
-    (format > 0).then_some(upgraded)
+    let (format, at_nanos, term) = (fields.u32()?, fields.u64()?.cast_signed(), fields.u64()?);
+    (format > 0).then_some(UpgradeRecord { format, at_nanos, term })
 }
 
 fn string(fields: &mut FieldReader<'_>) -> Option<String> {
@@ -225,22 +217,14 @@ pub(super) fn write(
     identity: &Identity,
     metadata: &NodeMetadata,
 ) -> Result<(), Error> {
-    let NodeMetadata {
-        incarnation,
-        bootstrap_expect: expect,
-        distrust_reason: distrusted,
-        fence,
-        lineage,
-        upgraded,
-        ..
-    } = metadata;
+    let NodeMetadata { incarnation, bootstrap_expect, fence, lineage, upgraded, .. } = metadata;
     let kind = fence.as_ref().map(|fence| fence.kind);
     let mut out = MAGIC.to_vec();
     out.extend_from_slice(&identity.cluster);
-    for number in [identity.node, *incarnation, *expect] {
+    for number in [identity.node, *incarnation, *bootstrap_expect] {
         out.extend_from_slice(&number.to_le_bytes());
     }
-    put_text(&mut out, distrusted);
+    put_text(&mut out, &metadata.distrust_reason);
     put_text(&mut out, if kind.is_some() { FENCED } else { "" });
     out.extend_from_slice(&lineage.groups.to_le_bytes());
     put_text(&mut out, &lineage.name);
@@ -265,8 +249,7 @@ pub(super) fn write(
     put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
     out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
     codec::append_checksum(&mut out);
-    fsutil::replace_file(path, &out)
-        .map_err(|err| Error::io(Subject::Metadata, Action::Write, path, &err))
+    fsutil::replace_file(path, &out).map_err(Error::wrap(Subject::Metadata, Action::Write, path))
 }
 
 fn put_list<T>(out: &mut Vec<u8>, items: &[T], bytes: impl Fn(&T) -> Vec<u8>) {

@@ -42,6 +42,7 @@ mod fsutil;
 mod hard_state;
 mod high_water;
 mod identity;
+mod join;
 mod metadata;
 mod panics;
 mod peer_indexes;

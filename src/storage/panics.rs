@@ -78,7 +78,6 @@ pub(super) fn catch_if<T>(
     result.map_err(|payload| message(payload.as_ref()))
 }
 
-/// Extracts the message from a panic payload.
 fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload
         .downcast_ref::<&str>()

@@ -4,8 +4,8 @@
 //! knowledge must survive restarts. It may be stale, because it is only a lower bound.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 use super::codec::{self, FieldReader};
 use super::error::{Action, Error, Subject};
@@ -18,11 +18,9 @@ pub(crate) type PeerDurableIndexes = BTreeMap<u64, u64>;
 
 /// Reads the file. Returns an empty map if it is missing or corrupt.
 pub(super) fn read(path: &Path) -> Result<PeerDurableIndexes, Error> {
-    let content = match fs::read(path) {
-        Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(PeerDurableIndexes::new()),
-        read => read.map_err(|err| Error::io(Subject::PeerIndexes, Action::Read, path, &err))?,
-    };
-    Ok(parse(&content).unwrap_or_default())
+    let content = fsutil::if_found(fs::read(path));
+    let content = content.map_err(Error::wrap(Subject::PeerIndexes, Action::Read, path))?;
+    Ok(content.and_then(|content| parse(&content)).unwrap_or_default())
 }
 
 fn parse(content: &[u8]) -> Option<PeerDurableIndexes> {
@@ -45,8 +43,7 @@ pub(super) fn write(path: &Path, indexes: &PeerDurableIndexes) -> Result<(), Err
         out.extend_from_slice(&index.to_le_bytes());
     }
     codec::append_checksum(&mut out);
-    fsutil::replace_file(path, &out)
-        .map_err(|err| Error::io(Subject::PeerIndexes, Action::Write, path, &err))
+    fsutil::replace_file(path, &out).map_err(Error::wrap(Subject::PeerIndexes, Action::Write, path))
 }
 
 #[cfg(test)]

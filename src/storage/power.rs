@@ -11,9 +11,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::testing::{Rng, copy_dir};
 
@@ -119,8 +118,8 @@ pub(crate) fn corrupt_random_file(root: &Path, seed: u64) -> Option<String> {
     Some(super::testing::corrupt_file(file, &mut rng))
 }
 
-/// Hook before a write: records the old bytes.
-pub(super) fn write(
+/// Hook before a write: records the bytes that it overwrites, which `old` returns.
+pub(super) fn before_write(
     path: &Path,
     offset: u64,
     len: usize,
@@ -138,7 +137,7 @@ pub(super) fn write(
 }
 
 /// Hook before the sync of a file or directory: marks its pending operations as durable.
-pub(super) fn sync(path: &Path) {
+pub(super) fn before_sync(path: &Path) {
     with_disk(path, |disk| {
         let mut left: Vec<Unsynced> = Vec::new();
         for unsynced in disk.unsynced.drain(..) {
@@ -158,7 +157,7 @@ pub(super) fn sync(path: &Path) {
 }
 
 /// Hook before a rename: records the file that it replaces.
-pub(super) fn rename(from: &Path, to: &Path) {
+pub(super) fn before_rename(from: &Path, to: &Path) {
     with_disk(to, |disk| {
         let (from, replaced) = (from.to_path_buf(), fs::read(to).ok());
         disk.unsynced.push(Unsynced::Renamed { from, to: to.to_path_buf(), replaced });
@@ -292,7 +291,7 @@ mod tests {
         watch(&disk);
         fsutil::replace_file(&disk.join("kept"), b"old").unwrap();
         let temporary = disk.join("new.tmp");
-        fsutil::before_write(&temporary, 0, 3, || Ok(Vec::new())).unwrap();
+        before_write(&temporary, 0, 3, || Ok(Vec::new())).unwrap();
         fs::write(&temporary, b"new").unwrap();
         fsutil::rename(&temporary, &disk.join("kept")).unwrap();
         cut(&disk, &left, CrashKind::LosesAll, 1);

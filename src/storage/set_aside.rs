@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::data_dir::DataDir;
-use super::error::{Action, Error, Subject};
+use super::data_dir::{DataDir, write_error};
+use super::error::Error;
 use super::fsutil;
 
 /// Marks a directory whose content the cluster holds in full.
@@ -26,19 +26,17 @@ impl DataDir {
     /// Marks a set-aside directory as redundant, and deletes the redundant ones before it.
     pub(crate) fn keep_as_redundant(&self, set_aside_dir: &Path) -> Result<(), Error> {
         for older in self.set_aside_directories().iter().filter(|path| is_redundant(path)) {
-            delete(older).map_err(|err| failed(older, &err))?;
+            delete(older).map_err(write_error(older))?;
         }
         fsutil::replace_file(&set_aside_dir.join(REDUNDANT), b"")
-            .map_err(|err| failed(set_aside_dir, &err))
+            .map_err(write_error(set_aside_dir))
     }
 
     /// Renames a set-aside directory to `set-aside-removed`, replacing that of the previous removal.
     pub(crate) fn keep_as_removed(&self, set_aside_dir: &Path) -> Result<(), Error> {
         let path = self.path().join(REMOVED);
-        match fs::remove_dir_all(&path) {
-            Err(err) if err.kind() != io::ErrorKind::NotFound => Err(failed(&path, &err)),
-            _ => fsutil::rename(set_aside_dir, &path).map_err(|err| failed(&path, &err)),
-        }
+        fsutil::if_found(fs::remove_dir_all(&path)).map_err(write_error(&path))?;
+        fsutil::rename(set_aside_dir, &path).map_err(write_error(&path))
     }
 
     /// How many set-aside directories only an operator may delete.
@@ -79,10 +77,6 @@ fn delete(directory: &Path) -> io::Result<()> {
         }
     }
     fs::remove_dir_all(directory)
-}
-
-fn failed(path: &Path, err: &io::Error) -> Error {
-    Error::io(Subject::DataDir, Action::Write, path, err)
 }
 
 #[cfg(test)]

@@ -47,18 +47,14 @@ impl SlotFile {
         for half in content.chunks_exact_mut(SLOT_BYTES) {
             half.iter_mut().zip(&slot).for_each(|(to, from)| *to = *from);
         }
-        fsutil::replace_file(path, &content)
-            .map_err(|e| Error::io(subject, Action::Write, path, &e))
+        fsutil::replace_file(path, &content).map_err(Error::wrap(subject, Action::Write, path))
     }
 
     /// Opens the file and reads the newest record. A missing file is reported as corrupt.
     pub(super) fn open(path: &Path, subject: Subject) -> Result<(SlotFile, LatestRecord), Error> {
-        let file = match OpenOptions::new().read(true).write(true).open(path) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {
-                return Err(Error::corrupt(subject, path, "the file is missing"));
-            }
-            opened => opened.map_err(|e| Error::io(subject, Action::Open, path, &e))?,
-        };
+        let file = fsutil::if_found(OpenOptions::new().read(true).write(true).open(path));
+        let file = file.map_err(Error::wrap(subject, Action::Open, path))?;
+        let file = file.ok_or_else(|| Error::corrupt(subject, path, "the file is missing"))?;
         let mut content = vec![0; 2 * SLOT_BYTES];
         file.read_exact_at(&mut content, 0).map_err(|e| match e.kind() {
             io::ErrorKind::UnexpectedEof => Error::corrupt(subject, path, "the file is truncated"),
@@ -70,26 +66,20 @@ impl SlotFile {
                 Frame::Valid(sequence, record) => slots.push((sequence, record.to_vec())),
                 Frame::Corrupt => {}
                 Frame::NewerFormat => {
-                    let detail = "a newer version wrote it";
-                    return Err(Error::new(
-                        Kind::UnknownFormat,
-                        subject,
-                        Action::Read,
-                        path,
-                        detail,
-                    ));
+                    let (kind, detail) = (Kind::UnknownFormat, "a newer version wrote it");
+                    return Err(Error::new(kind, subject, Action::Read, path, detail));
                 }
             }
         }
-        let other_spoiled = slots.len() == 1;
+        let other_slot_corrupt = slots.len() == 1;
         let newest = slots.into_iter().max_by_key(|slot| slot.0);
         let (sequence, record) = newest
             .ok_or_else(|| Error::corrupt(subject, path, "neither of its two slots is valid"))?;
-        let latest = LatestRecord { sequence, record, other_slot_corrupt: other_spoiled };
+        let latest = LatestRecord { sequence, record, other_slot_corrupt };
         Ok((SlotFile { file, path: path.to_path_buf(), subject }, latest))
     }
 
-    /// Overwrites the older slot. Not durable until [`Slots::sync`].
+    /// Overwrites the older slot. Not durable until [`SlotFile::sync`].
     ///
     /// # Panics
     /// When the record is longer than [`RECORD_BYTES_MAX`].
@@ -115,9 +105,8 @@ impl SlotFile {
         }
     }
 
-    /// Wraps an I/O error on this file.
-    pub(super) fn error(&self, verb: Action, cause: &io::Error) -> Error {
-        Error::io(self.subject, verb, &self.path, cause)
+    pub(super) fn error(&self, action: Action, cause: &io::Error) -> Error {
+        Error::io(self.subject, action, &self.path, cause)
     }
 }
 
@@ -144,8 +133,7 @@ fn unframe(slot: &[u8]) -> Frame<'_> {
         let magic: [u8; 8] = fields.array()?;
         let sequence = fields.u64()?;
         let record = fields.short_bytes()?;
-        let sealed = slot.get(..FRAME_BYTES + record.len())?;
-        codec::verify_checksum(sealed)?;
+        codec::verify_checksum(slot.get(..FRAME_BYTES + record.len())?)?;
         Some((magic, sequence, record))
     };
     match parse() {

@@ -4,18 +4,13 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::data_dir::{CONTENT, DataDir};
-use super::error::{Action, Error, Kind, Subject};
+use super::data_dir::{CONTENT, DataDir, read_error, write_error};
+use super::error::Error;
 use super::fsutil;
 
-/// Name of the staging directory.
 pub(super) const STAGING_DIR: &str = "new-content";
 /// Marks a staging directory as created by this program. A foreign directory is never removed.
 const STAGING_MARKER: &str = "UNFINISHED";
-
-fn failed(verb: Action, path: &Path) -> impl Fn(io::Error) -> Error {
-    move |err| Error::io(Subject::DataDir, verb, path, &err)
-}
 
 impl DataDir {
     fn staging_path(&self) -> PathBuf {
@@ -30,17 +25,10 @@ impl DataDir {
         let path = self.staging_path();
         if path.exists() {
             let detail = "this path is needed for staging, but quorumgate did not create it";
-            return Err(Error::new(
-                Kind::Obstructed,
-                Subject::DataDir,
-                Action::Write,
-                &path,
-                detail,
-            ));
+            return Err(Error::obstructed(&path, detail));
         }
         let new = DataDir::lock(&path)?;
-        fsutil::replace_file(&path.join(STAGING_MARKER), b"")
-            .map_err(failed(Action::Write, &path))?;
+        fsutil::replace_file(&path.join(STAGING_MARKER), b"").map_err(write_error(&path))?;
         Ok(new)
     }
 
@@ -55,7 +43,7 @@ impl DataDir {
     /// is complete if it has an identity.
     pub(super) fn resume_staging_commit(&self) -> Result<(), Error> {
         // A failed lookup is an error, not a missing file.
-        let exists = |path: PathBuf| fs::exists(&path).map_err(failed(Action::Read, &path));
+        let exists = |path: PathBuf| fs::exists(&path).map_err(read_error(&path));
         let has_identity = exists(self.path().join("IDENTITY"))?;
         let is_staged = exists(self.staging_path().join("IDENTITY"))?;
         if is_staged && !has_identity { self.move_staged_content() } else { Ok(()) }
@@ -65,25 +53,22 @@ impl DataDir {
         let (path, new) = (self.path(), self.staging_path());
         for name in CONTENT {
             let (from, to) = (new.join(name), path.join(name));
-            if fs::exists(&from).map_err(failed(Action::Read, &from))? {
-                fsutil::sync_dir(path).map_err(failed(Action::Write, path))?;
-                fs::rename(&from, &to).map_err(failed(Action::Write, &to))?;
+            if fs::exists(&from).map_err(read_error(&from))? {
+                fsutil::sync_dir(path).map_err(write_error(path))?;
+                fs::rename(&from, &to).map_err(write_error(&to))?;
             }
         }
-        fsutil::sync_dir(path).map_err(failed(Action::Write, path))?;
+        fsutil::sync_dir(path).map_err(write_error(path))?;
         self.remove_staging()
     }
 
     /// Removes the staging directory, unless it is foreign.
     pub(crate) fn remove_staging(&self) -> Result<(), Error> {
         let path = self.staging_path();
-        if !is_ours(&path).map_err(failed(Action::Read, &path))? {
-            return Ok(());
+        if is_ours(&path).map_err(read_error(&path))? {
+            fsutil::if_found(fs::remove_dir_all(&path)).map_err(write_error(&path))?;
         }
-        match fs::remove_dir_all(&path) {
-            Err(err) if err.kind() != ErrorKind::NotFound => Err(failed(Action::Write, &path)(err)),
-            _ => Ok(()),
-        }
+        Ok(())
     }
 }
 
@@ -111,7 +96,7 @@ fn is_ours(path: &Path) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::Identity;
+    use crate::storage::{Identity, Kind};
 
     fn new_identity() -> Identity {
         Identity { cluster: [1; 16], node: 5, name: "a".into() }

@@ -1,7 +1,7 @@
 //! Temporary copies of a data directory, for read-only use: raft-engine and sled write to what they open.
 
 use std::fs::{self, File, Permissions, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::data_dir::{CONTENT, MOVING, in_use};
 use super::error::{Action, Error, Kind, Subject};
+use super::fsutil::if_found;
 use super::staging::STAGING_DIR;
 
 /// No file of a replica lies deeper. The limit guards against symlink loops.
@@ -30,11 +31,9 @@ pub(crate) fn remove_temp_copies() {
 /// Takes a shared lock on a data directory without writing to it, so that no replica can start there
 /// while the returned file is open. Returns `None` if there is no lock file, and hence no replica.
 pub(crate) fn lock_shared(data_dir: &Path) -> Result<Option<File>, Error> {
-    let failed = |err| Error::io(Subject::DataDir, Action::Open, data_dir, &err);
-    let file = match File::open(data_dir.join("LOCK")) {
-        Err(err) if err.kind() == ErrorKind::NotFound => return Ok(None),
-        opened => opened.map_err(failed)?,
-    };
+    let failed = Error::wrap(Subject::DataDir, Action::Open, data_dir);
+    let file = if_found(File::open(data_dir.join("LOCK"))).map_err(failed)?;
+    let Some(file) = file else { return Ok(None) };
     match file.try_lock_shared() {
         Ok(()) => Ok(Some(file)),
         Err(TryLockError::WouldBlock) => Err(in_use(data_dir)),

@@ -13,6 +13,7 @@ use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
 use tokio_rustls::TlsConnector;
+use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
 use super::duplex::{BoxedIo, Duplex};
@@ -62,8 +63,8 @@ impl ClientTls {
             (cert, key) => {
                 let identity = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
                 // Check locally, because the server's alert would not include the date.
-                if let Some(Err(err)) =
-                    identity.cert.first().map(|leaf| check_validity_period(leaf, UnixTime::now()))
+                if let Some(leaf) = identity.cert.first()
+                    && let Err(err) = check_validity_period(leaf, UnixTime::now())
                 {
                     return Err(format!("{cert}: {}", explain(&err).unwrap_or_default()));
                 }
@@ -83,13 +84,11 @@ impl ClientTls {
         let name = if self.server_name.is_empty() { host } else { &self.server_name };
         let name = ServerName::try_from(name.to_owned())
             .map_err(|_| format!("{name:?} is not a valid TLS server name (--tls.server-name)"))?;
-        match TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await {
-            Ok(stream) => Ok(Box::new(stream)),
-            Err(err) => {
-                Err(explain_with_hint(&err)
-                    .unwrap_or_else(|| format!("TLS handshake failed: {err}")))
-            }
-        }
+        let stream = TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await;
+        let stream = stream.map_err(|err| {
+            explain_with_hint(&err).unwrap_or_else(|| format!("TLS handshake failed: {err}"))
+        })?;
+        Ok(Box::new(stream))
     }
 }
 
@@ -117,7 +116,7 @@ impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        chain: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
@@ -132,20 +131,15 @@ impl ServerCertVerifier for ServerVerifier {
         } else if is_self_signed_ca(leaf) {
             return Err(UnknownIssuer.into());
         } else {
-            let algorithms = provider().signature_verification_algorithms.all;
-            verify_server_cert_signed_by_trust_anchor(
-                &parsed,
-                &self.roots,
-                intermediates,
-                now,
-                algorithms,
-            )?;
+            let (roots, algorithms) =
+                (&self.roots, provider().signature_verification_algorithms.all);
+            verify_server_cert_signed_by_trust_anchor(&parsed, roots, chain, now, algorithms)?;
         }
-        let wrong = |_| NotValidForNameContext {
+        let wrong_name = |_| NotValidForNameContext {
             expected: name.to_owned(),
             presented: subject_alt_names(leaf),
         };
-        verify_server_name(&parsed, name).map_err(wrong)?;
+        verify_server_name(&parsed, name).map_err(wrong_name)?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -153,13 +147,12 @@ impl ServerCertVerifier for ServerVerifier {
 }
 
 fn is_self_signed_ca(leaf: &CertificateDer<'_>) -> bool {
-    x509_parser::parse_x509_certificate(leaf)
+    parse_x509_certificate(leaf)
         .is_ok_and(|(_, leaf)| leaf.is_ca() && leaf.issuer() == leaf.subject())
 }
 
 fn check_validity_period(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
-    let (_, leaf) =
-        x509_parser::parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
+    let (_, leaf) = parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
     let unix = |at: ASN1Time| {
         UnixTime::since_unix_epoch(Duration::from_secs(at.timestamp().try_into().unwrap_or(0)))
     };

@@ -1,7 +1,7 @@
 //! Human-readable descriptions of TLS errors.
 
 use rustls::pki_types::UnixTime;
-use rustls::{AlertDescription, CertificateError, Error};
+use rustls::{AlertDescription as Alert, CertificateError, Error};
 
 /// Describes the rustls error in `error`'s source chain, if there is one.
 pub(crate) fn explain(error: &(dyn std::error::Error + 'static)) -> Option<String> {
@@ -17,29 +17,23 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static)) -> Option<Strin
 
 fn describe(error: &Error) -> String {
     match error {
-        Error::InvalidCertificate(error) => {
-            format!("its certificate {}", problem(error))
-        }
+        Error::InvalidCertificate(error) => format!("its certificate {}", problem(error)),
         Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
         Error::InvalidMessage(_) => "the other side does not speak TLS".to_owned(),
         Error::PeerIncompatible(what) => {
             format!("the two sides have no TLS version, cipher suite or curve in common ({what:?})")
         }
         Error::AlertReceived(alert) => match alert {
-            AlertDescription::UnknownCA => {
-                "the other side rejected our certificate: unknown CA".to_owned()
-            }
-            AlertDescription::CertificateExpired => {
+            Alert::UnknownCA => "the other side rejected our certificate: unknown CA".to_owned(),
+            Alert::CertificateExpired => {
                 "the other side rejected our certificate: expired, or not valid yet".to_owned()
             }
-            AlertDescription::CertificateRequired => {
-                "the other side requires a client certificate".to_owned()
-            }
-            AlertDescription::BadCertificate
-            | AlertDescription::CertificateUnknown
-            | AlertDescription::UnsupportedCertificate
-            | AlertDescription::DecryptError
-            | AlertDescription::AccessDenied => {
+            Alert::CertificateRequired => "the other side requires a client certificate".to_owned(),
+            Alert::BadCertificate
+            | Alert::CertificateUnknown
+            | Alert::UnsupportedCertificate
+            | Alert::DecryptError
+            | Alert::AccessDenied => {
                 format!("the other side rejected our certificate ({alert:?})")
             }
             _ => format!("the other side aborted the handshake ({alert:?})"),

@@ -6,14 +6,14 @@ use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 
 use super::pem;
-use crate::reload::Sources;
+use crate::reload::{Sources, with_path};
 
 /// Loads all certificates of a PEM file.
 pub(crate) fn certificates(
     files: &mut Sources,
     path: &Path,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
-    pem::certificates(&files.text(path)?).map_err(|why| format!("{}: {why}", path.display()))
+    pem::certificates(&files.text(path)?).map_err(with_path(path))
 }
 
 /// Loads a certificate chain and its private key.
@@ -23,6 +23,6 @@ pub(super) fn identity(
     key: &Path,
 ) -> Result<CertifiedKey, String> {
     let chain = certificates(files, cert)?;
-    let both = pem::private_key(&files.text(key)?).and_then(|key| pem::certified_key(chain, key));
-    both.map_err(|why| format!("{}: {why}", key.display()))
+    let private_key = pem::private_key(&files.text(key)?).map_err(with_path(key))?;
+    pem::certified_key(chain, private_key).map_err(with_path(key))
 }

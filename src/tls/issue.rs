@@ -8,7 +8,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 use rustls::pki_types::UnixTime;
 
 use super::{earliest_expiry, files};
-use crate::reload::Sources;
+use crate::reload::{Sources, with_path};
 
 /// The DNS name in generated member certificates, whose CA serves one cluster. No host can have it.
 pub(crate) const MEMBER_NAME: &str = "replica.quorumgate.invalid";
@@ -49,8 +49,8 @@ pub(crate) fn new_ca() -> Result<Issued, rcgen::Error> {
     // Use a unique name: two trusted CAs with the same name confuse some clients.
     let name = format!("quorumgate CA {:08x}", crc32fast::hash(key.public_key_raw()));
     let mut params = ca_params(&name);
-    let end = set_validity(&mut params, now() + DAY * CA_DAYS);
-    Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), expires_at: end })
+    let expires_at = set_validity(&mut params, now() + DAY * CA_DAYS);
+    Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), expires_at })
 }
 
 /// Issues a certificate from the CA in these files. It expires after `days`, or earlier with the CA.
@@ -71,7 +71,7 @@ pub(crate) fn new_certificate(
     let key = key.map_err(|err| format!("{}: not a PKCS #8 key: {err}", ca_key.display()))?;
     let issuer = Issuer::from_ca_cert_pem(&sources.text(ca)?, key);
     let signed = issuer.and_then(|issuer| sign(&issuer, role, ca_expiry.min(now() + DAY * days)));
-    signed.map_err(|err| format!("{}: {err}", ca.display()))
+    signed.map_err(with_path(ca))
 }
 
 fn sign(
@@ -91,18 +91,15 @@ fn sign(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = purposes;
     params.use_authority_key_identifier_extension = true;
-    let (end, key) = (set_validity(&mut params, end), new_key()?);
-    Ok(Issued {
-        cert: params.signed_by(&key, issuer)?.pem(),
-        key: key.serialize_pem(),
-        expires_at: end,
-    })
+    let (expires_at, key) = (set_validity(&mut params, end), new_key()?);
+    Ok(Issued { cert: params.signed_by(&key, issuer)?.pem(), key: key.serialize_pem(), expires_at })
 }
 
 fn now() -> Duration {
     Duration::from_secs(UnixTime::now().as_secs())
 }
 
+/// Makes the certificate valid from now (backdated) until `end`, and returns `end` in Unix seconds.
 fn set_validity(params: &mut CertificateParams, end: Duration) -> i64 {
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
     (params.not_before, params.not_after) = (epoch + now() - BACKDATED, epoch + end);

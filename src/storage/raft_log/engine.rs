@@ -14,11 +14,10 @@
 //! - Compression is off: entries are written once and mostly read from memory, and it would add
 //!   latency to every push.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::{fs, io};
 
 use bytes::Bytes;
 use protobuf::well_known_types::BytesValue;
@@ -121,7 +120,7 @@ impl Batch {
         Ok(())
     }
 
-    pub(super) fn hard_state(&mut self, state: &HardState) -> io::Result<()> {
+    pub(super) fn put_hard_state(&mut self, state: &HardState) -> io::Result<()> {
         self.break_sequence()?;
         self.items.put(REGION, HARD_STATE.to_vec(), state.encode()).map_err(|e| to_io(&e))
     }
@@ -164,10 +163,9 @@ impl LogEngine {
             Ok(Err(e)) => return corrupt(&e),
             Err(panic) => return corrupt(&panic),
         };
-        fsutil::sync_dir(dir).map_err(|e| Error::io(Subject::RaftLog, Action::Sync, dir, &e))?;
-        let rewritten = rewrite_bytes(dir);
+        fsutil::sync_dir(dir).map_err(Error::wrap(Subject::RaftLog, Action::Sync, dir))?;
         let rewritten =
-            rewritten.map_err(|e| Error::io(Subject::RaftLog, Action::Read, dir, &e))?;
+            rewrite_bytes(dir).map_err(Error::wrap(Subject::RaftLog, Action::Read, dir))?;
         let rewrite_end = match engine.last_index(REGION) {
             _ if rewritten < REWRITE_BYTES_MIN => 0,
             last => last.unwrap_or(0).saturating_add(1),
@@ -212,8 +210,8 @@ impl LogEngine {
     pub(super) fn read(&self, index: u64) -> Result<Record, ReadFailure> {
         let read = || self.engine.get_entry::<Entries>(REGION, index);
         let entry = panics::catch(Scope::Thread, read)?.map_err(|e| {
-            let withheld = matches!(&e, raft_engine::Error::Io(_));
-            ReadFailure { detail: e.to_string(), is_transient: withheld }
+            let is_transient = matches!(&e, raft_engine::Error::Io(_));
+            ReadFailure { detail: e.to_string(), is_transient }
         })?;
         let value = entry.ok_or("it is missing")?.value;
         let mut fields = FieldReader(&value);
@@ -281,13 +279,11 @@ impl LogEngine {
         Error::new(kind, Subject::RaftLog, Action::Read, &self.dir, detail)
     }
 
-    /// Wraps an I/O error on the log.
-    pub(super) fn io_error(&self, verb: Action, cause: &io::Error) -> Error {
-        Error::io(Subject::RaftLog, verb, &self.dir, cause)
+    pub(super) fn io_error(&self, action: Action, cause: &io::Error) -> Error {
+        Error::io(Subject::RaftLog, action, &self.dir, cause)
     }
 }
 
-/// Total size of the rewrite files.
 fn rewrite_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {

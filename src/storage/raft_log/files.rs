@@ -42,13 +42,11 @@ pub(super) struct LogFile {
     read_errno: AtomicI32,
 }
 
-/// Sequential reader of a log file.
 pub(super) struct LogFileReader {
     file: Arc<LogFile>,
     position: u64,
 }
 
-/// Sequential writer of a log file.
 pub(super) struct LogFileWriter {
     inner: InnerWriter,
     file: Arc<LogFile>,
@@ -95,10 +93,8 @@ impl LogFileSystem {
     pub(super) fn delete_stale(&self) -> io::Result<()> {
         let next = || self.stale.lock().front().cloned();
         while let Some(path) = next() {
-            match fs::remove_file(&path) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                _ => drop(self.stale.lock().pop_front()),
-            }
+            fsutil::if_found(fs::remove_file(&path))?;
+            self.stale.lock().pop_front();
         }
         Ok(())
     }
@@ -191,10 +187,8 @@ impl Read for LogFileReader {
 impl Seek for LogFileReader {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         let SeekFrom::Start(position) = to else {
-            return Err(io::Error::new(
-                io::ErrorKind::Unsupported,
-                "only SeekFrom::Start is supported",
-            ));
+            let why = "only SeekFrom::Start is supported";
+            return Err(io::Error::new(io::ErrorKind::Unsupported, why));
         };
         self.position = position;
         Ok(position)

@@ -28,12 +28,11 @@ mod tests;
 mod types;
 mod writer;
 
-use std::fmt;
-use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
@@ -74,8 +73,8 @@ impl Shared {
     fn wake(&self) {
         self.work.notify_one();
         #[cfg(test)]
-        if let Some(woken) = &self.on_wake {
-            woken();
+        if let Some(on_wake) = &self.on_wake {
+            on_wake();
         }
     }
 }
@@ -170,7 +169,6 @@ impl RaftLog {
         self.shared.live.lock().durable_end().checked_sub(1)
     }
 
-    /// The last saved vote.
     pub(crate) fn vote(&self) -> Option<Bytes> {
         self.shared.live.lock().vote.clone()
     }
@@ -259,8 +257,8 @@ impl RaftLog {
         }
     }
 
-    fn error(&self, verb: Action, cause: &io::Error) -> Error {
-        Error::io(Subject::RaftLog, verb, &self.dir, cause)
+    fn error(&self, action: Action, cause: &io::Error) -> Error {
+        Error::io(Subject::RaftLog, action, &self.dir, cause)
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::super::error::{Action, Error, Kind, Subject};
+use super::super::error::{Action, Error, Subject};
 use super::super::hard_state::HardState;
 use super::super::high_water::{HighWater, Mark};
 use super::engine::{Batch, LogEngine};
@@ -29,14 +29,15 @@ impl RaftLog {
         options: Options,
     ) -> Result<(RaftLog, Recovered), Error> {
         #[cfg(test)]
-        let (woken, take_over) = options.manual_writer.map(|h| (h.on_wake, h.on_open)).unzip();
+        let (on_wake, on_open) = options.manual_writer.map(|h| (h.on_wake, h.on_open)).unzip();
         #[cfg(test)]
-        let interval = woken.is_none().then_some(options.mark_interval);
+        let interval = on_wake.is_none().then_some(options.mark_interval);
         #[cfg(not(test))]
         let interval = Some(options.mark_interval);
-        let (high_water, Mark { state: mark, slot_corrupt: slot_spoiled }) =
+        let (high_water, Mark { state: mark, slot_corrupt }) =
             HighWater::open(high_water, interval)?;
-        if !fs::exists(dir).map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))? {
+        let io = Error::wrap(Subject::RaftLog, Action::Open, dir);
+        if !fs::exists(dir).map_err(io)? {
             return Err(Error::corrupt(Subject::RaftLog, dir, "the directory is missing"));
         }
         let engine = Arc::new(LogEngine::open(dir, options.file_bytes)?);
@@ -45,7 +46,7 @@ impl RaftLog {
         let recovered = Recovered {
             corruption: reader.verify(state.first..state.next)?,
             lost_tail: lost_tail(dir, &state, &mark)?,
-            mark_slot_corrupt: slot_spoiled,
+            mark_slot_corrupt: slot_corrupt,
         };
         let mut live = LogState::new(&state);
         live.required_reset = required_reset(&recovered);
@@ -58,7 +59,7 @@ impl RaftLog {
             work: Condvar::new(),
             not_full: Condvar::new(),
             #[cfg(test)]
-            on_wake: woken,
+            on_wake,
         });
         let mut writer = Writer {
             shared: shared.clone(),
@@ -78,24 +79,20 @@ impl RaftLog {
         }
         let reader = Mutex::new(Some(Arc::new(reader)));
         #[cfg(test)]
-        if let Some(take_over) = take_over {
-            take_over(super::manual::ManualWriter::new(writer));
+        if let Some(on_open) = on_open {
+            on_open(super::manual::ManualWriter::new(writer));
             let dir = dir.to_path_buf();
             return Ok((RaftLog { shared, reader, writer: Mutex::default(), dir }, recovered));
         }
-        let reclaimer = Reclaimer::start(&writer.engine, &shared);
-        let reclaimer =
-            reclaimer.map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))?;
+        let reclaimer = Reclaimer::start(&writer.engine, &shared).map_err(io)?;
         if recovered.corruption.is_none() && recovered.lost_tail.is_none() {
             // Delete purged files that a killed process left behind.
             reclaimer.trigger();
         }
         writer.reclaimer = Some(reclaimer);
-        let thread = std::thread::Builder::new()
-            .name("raft-log".into())
-            .spawn(move || writer.run())
-            .map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))?;
-        let writer = Mutex::new(Some(thread));
+        let thread =
+            std::thread::Builder::new().name("raft-log".into()).spawn(move || writer.run());
+        let writer = Mutex::new(Some(thread.map_err(io)?));
         Ok((RaftLog { shared, reader, writer, dir: dir.to_path_buf() }, recovered))
     }
 }
@@ -104,11 +101,11 @@ impl Writer {
     /// Makes the log durable before peers are notified of its content: after a kill, recent writes may
     /// be only in the page cache. The engine syncs only on a write, so this writes one more batch.
     fn first_sync(&mut self, dir: &Path) -> Result<(), Error> {
-        let failed = |e| Error::io(Subject::RaftLog, Action::Sync, dir, &e);
+        let failed = Error::wrap(Subject::RaftLog, Action::Sync, dir);
         self.state.sequence += 1;
         // Purge again: purged entries may have reappeared from rewrite files and would pin them.
         self.batch.purge(self.state.first).map_err(failed)?;
-        self.batch.hard_state(&self.state).map_err(failed)?;
+        self.batch.put_hard_state(&self.state).map_err(failed)?;
         self.engine.write(&mut self.batch, true).map_err(|failure| failed(failure.cause))?;
         self.high_water.record(&self.state).map_err(failed)
     }
@@ -118,7 +115,7 @@ impl Writer {
 fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<LostTail>, Error> {
     if state.sequence == mark.sequence && state != mark {
         let detail = "its newest batch does not match the high-water mark";
-        return Err(Error::new(Kind::Corrupt, Subject::RaftLog, Action::Read, dir, detail));
+        return Err(Error::corrupt(Subject::RaftLog, dir, detail));
     }
     let behind = mark.sequence.saturating_sub(state.sequence);
     let lost = LostTail { mark_next: mark.next, next: state.next, batches: behind };
@@ -127,18 +124,16 @@ fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<L
 
 /// Returns the reset that the log needs before it accepts changes, if any.
 fn required_reset(recovered: &Recovered) -> Option<RequiredReset> {
-    let damage_end =
-        recovered.corruption.as_ref().map_or(0, |damage| damage.last.saturating_add(1));
+    let corrupt_end =
+        recovered.corruption.as_ref().map_or(0, |corrupt| corrupt.last.saturating_add(1));
     let mark_end = recovered.lost_tail.as_ref().map_or(0, |lost| lost.mark_next);
     let reason = match (&recovered.corruption, &recovered.lost_tail) {
-        (Some(damage), _) => {
-            format!("entry {} of the raft log is corrupt: {}", damage.first, damage.detail)
+        (Some(corrupt), _) => {
+            format!("entry {} of the raft log is corrupt: {}", corrupt.first, corrupt.detail)
         }
-        (None, Some(lost)) => {
-            format!("the raft log lost its newest {} batches", lost.batches)
-        }
+        (None, Some(lost)) => format!("the raft log lost its newest {} batches", lost.batches),
         (None, None) => return None,
     };
     let drop_rest = recovered.lost_tail.is_some();
-    Some(RequiredReset { reason, first_min: damage_end.max(mark_end), drop_rest })
+    Some(RequiredReset { reason, first_min: corrupt_end.max(mark_end), drop_rest })
 }

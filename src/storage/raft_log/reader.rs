@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread::JoinHandle;
 
 use super::super::READ_RETRY_DELAY;
 use super::super::error::{Action, Error};
+use super::super::join::JoinOnDrop;
 use super::engine::{LogEngine, ReadFailure};
 use super::{CorruptEntries, Record, closed};
 
@@ -15,8 +15,8 @@ const QUEUE_LEN_MAX: usize = 64;
 
 /// Handle to the only thread that reads an engine's entries.
 pub(super) struct Reader {
-    requests: Option<SyncSender<Request>>,
-    thread: Option<JoinHandle<()>>,
+    requests: SyncSender<Request>,
+    _thread: JoinOnDrop,
     /// Only for errors and file checks: entries must be read on the reader thread.
     engine: Arc<LogEngine>,
 }
@@ -34,7 +34,7 @@ impl Reader {
             move || serve(&engine, &received)
         });
         let thread = thread.map_err(|e| engine.io_error(Action::Open, &e))?;
-        Ok(Reader { requests: Some(requests), thread: Some(thread), engine })
+        Ok(Reader { requests, _thread: JoinOnDrop(Some(thread)), engine })
     }
 
     /// Reads existing entries in order, up to `bytes_max` but at least one.
@@ -54,18 +54,9 @@ impl Reader {
 
     fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
         let (reply, receiver) = sync_channel(1);
-        let sent = self.requests.as_ref().and_then(|r| r.send(request(reply)).ok());
+        let sent = self.requests.send(request(reply)).ok();
         let result = sent.and_then(|()| receiver.recv().ok());
         result.ok_or_else(|| self.engine.io_error(Action::Read, &closed()))
-    }
-}
-
-impl Drop for Reader {
-    fn drop(&mut self) {
-        drop(self.requests.take());
-        if let Some(thread) = self.thread.take() {
-            drop(thread.join());
-        }
     }
 }
 
@@ -103,8 +94,8 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
 }
 
 fn verify(engine: &LogEngine, range: Range<u64>) -> Option<CorruptEntries> {
-    let (corruption, withheld) = find_corruption(engine, range.clone())?;
-    if !withheld {
+    let (corruption, is_transient) = find_corruption(engine, range.clone())?;
+    if !is_transient {
         return Some(corruption);
     }
     std::thread::sleep(READ_RETRY_DELAY);
@@ -115,11 +106,11 @@ fn verify(engine: &LogEngine, range: Range<u64>) -> Option<CorruptEntries> {
 fn find_corruption(engine: &LogEngine, range: Range<u64>) -> Option<(CorruptEntries, bool)> {
     let mut found: Option<(CorruptEntries, bool)> = None;
     for index in range {
-        if let Err(ReadFailure { detail, is_transient: withheld }) = engine.read(index) {
-            let (corruption, any_transient) = found
-                .get_or_insert((CorruptEntries { first: index, last: index, detail }, withheld));
+        if let Err(ReadFailure { detail, is_transient }) = engine.read(index) {
+            let first = CorruptEntries { first: index, last: index, detail };
+            let (corruption, any_transient) = found.get_or_insert((first, false));
             corruption.last = index;
-            *any_transient |= withheld;
+            *any_transient |= is_transient;
         }
     }
     found

@@ -3,16 +3,16 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::thread::JoinHandle;
 
+use super::super::join::JoinOnDrop;
 use super::Shared;
 use super::engine::{Failure, LogEngine};
 use crate::instrument::fault_injection::{self, FailPoint};
 
 /// Handle to the thread that deletes purged files. Dropping it waits for the current run.
 pub(super) struct Reclaimer {
-    sender: Option<SyncSender<()>>,
-    thread: Option<JoinHandle<()>>,
+    sender: SyncSender<()>,
+    _thread: JoinOnDrop,
 }
 
 impl Reclaimer {
@@ -26,22 +26,13 @@ impl Reclaimer {
                 }
             }
         })?;
-        Ok(Reclaimer { sender: Some(sender), thread: Some(thread) })
+        Ok(Reclaimer { sender, _thread: JoinOnDrop(Some(thread)) })
     }
 
     /// Requests the deletion of all files that are purged so far.
     pub(super) fn trigger(&self) {
         // If the channel is full, the pending request covers this one.
-        let _full = self.sender.as_ref().map(|sender| sender.try_send(()));
-    }
-}
-
-impl Drop for Reclaimer {
-    fn drop(&mut self) {
-        drop(self.sender.take());
-        if let Some(thread) = self.thread.take() {
-            drop(thread.join());
-        }
+        let _full = self.sender.try_send(());
     }
 }
 

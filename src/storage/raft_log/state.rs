@@ -77,6 +77,7 @@ pub(super) struct LogState {
     pub(super) queue_bytes: usize,
     /// The writer is woken when the queue reaches this length, and when it stops being empty.
     pub(super) wake_at_len: usize,
+    /// The number of the last operation that was enqueued.
     operations: u64,
     pub(super) closing: bool,
     pub(super) failed: Option<(io::ErrorKind, String)>,
@@ -85,7 +86,6 @@ pub(super) struct LogState {
 }
 
 impl LogState {
-    /// Creates the view from the hard state on disk.
     pub(super) fn new(state: &HardState) -> LogState {
         LogState {
             first: state.first,
@@ -158,11 +158,9 @@ impl LogState {
     pub(super) fn evict(&mut self, written: u64, bytes_max: usize) {
         self.written = written;
         while self.recent_bytes > bytes_max
-            && self.recent.front().is_some_and(|(number, _)| *number <= written)
+            && let Some((_, record)) = self.recent.pop_front_if(|(number, _)| *number <= written)
         {
-            if let Some((_, record)) = self.recent.pop_front() {
-                self.recent_bytes -= record_size(&record);
-            }
+            self.recent_bytes -= record_size(&record);
         }
     }
 
@@ -205,10 +203,10 @@ impl LogState {
             return Some(io::Error::new(*kind, text.clone()));
         }
         let invalid = |text: String| Some(io::Error::new(io::ErrorKind::InvalidInput, text));
-        if let Some(held) = &self.required_reset
+        if let Some(reset) = &self.required_reset
             && !matches!(operation, Operation::Reset { .. })
         {
-            return Some(io::Error::new(io::ErrorKind::InvalidData, held.reason.clone()));
+            return Some(io::Error::new(io::ErrorKind::InvalidData, reset.reason.clone()));
         }
         match operation {
             Operation::Append(records) => {
@@ -226,7 +224,7 @@ impl LogState {
             Operation::Truncate { .. } => None,
             Operation::Purge { marker, .. } => too_long(marker),
             Operation::Reset { first, marker, .. } => {
-                let needed = self.required_reset.as_ref().map_or(0, |held| held.first_min);
+                let needed = self.required_reset.as_ref().map_or(0, |reset| reset.first_min);
                 if *first < needed {
                     return invalid(format!(
                         "the reset must cover entries below {needed}, which are corrupt or lost"
@@ -272,7 +270,7 @@ impl LogState {
                 Operation::Purge { first, marker }
             }
             Operation::Reset { first, marker, .. } => {
-                let drop_rest = self.required_reset.take().is_some_and(|held| held.drop_rest);
+                let drop_rest = self.required_reset.take().is_some_and(|reset| reset.drop_rest);
                 let first = first.max(self.first);
                 let next = if drop_rest { first } else { self.next.max(first) };
                 self.marker = Some(marker.clone());
@@ -286,15 +284,11 @@ impl LogState {
         self.epoch += 1;
         self.first = first;
         self.next = next;
-        while self.recent.back().is_some_and(|(_, record)| record.index >= next) {
-            if let Some((_, record)) = self.recent.pop_back() {
-                self.recent_bytes -= record_size(&record);
-            }
+        while let Some((_, record)) = self.recent.pop_back_if(|(_, record)| record.index >= next) {
+            self.recent_bytes -= record_size(&record);
         }
-        while self.recent.front().is_some_and(|(_, record)| record.index < first) {
-            if let Some((_, record)) = self.recent.pop_front() {
-                self.recent_bytes -= record_size(&record);
-            }
+        while let Some((_, record)) = self.recent.pop_front_if(|(_, record)| record.index < first) {
+            self.recent_bytes -= record_size(&record);
         }
     }
 }

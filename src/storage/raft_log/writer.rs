@@ -162,7 +162,7 @@ impl Writer {
         let (records, bytes) = (self.batch.records, self.batch.bytes);
         self.state.sequence += 1;
         self.state.committed.clone_from(&self.commit_hint);
-        self.batch.hard_state(&self.state).map_err(not_fatal)?;
+        self.batch.put_hard_state(&self.state).map_err(not_fatal)?;
         fault_injection::at(FailPoint::LogFsyncBefore).map_err(not_fatal)?;
         self.engine.write(&mut self.batch, true)?;
         fault_injection::at(FailPoint::LogFsyncAfter).map_err(not_fatal)?;
@@ -234,7 +234,7 @@ impl Writer {
             self.state.committed = committed;
             self.state.sequence += 1;
             // The hint is optional, so errors are ignored.
-            if self.batch.hard_state(&self.state).is_ok() {
+            if self.batch.put_hard_state(&self.state).is_ok() {
                 drop(self.engine.write(&mut self.batch, false));
             }
         }

@@ -20,18 +20,17 @@ mod reader;
 mod tests;
 mod writer;
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::UNIX_EPOCH;
+use std::{fs, io};
 
 use bytes::Bytes;
 
 pub(crate) use self::format::{SNAPSHOT_END_BYTES, is_snapshot_end, is_snapshot_start};
 pub(crate) use self::reader::Items;
-pub(crate) use self::writer::{Encoder, IncomingSnapshot, SnapshotWriter};
+pub(crate) use self::writer::{Encoder, IncomingSnapshot};
 use super::error::{Action, Error, Kind, Subject};
 use super::{READ_RETRY_DELAY, fsutil, removal};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
@@ -76,7 +75,7 @@ pub(crate) struct NewestSnapshot {
 impl Snapshots {
     /// Creates the directory if necessary, and removes temporary files of interrupted writes.
     pub(crate) fn open(dir: &Path) -> Result<Snapshots, Error> {
-        let io = |e| Error::io(Subject::Snapshot, Action::Open, dir, &e);
+        let io = Error::wrap(Subject::Snapshot, Action::Open, dir);
         fsutil::create_dir(dir).map_err(io)?;
         let mut next = 0;
         for entry in fs::read_dir(dir).map_err(io)? {
@@ -91,21 +90,6 @@ impl Snapshots {
         Ok(Snapshots { dir: dir.to_path_buf(), next_temporary: Arc::new(next.into()) })
     }
 
-    /// Starts writing a snapshot of the state at a log id. `meta` is stored in the header.
-    pub(crate) fn create(
-        &self,
-        index: u64,
-        term: u64,
-        meta: &[u8],
-    ) -> Result<SnapshotWriter, Error> {
-        SnapshotWriter::create(self, index, term, meta)
-    }
-
-    /// Starts receiving a snapshot file from another replica.
-    pub(crate) fn receive(&self) -> Result<IncomingSnapshot, Error> {
-        IncomingSnapshot::create(self)
-    }
-
     /// Finds the newest intact snapshot. Blocks while it verifies the entire file.
     pub(crate) fn newest(&self) -> Result<NewestSnapshot, Error> {
         let mut newest = NewestSnapshot::default();
@@ -116,10 +100,9 @@ impl Snapshots {
                     break;
                 }
                 Ok(file) => {
-                    let detail = format!(
-                        "its name does not match its content, which is at index {}",
-                        file.index
-                    );
+                    let index = file.index;
+                    let detail =
+                        format!("its name does not match its content, which is at index {index}");
                     newest.skipped.push(Error::corrupt(Subject::Snapshot, &path, detail));
                 }
                 Err(error) => newest.skipped.push(error),
@@ -130,13 +113,11 @@ impl Snapshots {
 
     /// Lists the finished files with the log id in their name, newest first.
     fn list(&self) -> Result<Vec<(IndexAndTerm, PathBuf)>, Error> {
-        let io = |e| Error::io(Subject::Snapshot, Action::Read, &self.dir, &e);
+        let io = Error::wrap(Subject::Snapshot, Action::Read, &self.dir);
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.dir).map_err(io)? {
             let path = entry.map_err(io)?.path();
-            if let Some(id) = parse_name(&path) {
-                names.push((id, path));
-            }
+            names.extend(parse_name(&path).map(|id| (id, path)));
         }
         names.sort();
         names.reverse();
@@ -162,20 +143,15 @@ impl Snapshots {
         if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return Ok(());
         }
-        let synced = fsutil::sync_dir(&self.dir);
-        synced.map_err(|e| Error::io(Subject::Snapshot, Action::Sync, &self.dir, &e))
+        fsutil::sync_dir(&self.dir).map_err(Error::wrap(Subject::Snapshot, Action::Sync, &self.dir))
     }
 
     /// Removes all files older than `oldest`, which must not be needed any more.
     pub(crate) fn remove_older_than(&self, oldest: &SnapshotFile) -> Result<(), Error> {
         let older = |id: IndexAndTerm| id < (oldest.index, oldest.term);
         for (_, path) in self.list()?.into_iter().filter(|(id, _)| older(*id)) {
-            match fs::remove_file(&path) {
-                Err(e) if e.kind() != io::ErrorKind::NotFound => {
-                    return Err(Error::io(Subject::Snapshot, Action::Write, &path, &e));
-                }
-                _ => {}
-            }
+            let removed = fsutil::if_found(fs::remove_file(&path));
+            removed.map_err(Error::wrap(Subject::Snapshot, Action::Write, &path))?;
         }
         Ok(())
     }

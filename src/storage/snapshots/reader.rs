@@ -42,16 +42,14 @@ struct Header {
 pub(super) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
     let mut items = Items::open(path)?;
     while items.skip_item()? {}
-    let measured = size_and_mtime(items.file.get_ref());
-    let (bytes, created) = measured.map_err(|e| items.io(&e))?;
+    let (bytes, created) = size_and_mtime(items.file.get_ref()).map_err(|e| items.io(&e))?;
     let Header { index, term, meta } = items.head;
     Ok(SnapshotFile { index, term, meta, path: items.path, bytes, created })
 }
 
 impl Items {
     pub(super) fn open(path: &Path) -> Result<Items, Error> {
-        let file = File::open(path);
-        let file = file.map_err(|e| Error::io(Subject::Snapshot, Action::Open, path, &e))?;
+        let file = File::open(path).map_err(Error::wrap(Subject::Snapshot, Action::Open, path))?;
         let mut items = Items {
             file: BufReader::with_capacity(64 << 10, file),
             path: path.to_path_buf(),
@@ -63,11 +61,11 @@ impl Items {
             bytes: 0,
             ended: false,
         };
-        items.head = items.header()?;
+        items.head = items.read_header()?;
         Ok(items)
     }
 
-    fn header(&mut self) -> Result<Header, Error> {
+    fn read_header(&mut self) -> Result<Header, Error> {
         let mut header = self.read_bytes(HEADER_BYTES)?;
         let mut fields = FieldReader(&header);
         let truncated = || self.corrupt("its header is truncated");
@@ -146,32 +144,31 @@ impl Items {
 
     /// Reads the next block. Returns `false` after it has read and verified the footer.
     fn next_block(&mut self) -> Result<bool, Error> {
-        let mut kind = self.read_bytes(1)?;
-        match kind.first() {
+        let mut frame = self.read_bytes(1)?;
+        match frame.first() {
             Some(&BLOCK) => {}
-            Some(&FOOTER) => return self.footer(kind).map(|()| false),
+            Some(&FOOTER) => return self.read_footer(frame).map(|()| false),
             _ => return Err(self.corrupt("a block has an unknown kind")),
         }
-        kind.append(&mut self.read_bytes(BLOCK_HEADER_BYTES - 1)?);
-        let len = FieldReader(kind.get(1..).unwrap_or_default()).u32();
+        frame.append(&mut self.read_bytes(BLOCK_HEADER_BYTES - 1)?);
+        let len = FieldReader(frame.get(1..).unwrap_or_default()).u32();
         let len = len.and_then(|len| usize::try_from(len).ok());
         let len = len.filter(|len| (1..=BLOCK_BYTES_MAX).contains(len));
         let len = len.ok_or_else(|| self.corrupt("a block has an impossible length"))?;
-        let mut sealed = kind;
-        sealed.append(&mut self.read_bytes(len + 4)?);
-        if codec::verify_checksum(&sealed).is_none() {
+        frame.append(&mut self.read_bytes(len + 4)?);
+        if codec::verify_checksum(&frame).is_none() {
             return Err(self.corrupt("checksum mismatch in a block"));
         }
-        self.hash.update(&sealed);
-        sealed.truncate(BLOCK_HEADER_BYTES + len);
-        self.block = sealed;
+        self.hash.update(&frame);
+        frame.truncate(BLOCK_HEADER_BYTES + len);
+        self.block = frame;
         self.block_at = BLOCK_HEADER_BYTES;
         Ok(true)
     }
 
-    fn footer(&mut self, mut sealed: Vec<u8>) -> Result<(), Error> {
-        sealed.append(&mut self.read_bytes(FOOTER_BYTES + 4)?);
-        let body = codec::verify_checksum(&sealed);
+    fn read_footer(&mut self, mut frame: Vec<u8>) -> Result<(), Error> {
+        frame.append(&mut self.read_bytes(FOOTER_BYTES + 4)?);
+        let body = codec::verify_checksum(&frame);
         let body = body.ok_or_else(|| self.corrupt("checksum mismatch in its footer"))?;
         let mut fields = FieldReader(body.get(1..).unwrap_or_default());
         let found = (Some(self.item_count), Some(self.bytes), Some(self.hash.value()));

@@ -7,9 +7,8 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use super::super::codec;
 use super::super::error::{Action, Error, Subject};
-use super::super::fsutil;
+use super::super::{codec, fsutil};
 use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
 use super::{SnapshotFile, Snapshots, reader, size_and_mtime};
 use crate::instrument::fault_injection::{self, Bug};
@@ -31,8 +30,8 @@ impl TempFile {
         Ok(TempFile { file, path, written: 0 })
     }
 
-    fn error(&self, verb: Action, cause: &io::Error) -> Error {
-        Error::io(Subject::Snapshot, verb, &self.path, cause)
+    fn error(&self, action: Action, cause: &io::Error) -> Error {
+        Error::io(Subject::Snapshot, action, &self.path, cause)
     }
 
     fn sync(&self) -> Result<(), Error> {
@@ -81,7 +80,7 @@ impl<W: Write> Encoder<W> {
         let block = Vec::with_capacity(BLOCK_BYTES_MAX);
         let mut encoder = Encoder { out, block, items: 0, bytes: 0, hash: FileHash::new() };
         let meta_len = u32::try_from(meta.len()).ok().filter(|_| meta.len() <= META_BYTES_MAX);
-        let meta_len = meta_len.ok_or_else(|| too_long("its meta data"))?;
+        let meta_len = meta_len.ok_or_else(|| too_long("its metadata"))?;
         let mut header = MAGIC.to_vec();
         header.extend_from_slice(&index.to_le_bytes());
         header.extend_from_slice(&term.to_le_bytes());
@@ -162,34 +161,38 @@ pub(crate) struct SnapshotWriter {
     path: PathBuf,
 }
 
-impl SnapshotWriter {
-    pub(super) fn create(
-        snapshots: &Snapshots,
+impl Snapshots {
+    /// Starts writing a snapshot of the state at a log id. `meta` is stored in the header.
+    pub(crate) fn create(
+        &self,
         index: u64,
         term: u64,
         meta: &[u8],
     ) -> Result<SnapshotWriter, Error> {
-        let temporary = TempFile::create(snapshots)?;
+        let temporary = TempFile::create(self)?;
         let path = temporary.path.clone();
         let encoder = Encoder::begin(temporary, index, term, meta);
-        let encoder =
-            encoder.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &path, &e))?;
-        let (snapshots, meta) = (snapshots.clone(), Bytes::copy_from_slice(meta));
+        let encoder = encoder.map_err(Error::wrap(Subject::Snapshot, Action::Write, &path))?;
+        let (snapshots, meta) = (self.clone(), Bytes::copy_from_slice(meta));
         Ok(SnapshotWriter { snapshots, encoder, index, term, meta, path })
     }
 
-    /// Adds an item.
+    /// Starts receiving a snapshot file from another replica.
+    pub(crate) fn receive(&self) -> Result<IncomingSnapshot, Error> {
+        Ok(IncomingSnapshot { temporary: TempFile::create(self)?, snapshots: self.clone() })
+    }
+}
+
+impl SnapshotWriter {
     pub(crate) fn write_item(&mut self, item: &[u8]) -> Result<(), Error> {
-        let written = self.encoder.item(item);
-        written.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &self.path, &e))
+        self.encoder.item(item).map_err(Error::wrap(Subject::Snapshot, Action::Write, &self.path))
     }
 
     /// Completes and syncs the file, then gives it its final name.
     pub(crate) fn finish(self) -> Result<SnapshotFile, Error> {
         let SnapshotWriter { snapshots, encoder, index, term, meta, path } = self;
         let temporary = encoder.finish();
-        let temporary =
-            temporary.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &path, &e))?;
+        let temporary = temporary.map_err(Error::wrap(Subject::Snapshot, Action::Write, &path))?;
         temporary.sync()?;
         let measured = size_and_mtime(&temporary.file);
         let (bytes, created) = measured.map_err(|e| temporary.error(Action::Read, &e))?;
@@ -208,15 +211,9 @@ pub(crate) struct IncomingSnapshot {
 }
 
 impl IncomingSnapshot {
-    pub(super) fn create(snapshots: &Snapshots) -> Result<IncomingSnapshot, Error> {
-        let temporary = TempFile::create(snapshots)?;
-        Ok(IncomingSnapshot { snapshots: snapshots.clone(), temporary })
-    }
-
     /// Adds the next bytes of the file.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        let written = self.temporary.write_all(bytes);
-        written.map_err(|e| self.temporary.error(Action::Write, &e))
+        self.temporary.write_all(bytes).map_err(|e| self.temporary.error(Action::Write, &e))
     }
 
     /// Syncs and verifies the received file, then gives it its final name. A corrupt file is removed.

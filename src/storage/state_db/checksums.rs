@@ -25,7 +25,7 @@ pub(super) struct Checksums {
     /// rebuild at the next start.
     hashes: HashMap<u64, u128>,
     /// The stored totals, kept during loading until they are verified.
-    claimed: Option<Totals>,
+    expected: Option<Totals>,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -86,7 +86,7 @@ impl Checksums {
                 Ok(Some((key.to_vec(), fields.0.to_vec())))
             }
             Some((&TOTALS, [])) => {
-                self.claimed = Some(decode(fields.0).ok_or("its totals record is unreadable")?);
+                self.expected = Some(decode(fields.0).ok_or("its totals record is unreadable")?);
                 Ok(None)
             }
             _ => Err(format!("it has an unexpected item {}", display_key(key))),
@@ -95,7 +95,7 @@ impl Checksums {
 
     /// Checks that the loaded items match the stored totals, and include write number `flushed`.
     pub(super) fn verify(&mut self, flushed: u64) -> Result<(), String> {
-        let claimed = self.claimed.take().unwrap_or_default();
+        let claimed = self.expected.take().unwrap_or_default();
         if (claimed.items, claimed.sum) != (self.totals.items, self.totals.sum) {
             let (found, expected) = (self.totals.items, claimed.items);
             return Err(format!(

@@ -6,11 +6,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::super::error::{Action, Error, Subject};
+use super::super::DataDir;
+use super::super::error::{Action, Error, Kind, Subject};
+use super::super::fsutil::{self, if_found};
 use super::super::panics::{self, Scope};
 use super::super::slots::SlotFile;
-use super::super::{DataDir, fsutil};
-use super::quarantine_path;
 
 /// The paths of the state database, and the file operations that sled does not provide.
 #[derive(Debug, Clone)]
@@ -34,8 +34,8 @@ impl Files {
         &self.state
     }
 
-    pub(super) fn error(&self, verb: Action, detail: &str) -> Error {
-        Error::io(Subject::State, verb, &self.state, &io::Error::other(detail.to_owned()))
+    pub(super) fn error(&self, action: Action, detail: &str) -> Error {
+        Error::new(Kind::Io, Subject::State, action, &self.state, detail)
     }
 
     /// Whether neither the directory nor the flush mark exists.
@@ -76,9 +76,9 @@ impl Files {
         let io = |e: io::Error| self.error(Action::Write, &e.to_string());
         let older = self.list_quarantined().map_err(io)?;
         let number = older.iter().map(|(number, _)| *number).max().unwrap_or(0) + 1;
-        match fs::rename(&self.state, quarantine_path(&self.state, number)) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
-            moved => moved.map_err(io)?,
+        let target = self.state.with_extension(format!("damaged-{number}"));
+        if if_found(fs::rename(&self.state, target)).map_err(io)?.is_none() {
+            return Ok(());
         }
         fsutil::sync_dir(&self.parent).map_err(io)?;
         for (_, path) in older {
@@ -93,10 +93,7 @@ impl Files {
         let io = |e: io::Error| self.error(Action::Write, &e.to_string());
         // Truncate first: a failed database is never closed, so its open files would keep their space.
         fsutil::truncate_files(&self.state).map_err(io)?;
-        match fs::remove_dir_all(&self.state) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-            removed => removed.map_err(io)?,
-        }
+        if_found(fs::remove_dir_all(&self.state)).map_err(io)?;
         fsutil::sync_dir(&self.parent).map_err(io)
     }
 
@@ -150,8 +147,5 @@ impl Files {
 
 /// Syncs a file, unless sled has removed it in the meantime.
 fn sync_data(path: &Path) -> io::Result<()> {
-    match File::open(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-        opened => opened?.sync_data(),
-    }
+    if_found(File::open(path))?.map_or(Ok(()), |file| file.sync_data())
 }

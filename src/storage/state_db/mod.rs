@@ -21,7 +21,6 @@ mod files;
 #[cfg(test)]
 mod tests;
 
-use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
@@ -99,8 +98,8 @@ impl StateDb {
             Err(Unusable::Inaccessible(error)) => return Err(error),
             Err(Unusable::Corrupt(reason)) => reason,
         };
-        let db = StateDb::replace_corrupt(data_dir)?;
-        Ok(OpenOutcome::Rebuild { db, reason })
+        files.quarantine()?;
+        Ok(OpenOutcome::Rebuild { db: StateDb::create_empty(&files)?, reason })
     }
 
     /// Replaces a stale or failed database with an empty one.
@@ -114,13 +113,6 @@ impl StateDb {
         Files::new(data_dir).remove()
     }
 
-    /// Quarantines a corrupt database and creates an empty one.
-    fn replace_corrupt(data_dir: &DataDir) -> Result<StateDb, Error> {
-        let files = Files::new(data_dir);
-        files.quarantine()?;
-        StateDb::create_empty(&files)
-    }
-
     fn create_empty(files: &Files) -> Result<StateDb, Error> {
         // Reset the mark only after the old database is removed, or that one would pass as current.
         files.create_mark()?;
@@ -128,17 +120,9 @@ impl StateDb {
         created.unwrap_or_else(|panic| Err(files.error(Action::Open, &panic)))
     }
 
-    fn new(db: sled::Db, files: &Files, mark: SlotFile, book: Checksums) -> StateDb {
-        let (files, patience) = (files.clone(), OPERATION_TIMEOUT);
-        StateDb {
-            db: Some(db),
-            files,
-            mark,
-            checksums: book,
-            garbage: 0,
-            failed: None,
-            timeout: patience,
-        }
+    fn new(db: sled::Db, files: &Files, mark: SlotFile, checksums: Checksums) -> StateDb {
+        let (files, timeout) = (files.clone(), OPERATION_TIMEOUT);
+        StateDb { db: Some(db), files, mark, checksums, garbage: 0, failed: None, timeout }
     }
 
     /// Applies the changes atomically. They are durable only after [`StateDb::flush`].
@@ -193,17 +177,14 @@ impl StateDb {
     /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
     fn run(
         &mut self,
-        verb: Action,
+        action: Action,
         work: impl FnOnce(&sled::Db) -> Result<(), String> + Send + 'static,
     ) -> Result<(), Error> {
         if let Some(text) = &self.failed {
-            return Err(self.files.error(verb, text));
+            return Err(self.files.error(action, text));
         }
-        let Some(db) = &self.db else {
-            return Err(self.files.error(verb, "it is closed"));
-        };
+        let db = self.db.clone().ok_or_else(|| self.files.error(action, "it is closed"))?;
         let (sender, receiver) = sync_channel(1);
-        let db = db.clone();
         // The thread is abandoned if it hangs.
         let thread =
             std::thread::Builder::new().name("state-db-work".to_owned()).spawn(move || {
@@ -217,11 +198,11 @@ impl StateDb {
                 |_| format!("the operation timed out after {} s", self.timeout.as_secs());
             receiver.recv_timeout(self.timeout).map_err(timed_out)?
         });
-        result.map_err(|text| self.fail(verb, text))
+        result.map_err(|text| self.fail(action, text))
     }
 
-    fn fail(&mut self, verb: Action, text: String) -> Error {
-        let error = self.files.error(verb, &text);
+    fn fail(&mut self, action: Action, text: String) -> Error {
+        let error = self.files.error(action, &text);
         self.failed.get_or_insert(text);
         // Dropping a failed sled flushes, and may panic or block forever.
         std::mem::forget(self.db.take());
@@ -257,27 +238,24 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
 }
 
 fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
-    let corrupt = |text: String| Unusable::Corrupt(text);
+    let corrupt = Unusable::Corrupt;
     let (mark, flushed) = files.open_mark().map_err(|e| corrupt(e.to_string()))?;
-    let existed = files.dir().is_dir();
-    if !existed && flushed > 0 {
+    if !files.dir().is_dir() && flushed > 0 {
         return Err(corrupt("its directory is missing".to_owned()));
     }
     let db = open_sled(files)?;
     // Not dropped on failure: that would flush, and may panic or block forever.
     let db = std::mem::ManuallyDrop::new(db);
-    let mut book = Checksums::default();
+    let mut checksums = Checksums::default();
     let mut items = Vec::new();
     for item in db.iter() {
         let (key, stored) = item.map_err(|e| corrupt(e.to_string()))?;
-        if let Some(item) = book.load(&key, &stored).map_err(corrupt)? {
-            items.push(item);
-        }
+        items.extend(checksums.load(&key, &stored).map_err(corrupt)?);
     }
-    book.verify(flushed).map_err(corrupt)?;
+    checksums.verify(flushed).map_err(corrupt)?;
     files.sync_dirs().map_err(Unusable::Inaccessible)?;
     let db = std::mem::ManuallyDrop::into_inner(db);
-    Ok((StateDb::new(db, files, mark, book), items))
+    Ok((StateDb::new(db, files, mark, checksums), items))
 }
 
 fn open_empty(files: &Files) -> Result<StateDb, Error> {
@@ -318,9 +296,4 @@ fn free_garbage(changes: usize) {
     for _ in 0..GARBAGE_ROUNDS_MIN + changes / CHANGES_PER_GARBAGE_ROUND {
         sled::pin().flush();
     }
-}
-
-/// The path of the quarantined database with this number.
-fn quarantine_path(state: &Path, number: u64) -> PathBuf {
-    state.with_extension(format!("damaged-{number}"))
 }

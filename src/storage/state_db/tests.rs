@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 use std::fs;
+use std::path::Path;
 
 use super::super::error::Kind;
 use super::super::testing::{Rng, copy_dir, corrupt_file, files, temp_dir};

@@ -25,7 +25,7 @@ pub(crate) use self::settings::{Mode, PeerCredentials, PeerFlags, PeerSettings};
 use self::trust::Trust;
 use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
-use crate::reload::{ReloadDecision, Reloaded};
+use crate::reload::{ReloadDecision, Reloaded, Sources};
 use crate::telemetry::Metrics;
 
 /// Mutual TLS for both directions of peer connections, using the most recently loaded credentials.
@@ -44,12 +44,8 @@ impl PeerTls {
             ),
             None => ReloadDecision::Accept,
         };
-        Reloaded::open_with_check(
-            "cluster",
-            move |files| Trust::load(&credentials, files),
-            validate,
-        )
-        .map(PeerTls)
+        let load = move |sources: &mut Sources| Trust::load(&credentials, sources);
+        Reloaded::open_with_check("cluster", load, validate).map(PeerTls)
     }
 
     /// Loads a command-line tool's credentials. Fails if its own certificate is not currently valid.

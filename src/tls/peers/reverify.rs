@@ -27,12 +27,8 @@ pub(super) struct ReverifyingStream<S> {
 }
 
 impl<S> ReverifyingStream<S> {
-    pub(super) fn new(
-        stream: TlsStream<S>,
-        trust: Reloaded<Trust>,
-        verified_with: Arc<Trust>,
-    ) -> Self {
-        ReverifyingStream { stream, trust, verified_at: None, verified_with }
+    pub(super) fn new(stream: TlsStream<S>, trust: Reloaded<Trust>, current: Arc<Trust>) -> Self {
+        ReverifyingStream { stream, trust, verified_at: None, verified_with: current }
     }
 
     fn check(&mut self) -> io::Result<()> {
@@ -58,10 +54,10 @@ impl<S: Duplex> AsyncRead for ReverifyingStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
+        buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.check()?;
-        Pin::new(&mut self.stream).poll_read(cx, buffer)
+        Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 
@@ -77,9 +73,9 @@ impl<S: Duplex> AsyncWrite for ReverifyingStream<S> {
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, pieces)
+        Pin::new(&mut self.stream).poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {

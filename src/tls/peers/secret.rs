@@ -47,8 +47,8 @@ pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, Certif
     let first =
         authorities.first().ok_or("holds no secret; generate one with `quorumgate ctl secret`")?;
     let (certificate, key) = issue_member_certificate(first).map_err(|err| err.to_string())?;
-    let own = pem::certified_key(vec![certificate], key)?;
-    Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), own))
+    let identity = pem::certified_key(vec![certificate], key)?;
+    Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), identity))
 }
 
 fn authority(secret: &str) -> Result<Authority, rcgen::Error> {

@@ -4,16 +4,17 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::CertificateError::{ExpiredContext, NotValidYetContext, UnknownIssuer};
+use rustls::Error::{AlertReceived, InvalidCertificate};
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
-use rustls::{AlertDescription, ClientConfig, Error, ServerConfig};
+use rustls::{AlertDescription as Alert, ClientConfig, Error, ServerConfig};
 
 use super::verifier::{MemberVerifier, dns_names};
 use super::{MEMBER_NAME, PeerCredentials, secret};
-use crate::reload::Sources;
+use crate::reload::{Sources, with_path};
 use crate::telemetry::Metrics;
 use crate::tls::{earliest_expiry, explain, files, provider};
 
@@ -22,10 +23,12 @@ pub(super) struct Trust {
     pub(super) verifier: Arc<MemberVerifier>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    own_chain: Vec<CertificateDer<'static>>,
+    /// This end's certificate chain.
+    chain: Vec<CertificateDer<'static>>,
     origin: Origin,
 }
 
+/// Whether the certificates were derived from a shared secret or read from files.
 enum Origin {
     Secret,
     Files { ca_expiry: Option<i64> },
@@ -38,75 +41,70 @@ impl Trust {
     ) -> Result<Trust, String> {
         let trust = match credentials {
             PeerCredentials::Secret(path) => {
-                let derived = secret::derive(&sources.text(path)?);
-                let (authorities, own) =
-                    derived.map_err(|why| format!("{}: {why}", path.display()))?;
-                Trust::new(
-                    MemberVerifier::new(&authorities, vec![MEMBER_NAME.to_owned()])?,
-                    own,
-                    Origin::Secret,
-                )
+                let (authorities, identity) =
+                    secret::derive(&sources.text(path)?).map_err(with_path(path))?;
+                let verifier = MemberVerifier::new(&authorities, vec![MEMBER_NAME.to_owned()])?;
+                Trust::new(verifier, identity, Origin::Secret)
             }
             PeerCredentials::Certificate { cert, key, ca, names } => {
-                let own = files::identity(sources, cert, key)?;
+                let identity = files::identity(sources, cert, key)?;
                 let authorities = files::certificates(sources, ca)?;
-                let with_cert_path = |why| format!("{}: {why}", cert.display());
                 let names = if names.is_empty() {
-                    only_name(&own).map_err(with_cert_path)?
+                    only_name(&identity).map_err(with_path(cert))?
                 } else {
                     names.clone()
                 };
-                let rule = MemberVerifier::new(&authorities, names)
-                    .map_err(|why| format!("{}: {why}", ca.display()))?;
-                match rule.check(&own.cert, UnixTime::now()) {
-                    Ok(())
-                    | Err(Error::InvalidCertificate(
-                        ExpiredContext { .. } | NotValidYetContext { .. },
-                    )) => {}
-                    Err(err) => return Err(with_cert_path(explain(&err).unwrap_or_default())),
+                let verifier = MemberVerifier::new(&authorities, names).map_err(with_path(ca))?;
+                if let Err(err) = verifier.check(&identity.cert, UnixTime::now())
+                    && !matches!(
+                        err,
+                        InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. })
+                    )
+                {
+                    return Err(with_path(cert)(explain(&err).unwrap_or_default()));
                 }
-                Trust::new(rule, own, Origin::Files { ca_expiry: earliest_expiry(&authorities) })
+                let ca_expiry = earliest_expiry(&authorities);
+                Trust::new(verifier, identity, Origin::Files { ca_expiry })
             }
         };
         trust.map_err(|err| err.to_string())
     }
 
-    fn new(rule: MemberVerifier, identity: CertifiedKey, origin: Origin) -> Result<Trust, Error> {
-        let (rule, own) = (Arc::new(rule), identity.cert.clone());
+    fn new(
+        verifier: MemberVerifier,
+        identity: CertifiedKey,
+        origin: Origin,
+    ) -> Result<Self, Error> {
+        let (verifier, chain) = (Arc::new(verifier), identity.cert.clone());
         let identity = Arc::new(SingleCertAndKey::from(identity));
         let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .dangerous()
-            .with_custom_certificate_verifier(rule.clone())
+            .with_custom_certificate_verifier(verifier.clone())
             .with_client_cert_resolver(identity.clone());
         client.resumption = Resumption::disabled();
         client.alpn_protocols = vec![b"h2".to_vec()];
         let mut server = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
-            .with_client_cert_verifier(rule.clone())
+            .with_client_cert_verifier(verifier.clone())
             .with_cert_resolver(identity);
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.alpn_protocols.clone_from(&client.alpn_protocols);
-        Ok(Trust {
-            verifier: rule,
-            client: Arc::new(client),
-            server: Arc::new(server),
-            own_chain: own,
-            origin,
-        })
+        let (client, server) = (Arc::new(client), Arc::new(server));
+        Ok(Trust { verifier, client, server, chain, origin })
     }
 
     /// Why peers would reject this end's certificate now. After loading, only its dates can be wrong.
     pub(super) fn own_certificate_error(&self) -> Option<String> {
-        let why = explain(&self.verifier.check(&self.own_chain, UnixTime::now()).err()?)?;
+        let why = explain(&self.verifier.check(&self.chain, UnixTime::now()).err()?)?;
         Some(format!("--cluster.tls.cert-file: {why}"))
     }
 
     /// Publishes the certificates' expiry times as self-metrics.
     pub(super) fn publish_expiry(&self, metrics: &Metrics) {
         if let Origin::Files { ca_expiry } = self.origin {
-            metrics.set_certificate_expiry("cluster", earliest_expiry(&self.own_chain));
+            metrics.set_certificate_expiry("cluster", earliest_expiry(&self.chain));
             metrics.set_certificate_expiry("cluster_ca", ca_expiry);
         }
     }
@@ -115,25 +113,21 @@ impl Trust {
     pub(super) fn explain(&self, err: &io::Error) -> String {
         let why = explain(err)
             .unwrap_or_else(|| format!("the other side aborted the handshake ({})", err.kind()));
-        match (err.get_ref().and_then(|err| err.downcast_ref()), &self.origin) {
-            (
-                Some(
-                    Error::InvalidCertificate(UnknownIssuer)
-                    | Error::AlertReceived(AlertDescription::UnknownCA),
-                ),
-                Origin::Secret,
-            ) => "the other side has a different secret (--cluster.secret-file), or certificates"
-                .to_owned(),
-            (Some(Error::AlertReceived(AlertDescription::CertificateUnknown)), _) => {
+        match err.get_ref().and_then(|err| err.downcast_ref()) {
+            Some(InvalidCertificate(UnknownIssuer) | AlertReceived(Alert::UnknownCA))
+                if matches!(self.origin, Origin::Secret) =>
+            {
+                "the other side has a different secret (--cluster.secret-file), or certificates"
+                    .to_owned()
+            }
+            Some(AlertReceived(Alert::CertificateUnknown)) => {
                 format!(
                     "{why}; perhaps this end is not a cluster member (--cluster.tls.allowed-name)"
                 )
             }
-            (Some(Error::AlertReceived(AlertDescription::CertificateExpired)), _) => {
-                let own = self
-                    .own_certificate_error()
-                    .unwrap_or_else(|| "do the clocks differ?".to_owned());
-                format!("{why} ({own})")
+            Some(AlertReceived(Alert::CertificateExpired)) => {
+                let hint = self.own_certificate_error();
+                format!("{why} ({})", hint.as_deref().unwrap_or("do the clocks differ?"))
             }
             _ => why,
         }
@@ -141,8 +135,8 @@ impl Trust {
 }
 
 /// Returns the certificate's only DNS name. Guessing among several could silently admit other clusters.
-fn only_name(own: &CertifiedKey) -> Result<Vec<String>, String> {
-    let names = own.cert.first().map(dns_names).unwrap_or_default();
+fn only_name(identity: &CertifiedKey) -> Result<Vec<String>, String> {
+    let names = identity.cert.first().map(dns_names).unwrap_or_default();
     match names.as_slice() {
         [] => {
             Err("has no DNS subject alternative name, which members need to recognise each other"

@@ -81,7 +81,7 @@ impl ServerCertVerifier for MemberVerifier {
         &self,
         leaf: &CertificateDer<'_>,
         chain: &[CertificateDer<'_>],
-        _dialled: &ServerName<'_>,
+        _name: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {

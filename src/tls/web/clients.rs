@@ -30,12 +30,11 @@ const POLICIES: [(&str, Policy); 6] = [
 impl Policy {
     pub(super) fn from_name(value: Option<&str>) -> Result<Policy, String> {
         let value = value.unwrap_or("NoClientCert");
-        POLICIES.iter().find(|(name, _)| *name == value).map(|(_, policy)| *policy).ok_or_else(
-            || {
-                let known = POLICIES.map(|(name, _)| name).join(", ");
-                format!("client_auth_type: unknown value {value:?}; expected one of {known}")
-            },
-        )
+        let found = POLICIES.iter().find(|(name, _)| *name == value);
+        found.map(|(_, policy)| *policy).ok_or_else(|| {
+            let known = POLICIES.map(|(name, _)| name).join(", ");
+            format!("client_auth_type: unknown value {value:?}; expected one of {known}")
+        })
     }
 }
 

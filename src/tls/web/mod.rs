@@ -63,8 +63,8 @@ impl TlsServerConfig {
         if self == TlsServerConfig::default() {
             return Ok(None);
         }
-        let settings = self.count_settings();
-        let mut files = Files { sources, dir };
+        let setting_count = self.count_settings();
+        let mut files = PemLoader { sources, dir };
         let chain = files.read("cert", [&self.cert_file, &self.cert], pem::certificates)?;
         let chain = chain.ok_or("missing one of cert or cert_file")?;
         let key = files.read("key", [&self.key_file, &self.key], pem::private_key)?;
@@ -79,7 +79,7 @@ impl TlsServerConfig {
             warnings.push("client_allowed_sans protects nothing: client_auth_type verifies no CA");
         }
         let clients = ClientVerifier::new(policy, &authorities, self.client_allowed_sans)?;
-        let certificate_end = earliest_expiry(&key.cert);
+        let certificate_expiry = earliest_expiry(&key.cert);
         let mut config = builder
             .with_client_cert_verifier(Arc::new(clients))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
@@ -94,16 +94,15 @@ impl TlsServerConfig {
         Ok(Some(WebTls {
             config: Arc::new(config),
             verifies_clients: policy.verifies,
-            certificate_expiry: certificate_end,
+            certificate_expiry,
             client_ca_expiry: earliest_expiry(&authorities),
-            setting_count: settings,
+            setting_count,
             warnings,
         }))
     }
 
     fn string_fields(&mut self) -> [&mut Option<String>; 7] {
-        let TlsServerConfig { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } =
-            self;
+        let Self { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } = self;
         [cert, cert_file, key, key_file, client_ca, client_ca_file, &mut self.client_auth_type]
     }
 
@@ -116,12 +115,13 @@ impl TlsServerConfig {
     }
 }
 
-struct Files<'a> {
+/// Loads PEM settings, which are given inline or as a path relative to `dir`.
+struct PemLoader<'a> {
     sources: &'a mut Sources,
     dir: &'a Path,
 }
 
-impl Files<'_> {
+impl PemLoader<'_> {
     /// Parses the setting `key` from its file if one is given, or else from its inline value.
     fn read<T>(
         &mut self,
