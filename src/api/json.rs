@@ -6,25 +6,30 @@ use bytes::Bytes;
 use serde::{Serialize, Serializer};
 use serde_json::ser::Formatter;
 
-use super::SuccessBody;
+use super::{ErrorBody, ErrorDocument, SuccessBody};
 
 /// The minimum size of each chunk but the last.
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// Serializes a small successful response.
 pub(crate) fn success(data: &impl Serialize) -> Vec<Bytes> {
-    success_within(data, |_| true).unwrap_or_default()
+    to_chunks(&SuccessBody { data }, |_| true).unwrap_or_default()
 }
 
-/// Serializes a successful response. Calls `reserve` with the total size whenever the buffers grow,
-/// and returns `None` as soon as `reserve` returns false.
-pub(crate) fn success_within(
-    data: &impl Serialize,
+/// Serializes an error response. `error_type` is a category of the Prometheus API.
+pub(crate) fn error(error_type: &'static str, body: ErrorBody) -> Vec<Bytes> {
+    to_chunks(&ErrorDocument { error_type, body }, |_| true).unwrap_or_default()
+}
+
+/// Serializes a document. Calls `reserve` with the total size whenever the buffers grow, and
+/// returns `None` as soon as `reserve` returns false.
+pub(crate) fn to_chunks(
+    body: &impl Serialize,
     reserve: impl FnMut(usize) -> bool,
 ) -> Option<Vec<Bytes>> {
     let mut out = ChunkWriter { chunks: Vec::new(), chunk_bytes: 0, current: Vec::new(), reserve };
     let mut serializer = serde_json::Serializer::with_formatter(&mut out, GoFormatter);
-    SuccessBody { data }.serialize(&mut serializer).ok()?;
+    body.serialize(&mut serializer).ok()?;
     out.chunks.push(out.current.into());
     Some(out.chunks)
 }
@@ -98,10 +103,19 @@ mod tests {
     }
 
     #[test]
+    fn writes_errors_and_the_status_in_the_pushgateways_key_order() {
+        let body = error("bad_data", ErrorBody { error: "a<\"\u{c}".to_owned() }).concat();
+        assert_eq!(body, br#"{"status":"error","errorType":"bad_data","error":"a\u003c\"\f"}"#);
+        let body = success(&crate::api::ServerStatus::default()).concat();
+        let data = r#"{"build_information":{},"flags":{},"start_time":""}"#;
+        assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
+    }
+
+    #[test]
     fn writes_long_lists_in_chunks_until_memory_runs_out() {
         let item = "x".repeat(CHUNK_BYTES);
         assert_eq!(success(&[&item; 3]).len(), 4);
         let endless = LazyList(std::iter::repeat(&item));
-        assert_eq!(success_within(&endless, |bytes| bytes < 4 * CHUNK_BYTES), None);
+        assert_eq!(to_chunks(&endless, |bytes| bytes < 4 * CHUNK_BYTES), None);
     }
 }

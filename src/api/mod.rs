@@ -21,17 +21,30 @@ pub(crate) struct SuccessBody<T> {
     pub(crate) data: T,
 }
 
-/// The part of a JSON error response that clients read.
-#[derive(Deserialize)]
+/// The body of a failed response: `{"status":"error","errorType":...,"error":...}`.
+#[derive(Serialize)]
+#[serde(tag = "status", rename = "error", rename_all = "camelCase")]
+struct ErrorDocument {
+    error_type: &'static str,
+    #[serde(flatten)]
+    body: ErrorBody,
+}
+
+/// The part of an [`ErrorDocument`] that clients read.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct ErrorBody {
     pub(crate) error: String,
 }
 
-/// The part of `GET /api/v1/status` that clients read: the flags that the server was started with.
-#[derive(Default, Deserialize)]
+/// `GET /api/v1/status`. Clients read only the flags that the server was started with.
+#[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct ServerStatus {
-    flags: BTreeMap<String, String>,
+    #[serde(skip_deserializing)]
+    pub(crate) build_information: BTreeMap<&'static str, &'static str>,
+    pub(crate) flags: BTreeMap<String, String>,
+    #[serde(skip_deserializing)]
+    pub(crate) start_time: String,
 }
 
 impl ServerStatus {

@@ -26,9 +26,7 @@ use crate::telemetry::Metrics;
 
 /// Serves HTTP requests. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct App {
-    inner: Arc<Inner>,
-}
+pub(crate) struct App(Arc<Inner>);
 
 struct Inner {
     state: Arc<AppState>,
@@ -48,14 +46,13 @@ impl App {
     ) -> App {
         let connections = options.limits.connections.min(Semaphore::MAX_PERMITS);
         let state = Arc::new(AppState::new(options, replica, metrics, quit));
-        let inner = Inner {
+        App(Arc::new(Inner {
             router: router(&state),
             bodies: Arc::new(BodyResources::new(&state.options.limits)),
             addresses: ConnectionCounts::default(),
             connections: Arc::new(Semaphore::new(connections)),
             state,
-        };
-        App { inner: Arc::new(inner) }
+        }))
     }
 
     /// Reserves a slot for a new connection, if one is free. All listeners share the slots.
@@ -63,27 +60,22 @@ impl App {
         &self,
         peer: Peer,
     ) -> Option<(OwnedSemaphorePermit, CountedConnection)> {
-        let Inner { state, addresses, connections, .. } = &*self.inner;
+        let Inner { state, addresses, connections, .. } = &*self.0;
         let counted = addresses.admit(peer, state.options.limits.connections_per_address)?;
         Some((Arc::clone(connections).try_acquire_owned().ok()?, counted))
     }
 
     pub(super) fn state(&self) -> &Arc<AppState> {
-        &self.inner.state
+        &self.0.state
     }
 
     pub(super) fn metrics(&self) -> &Metrics {
-        &self.inner.state.metrics
+        &self.0.state.metrics
     }
 
     /// Routes one request, and then drains what the handler did not read of its body.
-    pub(super) async fn handle(
-        self,
-        mut request: Request,
-        peer: Peer,
-        in_progress: InProgress,
-    ) -> Reply {
-        let Inner { state, router, bodies, .. } = &*self.inner;
+    pub(super) async fn handle(self, mut request: Request, peer: Peer, guard: InProgress) -> Reply {
+        let Inner { state, router, bodies, .. } = &*self.0;
         let in_flight = state.metrics.request_in_flight();
         let body = std::mem::take(request.body_mut());
         let normalized = routing::normalized(request.uri().path());
@@ -93,7 +85,7 @@ impl App {
             content_length: body.size_hint().exact(),
             body: Mutex::new(BodyReader::new(body, request.headers(), bodies)),
             admission_start: OnceLock::new(),
-            _in_progress: in_progress,
+            _in_progress: guard,
         });
         request.extensions_mut().insert(SharedExchange(Arc::clone(&exchange)));
         let Ok(mut reply) = router.clone().oneshot(request).await;
@@ -112,7 +104,7 @@ impl App {
 fn router(state: &Arc<AppState>) -> axum::Router {
     let Options { route_prefix, telemetry_path, enable_admin_api, .. } = &state.options;
     let table = routes::table(route_prefix, telemetry_path, *enable_admin_api);
-    let paths = Arc::new(routing::paths_of(route_prefix, &table));
+    let paths = Arc::new(routing::paths(route_prefix, &table));
     let layers = Layers::new(state, &paths);
     let unmatched = routing::erase(move |State(state): SharedState, ctx: RequestContext| {
         std::future::ready(unmatched(&state, &paths, &ctx))

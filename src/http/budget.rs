@@ -30,6 +30,7 @@ pub(super) struct Lease {
     overdraft: Option<OwnedSemaphorePermit>,
 }
 
+/// The budget has too little memory left.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Exhausted;
 
@@ -40,14 +41,11 @@ impl MemoryBudget {
         MemoryBudget { units, exempt_bytes: BODY_BYTES_FREE, overdraft: None }
     }
 
-    /// The budget for responses, except for bytes that they share. The stored state determines
+    /// The budget for responses, not counting shared cached bytes. The stored state determines
     /// the size of a response, so one response at a time may exceed the entire budget.
     pub(super) fn for_responses(limits: &Limits) -> MemoryBudget {
-        MemoryBudget {
-            units: units(limits.answer_bytes),
-            exempt_bytes: ANSWER_BYTES_FREE,
-            overdraft: Some(Arc::new(Semaphore::new(1))),
-        }
+        let (units, overdraft) = (units(limits.answer_bytes), Some(Arc::new(Semaphore::new(1))));
+        MemoryBudget { units, exempt_bytes: ANSWER_BYTES_FREE, overdraft }
     }
 
     pub(super) fn lease(&self) -> Lease {

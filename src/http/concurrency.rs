@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::listener::Peer;
-use super::response::error::ApiError;
+use super::response::error::{ApiError, ApiResult};
 use crate::limits::Limits;
 
 /// A pool of `--limits.concurrent-requests` slots for one kind of request.
@@ -31,7 +31,7 @@ impl ConcurrencyLimit {
     }
 
     /// Waits for a slot up to the request timeout. Returns it with the time spent waiting.
-    pub(super) async fn acquire(&self) -> Result<(OwnedSemaphorePermit, Duration), ApiError> {
+    pub(super) async fn acquire(&self) -> ApiResult<(OwnedSemaphorePermit, Duration)> {
         if let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() {
             return Ok((permit, Duration::ZERO));
         }

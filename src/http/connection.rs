@@ -162,10 +162,10 @@ impl<S> TimeoutIo<S> {
 
     /// The number of requests started so far; `None` while one is in progress.
     fn request_count_if_idle(&self) -> Option<u64> {
-        let busy = self.activity.in_progress.load(Ordering::Relaxed) > 0;
-        (!busy).then(|| self.activity.requests_started.load(Ordering::Relaxed))
+        self.activity.is_idle().then(|| self.activity.requests_started.load(Ordering::Relaxed))
     }
 
+    /// Starts the header timeout at the first bytes of a request head.
     fn on_read(&mut self) {
         if let Some(requests_started) = self.request_count_if_idle()
             && self.awaited != Some((Awaited::Header, requests_started))
@@ -175,6 +175,7 @@ impl<S> TimeoutIo<S> {
         }
     }
 
+    /// Applies the idle or header timeout while there is nothing to read.
     fn on_read_pending(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let request_count_if_idle = self.request_count_if_idle().or_else(|| {
             // Check again: the last request may have ended before the waker was registered.
@@ -251,13 +252,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimeoutIo<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        let result = Pin::new(&mut this.socket).poll_read(context, buffer);
-        match result {
-            Poll::Ready(_) => this.on_read(),
-            Poll::Pending => return this.on_read_pending(context),
-        }
-        result
+        let Poll::Ready(result) = Pin::new(&mut self.socket).poll_read(context, buffer) else {
+            return self.on_read_pending(context);
+        };
+        self.on_read();
+        Poll::Ready(result)
     }
 }
 

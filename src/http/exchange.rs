@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::connection::InProgress;
 use super::listener::Peer;
 use super::request::body::BodyReader;
-use super::response::error::ApiError;
+use super::response::error::{ApiError, ApiResult};
 
 /// One request, from its head until its response is sent.
 pub(super) struct Exchange {
@@ -32,7 +32,7 @@ pub(super) struct Exchange {
 pub(super) struct SharedExchange(pub(super) Arc<Exchange>);
 
 impl SharedExchange {
-    pub(super) fn from_head(head: &Parts) -> Result<SharedExchange, ApiError> {
+    pub(super) fn from_head(head: &Parts) -> ApiResult<SharedExchange> {
         let missing = || ApiError::Internal("the request has no exchange".to_owned());
         head.extensions.get().cloned().ok_or_else(missing)
     }
@@ -41,7 +41,7 @@ impl SharedExchange {
 impl<S: Sync> FromRequestParts<S> for SharedExchange {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<SharedExchange, ApiError> {
+    async fn from_request_parts(head: &mut Parts, _: &S) -> ApiResult<SharedExchange> {
         SharedExchange::from_head(head)
     }
 }

@@ -36,9 +36,9 @@ const REJECTION_BYTES: usize = 384 << 10;
 
 const PREFIX: &str = "/prefix";
 static PLAIN: LazyLock<Paths> =
-    LazyLock::new(|| routing::paths_of("", &routes::table("", "/metrics", true)));
+    LazyLock::new(|| routing::paths("", &routes::table("", "/metrics", true)));
 static PREFIXED: LazyLock<Paths> =
-    LazyLock::new(|| routing::paths_of(PREFIX, &routes::table(PREFIX, "/scrape", false)));
+    LazyLock::new(|| routing::paths(PREFIX, &routes::table(PREFIX, "/scrape", false)));
 
 /// Routes a request and parses its grouping key. The first byte selects options; the rest is the path.
 pub(crate) fn path(data: &[u8]) {
@@ -50,8 +50,8 @@ pub(crate) fn path(data: &[u8]) {
         let utf8_names = options & 8 == 0;
         let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
         let (key, memory) = measure(read);
-        let (most, max) = (memory.peak, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
-        assert!(most <= max, "the key takes {most} bytes, not {max}");
+        let (peak, max) = (memory.peak, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
+        assert!(peak <= max, "the key takes {peak} bytes, not {max}");
         if let Ok(Ok(key)) = key {
             assert!(!key.job().is_empty(), "a grouping key has a job");
             check_delete_buttons(&key, utf8_names);
@@ -59,10 +59,8 @@ pub(crate) fn path(data: &[u8]) {
     }
     let miss = |target: &str| paths.miss(&method, &Uri::try_from(target).ok()?);
     if let Some(Miss::Redirect(_, location)) = miss(&format!("{path}?x=1")) {
-        assert!(
-            location.bytes().all(|byte| byte.is_ascii_graphic()),
-            "the location is a valid header value"
-        );
+        let is_valid = location.bytes().all(|byte| byte.is_ascii_graphic());
+        assert!(is_valid, "the location is a valid header value");
         assert!(path.contains('#') || location.ends_with("?x=1"), "the query is preserved");
         if let Some(Miss::Redirect(_, next)) = miss(&location) {
             assert_ne!(next, location, "a redirect does not loop");
@@ -96,8 +94,7 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation { id: RequestId([0; 16]), change }];
-    let batch = Batch::new(UnixNanos(0), StateLimits::default(), mutations);
-    store.apply(2, &batch);
+    store.apply(2, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let view = store.view();
     for (path, group) in web_ui::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
         let path = format!("/{path}");
@@ -135,9 +132,9 @@ pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
         let counted = body.len() + parsed_bytes(&key, &families);
         let rules = PushRules { labels_max: limits.labels_per_series, own: &[] };
         let (_, prepared) = measure(|| prepare_push(key, PushMode::Merge, families, &rules));
-        let most = parsed.retained + prepared.peak;
+        let peak = parsed.retained + prepared.peak;
         let max = counted + counted / 4 + REJECTION_BYTES;
-        assert!(most <= max, "a push takes {most} bytes, of which {counted} are counted");
+        assert!(peak <= max, "a push takes {peak} bytes, of which {counted} are counted");
     }
 }
 
@@ -145,25 +142,23 @@ pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
 pub(crate) fn body(data: &[u8]) {
     let Some((encoding, body)) = data.split_first() else { return };
     let mut lease = MemoryBudget::for_bodies(&Limits::default()).lease();
-    let is_zipped = encoding & 1 == 0;
-    let decode = if is_zipped { gzip::decode } else { snappy::decode };
+    let is_gzip = encoding & 1 == 0;
+    let decode = if is_gzip { gzip::decode } else { snappy::decode };
     let (decoded, memory) = measure(|| decode(body, DECODED_BYTES_MAX, &mut lease));
     // The buffer doubles, and both copies exist during a reallocation.
     let longest = DECODED_BYTES_MAX.min(INFLATED_PER_BYTE * body.len());
-    let (most, max) = (memory.peak, DECODER_BYTES + 3 * longest);
-    assert!(most <= max, "decoding {} bytes takes {most}, not {max}", body.len());
-    if is_zipped {
-        let is_gzip = matches!(Header::read(body), Header::Complete(_));
-        assert!(is_gzip || decoded.is_err(), "the check before routing agrees with the decoder");
+    let (peak, max) = (memory.peak, DECODER_BYTES + 3 * longest);
+    assert!(peak <= max, "decoding {} bytes takes {peak}, not {max}", body.len());
+    assert!(decoded.as_ref().map_or(0, Vec::len) <= DECODED_BYTES_MAX, "the size limit holds");
+    if is_gzip {
+        let has_header = matches!(Header::read(body), Header::Complete(_));
+        assert!(has_header || decoded.is_err(), "the check before routing agrees with the decoder");
         if let Ok(decoded) = decoded {
-            assert!(decoded.len() <= DECODED_BYTES_MAX, "the size limit holds");
             let mut other = Vec::new();
             let read = flate2::bufread::MultiGzDecoder::new(body).read_to_end(&mut other);
             // flate2 rejects reserved flags, which Go ignores.
             assert!(read.is_err() || other == decoded, "flate2 decodes the same bytes");
         }
-    } else if let Ok(decoded) = decoded {
-        assert!(decoded.len() <= DECODED_BYTES_MAX, "the size limit holds");
     }
 }
 

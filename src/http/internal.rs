@@ -44,11 +44,8 @@ pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: Cance
             oldest.abort();
             connections.join_next().await;
         }
-        oldest_first.push_back(connections.spawn(serve_connection(
-            socket,
-            router.clone(),
-            timeout,
-        )));
+        let connection = serve_connection(socket, router.clone(), timeout);
+        oldest_first.push_back(connections.spawn(connection));
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::access::AccessGuard;
 use super::request::consistency;
 use super::request::schedule::TtlRules;
-use super::response::error::ApiError;
+use super::response::error::ApiResult;
 use crate::limits::Limits;
 use crate::raft::Consistency;
 use crate::telemetry::BuildInfo;
@@ -55,7 +55,7 @@ pub(crate) struct Options {
 
 impl Options {
     /// The consistency that a read with this query gets.
-    pub(super) fn consistency(&self, query: Option<&str>) -> Result<Consistency, ApiError> {
+    pub(super) fn consistency(&self, query: Option<&str>) -> ApiResult<Consistency> {
         consistency::from_query(query, self.stale_reads, self.max_staleness)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::response::error::ApiError;
+use super::response::error::{ApiError, ApiResult};
 use crate::limits::{BODY_BYTES_MEDIUM, BODY_BYTES_SMALL};
 
 /// One permit per CPU core for medium bodies, and as many for large ones. Small ones need none.
@@ -36,11 +36,7 @@ impl ParserPool {
     }
 
     /// Waits until `deadline` for a permit to parse a body of `bytes` decompressed bytes.
-    pub(super) async fn acquire(
-        &self,
-        bytes: usize,
-        deadline: Instant,
-    ) -> Result<ParsePermit, ApiError> {
+    pub(super) async fn acquire(&self, bytes: usize, deadline: Instant) -> ApiResult<ParsePermit> {
         if bytes <= BODY_BYTES_SMALL {
             return Ok(ParsePermit { bytes_max: BODY_BYTES_SMALL, permit: None });
         }

@@ -46,14 +46,8 @@ pub(crate) async fn serve(
             tracing::debug!(source = %peer, "connection limit reached; closed a new connection");
             continue;
         };
-        let connection = Connection {
-            socket,
-            peer,
-            app: app.clone(),
-            builder: Arc::clone(&builder),
-            watcher: graceful.watcher(),
-            slot,
-        };
+        let (app, builder, watcher) = (app.clone(), Arc::clone(&builder), graceful.watcher());
+        let connection = Connection { socket, peer, app, builder, watcher, slot };
         let limits = limits.clone();
         let (abandoned, shutdown) = (abandon.clone(), shutdown.clone());
         drop(tokio::spawn(async move {

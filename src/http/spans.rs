@@ -9,7 +9,7 @@ use http_body::Body as _;
 
 use super::exchange::Exchange;
 use super::options::Options;
-use super::response::error::ApiError;
+use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::RouteSpec;
 use crate::group::GroupingKey;
@@ -89,7 +89,7 @@ pub(super) fn record_error(error: &ApiError, text: &str) {
 }
 
 /// Ends the span of a step, marking it as failed if `result` is an error.
-pub(super) fn end_step<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
+pub(super) fn end_step<T>(step: Span, result: ApiResult<T>) -> ApiResult<T> {
     if let Err(error) = &result {
         step.fail(fmt::from_fn(|f| f.write_str(&error.redacted_text())));
     }

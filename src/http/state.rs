@@ -16,7 +16,7 @@ use super::exchange::{Exchange, SharedExchange};
 use super::options::Options;
 use super::parsers::ParserPool;
 use super::request::consistency::read_timeout;
-use super::response::error::ApiError;
+use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::GroupPath;
 use super::scrape_history::ScrapeHistory;
@@ -49,7 +49,7 @@ pub(super) struct AppState {
 /// The `State` extractor of every handler.
 pub(super) type SharedState = axum::extract::State<Arc<AppState>>;
 
-/// Extractor for the request head and for what the layers found out. It must be the last argument.
+/// Extractor for the request head and the authenticated caller. It must be the last argument.
 pub(super) struct RequestContext {
     pub(super) head: Parts,
     pub(super) exchange: Arc<Exchange>,
@@ -65,7 +65,7 @@ pub(super) struct QueueTime(pub(super) Duration);
 impl<S: Sync> FromRequest<S> for RequestContext {
     type Rejection = ApiError;
 
-    async fn from_request(request: Request, _: &S) -> Result<RequestContext, ApiError> {
+    async fn from_request(request: Request, _: &S) -> ApiResult<RequestContext> {
         let (mut head, _) = request.into_parts();
         let SharedExchange(exchange) = SharedExchange::from_head(&head)?;
         let caller = head.extensions.remove().unwrap_or_default();
@@ -77,7 +77,7 @@ impl<S: Sync> FromRequest<S> for RequestContext {
 impl FromRequestParts<Arc<AppState>> for GroupPath {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> Result<Self, ApiError> {
+    async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> ApiResult<Self> {
         let group = GroupPath::split(&state.options.route_prefix, head.uri.path());
         group.ok_or_else(|| ApiError::Internal("the path of this route has no group".to_owned()))
     }
@@ -156,7 +156,7 @@ impl AppState {
     }
 
     /// Reads the state with the consistency that the request specifies, or else the default.
-    pub(super) async fn read(&self, ctx: &RequestContext) -> Result<ReadResult, ApiError> {
+    pub(super) async fn read(&self, ctx: &RequestContext) -> ApiResult<ReadResult> {
         let consistency = self.options.consistency(ctx.query())?;
         Ok(self.replica.read(consistency, self.read_deadline(ctx)).await?)
     }
@@ -177,7 +177,7 @@ impl AppState {
 pub(super) async fn offload<T: Send + 'static>(
     heavy: bool,
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, ApiError> {
+) -> ApiResult<T> {
     if !heavy {
         return Ok(work());
     }

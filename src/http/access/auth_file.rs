@@ -103,13 +103,11 @@ impl AuthFile {
             let name = entry.name.as_str();
             let grants = granted.get(name).into_iter().flatten().chain(&public).cloned().collect();
             let caller = Caller { principal: Principal::Named(name.into()), grants: Some(grants) };
-            for credential in
-                entry.credentials().map_err(|why| format!("principal {name:?}: {why}"))?
-            {
-                if let Some(Caller { principal, .. }) = callers.insert(credential, caller.clone()) {
-                    return Err(format!(
-                        "{principal} and {name} share a user, token or certificate"
-                    ));
+            let invalid = |why| format!("principal {name:?}: {why}");
+            for credential in entry.credentials().map_err(invalid)? {
+                if let Some(other) = callers.insert(credential, caller.clone()) {
+                    let other = other.principal;
+                    return Err(format!("{other} and {name} share a user, token or certificate"));
                 }
             }
         }
@@ -144,11 +142,8 @@ impl PrincipalEntry {
     fn credentials(&self) -> Result<BTreeSet<Credential>, &'static str> {
         let users = self.users.iter().cloned().map(Credential::User);
         let certificates = self.certificates.iter().cloned().map(Credential::Certificate);
-        users
-            .chain(certificates)
-            .map(Ok)
-            .chain(self.tokens_sha256.iter().map(|hex| parse_token_hash(hex)))
-            .collect()
+        let tokens = self.tokens_sha256.iter().map(|hex| parse_token_hash(hex));
+        users.chain(certificates).map(Ok).chain(tokens).collect()
     }
 }
 

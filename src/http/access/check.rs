@@ -109,11 +109,10 @@ impl AccessConfig<'_> {
     }
 
     fn caller_by_certificate(self, head: &Parts) -> Caller {
-        let names = head.extensions.get::<TlsInfo>().map_or(&[][..], |secured| &secured.names);
-        let known =
-            names.iter().find_map(|name| self.find_caller(&Credential::Certificate(name.clone())));
+        let names = head.extensions.get::<TlsInfo>().map_or(&[][..], |tls| &tls.names);
+        let find = |name: &String| self.find_caller(&Credential::Certificate(name.clone()));
         let first = || names.first().cloned().map(Principal::Certificate).unwrap_or_default();
-        known.unwrap_or_else(|| self.unlisted_caller(first()))
+        names.iter().find_map(find).unwrap_or_else(|| self.unlisted_caller(first()))
     }
 
     /// Checks the caller's grants. `required` is `None` for a public route, or without an auth file.
@@ -139,7 +138,7 @@ impl AccessConfig<'_> {
 }
 
 pub(crate) fn has_certificate(extensions: &Extensions) -> bool {
-    extensions.get::<TlsInfo>().is_some_and(|secured| secured.has_certificate)
+    extensions.get::<TlsInfo>().is_some_and(|tls| tls.has_certificate)
 }
 
 /// The text before the first separator, and the bytes after it.

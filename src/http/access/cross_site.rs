@@ -15,8 +15,8 @@ pub(super) fn is_cross_site_write(head: &Parts, external_url: Option<&str>) -> b
     let Some(origin) = head.headers.get(ORIGIN) else { return false };
     let Some(origin) = origin.to_str().ok().and_then(host_of) else { return true };
     let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
-    let own = [host, external_url.and_then(host_of)];
-    !own.iter().flatten().any(|own| own.eq_ignore_ascii_case(origin))
+    let hosts = [host, external_url.and_then(host_of)];
+    !hosts.iter().flatten().any(|host| host.eq_ignore_ascii_case(origin))
 }
 
 fn host_of(url: &str) -> Option<&str> {

@@ -10,8 +10,7 @@ use tokio_rustls::server::TlsStream;
 use super::AccessGuard;
 use crate::http::listener::Peer;
 use crate::http::response::denial::HANDSHAKE;
-use crate::limits::BODY_LINGER;
-use crate::limits::Limits;
+use crate::limits::{BODY_LINGER, Limits};
 use crate::telemetry::Metrics;
 use crate::tls;
 
@@ -54,7 +53,7 @@ impl AccessGuard {
                     let tls_info = TlsInfo { has_certificate: leaf.is_some(), names };
                     return Some((Box::new(stream), tls_info));
                 }
-                Err((error, socket)) => (reason(&error), socket),
+                Err((error, socket)) => (describe_failure(&error), socket),
             }
         };
         metrics.count_denials(HANDSHAKE, 1);
@@ -70,7 +69,7 @@ impl AccessGuard {
     }
 }
 
-fn reason(error: &io::Error) -> String {
+fn describe_failure(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
         return "timed out (--limits.header-timeout)".to_owned();
     }

@@ -37,6 +37,7 @@ pub(crate) struct AccessGuard {
     web: Option<Reloaded<WebFile>>,
     auth: Option<Reloaded<AuthFile>>,
     passwords: PasswordVerifier,
+    /// The `rate_limit` of the web configuration at startup.
     requests: Option<TokenBucket>,
     /// Rate limit for log lines about failed handshakes, which any client can cause.
     warnings: TokenBucket,
@@ -44,7 +45,7 @@ pub(crate) struct AccessGuard {
 
 impl std::fmt::Debug for AccessGuard {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Guard").finish_non_exhaustive()
+        f.debug_struct("AccessGuard").finish_non_exhaustive()
     }
 }
 
@@ -58,11 +59,10 @@ impl AccessGuard {
         if web.is_none() && auth.is_none() {
             return Ok(None);
         }
-        let web =
-            web.map(|path| open("web", path, WebFile::load, WebFile::check_reload)).transpose()?;
-        let auth = auth
-            .map(|path| open("auth", path, AuthFile::load, AuthFile::check_reload))
-            .transpose()?;
+        let web = web.map(|path| open("web", path, WebFile::load, WebFile::check_reload));
+        let web = web.transpose()?;
+        let auth = auth.map(|path| open("auth", path, AuthFile::load, AuthFile::check_reload));
+        let auth = auth.transpose()?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
             web.watch_with(metrics, move |file, metrics| report_web_config(file, rate, metrics));
@@ -79,13 +79,8 @@ impl AccessGuard {
         }
         let warnings = Rate { interval: HANDSHAKE_WARNING_INTERVAL, burst: HANDSHAKE_WARNINGS_MAX };
         let (requests, warnings) = (rate.map(TokenBucket::full), TokenBucket::full(warnings));
-        Ok(Some(Arc::new(AccessGuard {
-            web,
-            auth,
-            passwords: PasswordVerifier::new(),
-            requests,
-            warnings,
-        })))
+        let passwords = PasswordVerifier::new();
+        Ok(Some(Arc::new(AccessGuard { web, auth, passwords, requests, warnings })))
     }
 
     /// Whether TLS is enabled. A reload cannot change this.
@@ -102,24 +97,21 @@ fn current(web: Option<&Reloaded<WebFile>>) -> Arc<WebFile> {
     web.map(Reloaded::current).unwrap_or_default()
 }
 
+/// Loads `--{name}.config.file`. `check` decides whether a changed file is accepted.
 fn open<T: Send + Sync + 'static>(
     name: &'static str,
     path: PathBuf,
     load: fn(&mut Sources, &Path) -> Result<T, String>,
-    judge: fn(&T, &T) -> ReloadDecision,
+    check: fn(&T, &T) -> ReloadDecision,
 ) -> Result<Reloaded<T>, String> {
-    Reloaded::open_with_check(name, move |sources| load(sources, &path), judge)
+    Reloaded::open_with_check(name, move |sources| load(sources, &path), check)
         .map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
 /// Logs a newly loaded web configuration, and exports when its certificates expire.
 fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
-    tracing::info!(
-        tls = file.tls.is_some(),
-        users = file.users.len(),
-        rate_limit = rate.is_some(),
-        "loaded the web configuration"
-    );
+    let (tls, users) = (file.tls.is_some(), file.users.len());
+    tracing::info!(tls, users, rate_limit = rate.is_some(), "loaded the web configuration");
     if file.rate != rate {
         tracing::warn!("rate_limit has changed; restart to apply it");
     }
@@ -127,7 +119,7 @@ fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
     metrics.set_certificate_expiry("web", tls.certificate_expiry);
     metrics.set_certificate_expiry("web_client_ca", tls.client_ca_expiry);
     for warning in &tls.warnings {
-        tracing::warn!("tls_server_config: {warning}");
+        tracing::warn!(err = warning, "tls_server_config has an ineffective setting");
     }
 }
 

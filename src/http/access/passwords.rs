@@ -61,16 +61,15 @@ impl PasswordVerifier {
         login.password = login.password.get(..PASSWORD_BYTES).unwrap_or(login.password);
         let exists = user_hash.is_some();
         let mut tag = hmac::Context::with_key(&self.key);
-        for part in
-            [&[u8::from(exists)], hash.as_bytes(), login.name.as_bytes(), b":", login.password]
-        {
+        let Login { name, password, .. } = login;
+        for part in [&[u8::from(exists)], hash.as_bytes(), name.as_bytes(), b":", password] {
             tag.update(part);
         }
         let tag = tag.sign();
-        if let Some(is_right) = self.cache.get(&tag) {
-            return Ok(is_right);
+        if let Some(is_correct) = self.cache.get(&tag) {
+            return Ok(is_correct);
         }
-        let (hash, password) = (hash.clone(), login.password.to_vec());
+        let (hash, password) = (hash.clone(), password.to_vec());
         let checked = self.verify_queued(&login, tag, move || hash.verify(&password) && exists);
         let checked = Box::pin(tokio::time::timeout(timeout, checked)).await;
         checked.ok().flatten().ok_or(Denial::PasswordsBusy)
@@ -85,8 +84,8 @@ impl PasswordVerifier {
     ) -> Option<bool> {
         let _name_lock = self.names.lock((login.from, login.name)).await;
         // Jobs that start together send the same password, which may be cached by now.
-        if let known @ Some(_) = self.cache.get(&tag) {
-            return known;
+        if let cached @ Some(_) = self.cache.get(&tag) {
+            return cached;
         }
         let _address_lock = self.addresses.lock(login.from).await;
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
@@ -108,21 +107,21 @@ struct ResultCache {
 }
 
 impl ResultCache {
-    fn set(&self, is_right: bool) -> &RwLock<BTreeSet<Vec<u8>>> {
-        if is_right { &self.right } else { &self.wrong }
+    fn set(&self, is_correct: bool) -> &RwLock<BTreeSet<Vec<u8>>> {
+        if is_correct { &self.right } else { &self.wrong }
     }
 
     fn get(&self, tag: &hmac::Tag) -> Option<bool> {
-        [true, false].into_iter().find(|is_right| self.set(*is_right).read().contains(tag.as_ref()))
+        [true, false].into_iter().find(|correct| self.set(*correct).read().contains(tag.as_ref()))
     }
 
-    fn insert(&self, tag: &hmac::Tag, is_right: bool) -> bool {
-        let mut tags = self.set(is_right).write();
+    fn insert(&self, tag: &hmac::Tag, is_correct: bool) -> bool {
+        let mut tags = self.set(is_correct).write();
         if tags.len() >= PASSWORDS_REMEMBERED_MAX {
             tags.clear();
         }
         tags.insert(tag.as_ref().to_vec());
-        is_right
+        is_correct
     }
 }
 

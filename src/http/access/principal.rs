@@ -55,12 +55,12 @@ impl Caller {
     /// Authorizes a delete by its selectors, since their matches are known only when it is applied.
     pub(crate) fn check_deletion(&self, selectors: &[Selector]) -> Result<(), Denial> {
         let all_jobs = JobPattern::new("*");
-        let names_allowed_job = |selector: &Selector| {
-            selector.job().is_some_and(|job| self.may(Verb::Delete, Some(job)))
-        };
-        if self.has_grant(|grant| {
-            grant.verbs.contains(&Verb::Delete) && grant.jobs.contains(&all_jobs)
-        }) || (!selectors.is_empty() && selectors.iter().all(names_allowed_job))
+        let may_delete = |job: &str| self.may(Verb::Delete, Some(job));
+        let is_allowed = |selector: &Selector| selector.job().is_some_and(may_delete);
+        let may_delete_all =
+            |grant: &Grant| grant.verbs.contains(&Verb::Delete) && grant.jobs.contains(&all_jobs);
+        if self.has_grant(may_delete_all)
+            || (!selectors.is_empty() && selectors.iter().all(is_allowed))
         {
             return Ok(());
         }

@@ -120,14 +120,12 @@ fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, BcryptH
     }
 }
 
-fn parse_rate(
-    RateLimitSection { interval, burst }: RateLimitSection,
-) -> Result<Option<Rate>, String> {
-    let Some(interval) = interval else { return Ok(None) };
+fn parse_rate(section: RateLimitSection) -> Result<Option<Rate>, String> {
+    let Some(interval) = section.interval else { return Ok(None) };
     let nanos = interval.parse().or_else(|_| parse_duration(&interval).map(|parsed| parsed.0));
     let nanos = nanos.map_err(|_| "interval must be a duration such as 10ms, 1s or 1h")?;
     let Ok(nanos @ 1..) = u64::try_from(nanos) else { return Ok(None) };
-    let Some(burst @ 1..) = burst else {
+    let Some(burst @ 1..) = section.burst else {
         return Err("burst must be at least 1, or no request would ever pass".to_owned());
     };
     let burst = u32::try_from(burst).unwrap_or(u32::MAX);

@@ -2,21 +2,18 @@
 
 use axum::extract::State;
 use http::StatusCode;
-use http::header::{CONTENT_TYPE, HeaderValue};
+use http::header::CONTENT_TYPE;
 
 use crate::group::{Change, Outcome};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::{request_id, selection};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{LogPosition, RequestContext, SharedState};
 use crate::raft::SnapshotExport;
 
 /// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
-pub(crate) async fn wipe(
-    State(state): SharedState,
-    ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+pub(crate) async fn wipe(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
     let id = request_id::for_wipe(&ctx.head, &ctx.caller.principal);
     let applied = state.replica.propose(id, Change::Wipe, state.write_deadline(&ctx)).await?;
@@ -35,7 +32,7 @@ pub(crate) async fn snapshot(
     State(state): SharedState,
     parameters: Parameters,
     ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
         Some("stale") => state.replica.export_stale()?,
@@ -43,7 +40,6 @@ pub(crate) async fn snapshot(
     };
     let SnapshotExport { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);
-    let octets = HeaderValue::from_static("application/octet-stream");
-    reply.headers_mut().insert(CONTENT_TYPE, octets);
+    reply::set_text(reply.headers_mut(), CONTENT_TYPE, "application/octet-stream");
     Ok(state.with_position(reply, LogPosition { index, term, age }))
 }

@@ -6,11 +6,12 @@ use axum::extract::State;
 use bytes::Bytes;
 use http::StatusCode;
 
+use crate::api::{ServerStatus, json};
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily, View};
 use crate::http::budget::{Exhausted, Lease};
-use crate::http::response::document::{begin_success, json_response};
-use crate::http::response::error::ApiError;
+use crate::http::response::document::json_response;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::gojson::JsonWriter;
 use crate::http::response::metric_json::write_metric;
 use crate::http::response::reply::{self, Reply};
@@ -19,25 +20,15 @@ use crate::time::clock::{UnixNanos, rfc3339};
 
 /// Returns build information, flags and start time.
 pub(crate) async fn status(State(state): SharedState) -> Reply {
-    let options = &state.options;
-    let mut json = JsonWriter::default();
-    begin_success(&mut json);
-    json.begin_object();
-    json.key("build_information");
-    json.strings(options.build.api_fields());
-    json.key("flags");
-    json.strings(options.flags.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-    json.member_string("start_time", &rfc3339(options.started));
-    json.end_object();
-    json.end_object();
-    json_response(json.finish())
+    json_response(json::success(&ServerStatus {
+        build_information: state.options.build.api_fields().into(),
+        flags: state.options.flags.clone(),
+        start_time: rfc3339(state.options.started),
+    }))
 }
 
 /// Returns all groups with all their metrics.
-pub(crate) async fn metrics(
-    State(state): SharedState,
-    ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+pub(crate) async fn metrics(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     let reading = state.read(&ctx).await?;
     let position = LogPosition::from_read(&reading);
     let heavy = reading.view.series_count() > HEAVY_SERIES;
@@ -59,7 +50,9 @@ pub(crate) async fn preflight() -> Reply {
 /// Renders the body of [`metrics`], and charges its memory to `lease`.
 pub(crate) fn write_groups(view: &View, lease: &mut Lease) -> Result<Vec<Bytes>, Exhausted> {
     let mut json = JsonWriter::default();
-    begin_success(&mut json);
+    json.begin_object();
+    json.member_string("status", "success");
+    json.key("data");
     json.begin_array();
     for group in view.groups() {
         write_group(&mut json, group, lease)?;
@@ -116,11 +109,11 @@ fn write_family(
     json.begin_array();
     for metric in MetricsIter::new(&family.metrics()) {
         write_metric(json, metric, family.kind());
-        lease.grow_to(json.bytes())?;
+        lease.grow_to(json.memory_bytes())?;
     }
     json.end_array();
     json.end_object();
-    lease.grow_to(json.bytes())
+    lease.grow_to(json.memory_bytes())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use http::StatusCode;
 use crate::group::{Change, Outcome};
 use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
@@ -18,7 +18,7 @@ pub(crate) async fn delete(
     State(state): SharedState,
     route: GroupPath,
     ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
     let labels = PathLabels::parse(&route, state.options.utf8_names)?;
     let Ok(key) = labels.into_key() else {
@@ -32,9 +32,8 @@ pub(crate) async fn delete(
     let position = LogPosition::from_write(&applied);
     let reply = match applied.outcome {
         Outcome::Applied => {
-            let messages: Vec<_> =
-                warnings::escaped_slashes(ctx.head.uri.path()).into_iter().collect();
-            ctx.accept(StatusCode::ACCEPTED, &messages)
+            let warning = warnings::escaped_slashes(ctx.head.uri.path());
+            ctx.accept(StatusCode::ACCEPTED, warning.as_slice())
         }
         Outcome::Rejected(text) | Outcome::OverLimit(text) => {
             ApiError::Internal(text).into_response()

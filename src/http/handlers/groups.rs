@@ -5,6 +5,7 @@ use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use serde::Serialize;
 
+use crate::api::SuccessBody;
 use crate::api::groups::{GroupEntry, GroupList, Summary};
 use crate::api::json::{self, LazyList};
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
@@ -17,7 +18,7 @@ use crate::http::request::selection::{
     is_scheduled,
 };
 use crate::http::response::document::json_response;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
 use crate::raft::Consistency;
@@ -26,40 +27,34 @@ use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;
 
 /// Lists the selected groups with their timestamps, without their metrics.
-pub(crate) async fn list(
-    State(edge): SharedState,
-    call: RequestContext,
-) -> Result<Reply, ApiError> {
-    let parameters = selection::parameters(call.query())?;
+pub(crate) async fn list(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+    let parameters = selection::parameters(ctx.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
-    let wanted =
-        parse_selection(&edge, &call, parameters, &["limit", "consistency", "max_staleness"])
-            .await?;
-    let now = reference_time(&edge, &call, &wanted).await?;
-    let reading = edge.read(&call).await?;
-    let (stamp, lease) = (LogPosition::from_read(&reading), edge.response_lease());
-    let listed = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
+    let others = ["limit", "consistency", "max_staleness"];
+    let query = parse_selection(&state, &ctx, parameters, &others).await?;
+    let now = reference_time(&state, &ctx, &query).await?;
+    let reading = state.read(&ctx).await?;
+    let (position, lease) = (LogPosition::from_read(&reading), state.response_lease());
+    let listed = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
         let groups = found.groups.iter().take(limit).map(|group| full_entry(group, rules));
         list_response(summarize(None, &found), groups, lease)
     });
-    Ok(edge.with_position(listed.await?, stamp))
+    Ok(state.with_position(listed.await?, position))
 }
 
 /// Deletes the groups that match when the entry is applied, and lists them.
-pub(crate) async fn delete(
-    State(edge): SharedState,
-    call: RequestContext,
-) -> Result<Reply, ApiError> {
-    let (parameters, deadline) = (selection::parameters(call.query())?, edge.write_deadline(&call));
-    let dry_run = is_dry_run(&call, &parameters)?;
-    let wanted = parse_selection(&edge, &call, parameters, &[DRY_RUN]).await?;
-    wanted.check_for_deletion()?;
-    call.caller.check_deletion(&wanted.selectors).map_err(ApiError::Denied)?;
-    let now = reference_time(&edge, &call, &wanted).await?;
+pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+    let parameters = selection::parameters(ctx.query())?;
+    let deadline = state.write_deadline(&ctx);
+    let dry_run = is_dry_run(&ctx, &parameters)?;
+    let query = parse_selection(&state, &ctx, parameters, &[DRY_RUN]).await?;
+    query.check_for_deletion()?;
+    ctx.caller.check_deletion(&query.selectors).map_err(ApiError::Denied)?;
+    let now = reference_time(&state, &ctx, &query).await?;
     // Evaluate the selectors here first: one that is too expensive would stall every replica.
-    let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
-    let (stamp, lease) = (LogPosition::from_read(&reading), edge.response_lease());
-    let evaluated = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
+    let reading = state.replica.read(Consistency::Linearizable, deadline).await?;
+    let (position, lease) = (LogPosition::from_read(&reading), state.response_lease());
+    let evaluated = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
         let summary = summarize(Some(dry_run), &found);
         let groups = found.groups.iter().map(|group| schedule_entry(group, rules));
         let plan = dry_run.then(|| list_response(summary, groups, lease));
@@ -67,17 +62,18 @@ pub(crate) async fn delete(
     });
     let (plan, summary, deletion) = evaluated.await?;
     if let Some(reply) = plan {
-        let reply = edge.with_position(reply, stamp);
+        let reply = state.with_position(reply, position);
         audit::update_current(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
-    let id = request_id::for_selection(&call.head, &call.caller.principal);
-    let applied = edge.replica.propose(id, Change::DeleteGroups(deletion.into()), deadline).await?;
+    let id = request_id::for_selection(&ctx.head, &ctx.caller.principal);
+    let applied =
+        state.replica.propose(id, Change::DeleteGroups(deletion.into()), deadline).await?;
     if let Outcome::OverLimit(text) = applied.outcome {
         return Err(ApiError::Query(text));
     }
-    let deleted = edge.replica.deleted(id, applied.index, deadline).await;
-    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), edge.response_lease());
+    let deleted = state.replica.deleted(id, applied.index, deadline).await;
+    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), state.response_lease());
     if let Some(count) = count {
         audit::update_current(|line| line.add_detail("groups", &count.to_string()));
     }
@@ -86,10 +82,8 @@ pub(crate) async fn delete(
     let listed = offload(true, move || {
         list_response(summary, deleted.as_ref()?.iter().map(|key| labels_entry(key)), lease).ok()
     });
-    Ok(edge.with_position(
-        listed.await?.unwrap_or_else(|| response_without_list(summary)),
-        LogPosition::from_write(&applied),
-    ))
+    let reply = listed.await?.unwrap_or_else(|| response_without_list(summary));
+    Ok(state.with_position(reply, LogPosition::from_write(&applied)))
 }
 
 /// Responds to a CORS preflight without granting it: otherwise any web page could delete all groups.
@@ -97,9 +91,9 @@ pub(crate) async fn deny_preflight() -> StatusCode {
     StatusCode::OK
 }
 
-/// Rejects a request with a body: ignoring a `dry_run` in it would delete groups by accident.
-fn is_dry_run(call: &RequestContext, parameters: &Parameters) -> Result<bool, ApiError> {
-    let headers = &call.head.headers;
+/// Parses `dry_run`. Rejects a body: ignoring a `dry_run` in it would delete groups by accident.
+fn is_dry_run(ctx: &RequestContext, parameters: &Parameters) -> ApiResult<bool> {
+    let headers = &ctx.head.headers;
     let has_length = headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
     if has_length || headers.contains_key(TRANSFER_ENCODING) {
         let text = "parameters belong in the URL, not in a body; with curl, add -G";
@@ -110,58 +104,58 @@ fn is_dry_run(call: &RequestContext, parameters: &Parameters) -> Result<bool, Ap
 
 /// Parses the selectors. Rejects parameters that are neither for selecting nor in `others`.
 async fn parse_selection(
-    edge: &AppState,
-    call: &RequestContext,
+    state: &AppState,
+    ctx: &RequestContext,
     parameters: Parameters,
     others: &[&str],
-) -> Result<GroupQuery, ApiError> {
+) -> ApiResult<GroupQuery> {
     parameters.reject_unknown(&[&MATCH[..], &[OLDER_THAN, KEEP_SCHEDULED], others].concat())?;
-    in_turn(edge, call, move || GroupQuery::from_parameters(&parameters)).await
+    run_in_parser_slot(state, ctx, move || GroupQuery::from_parameters(&parameters)).await
 }
 
 /// The cluster's current time, if `older_than` needs it.
 async fn reference_time(
-    edge: &AppState,
-    call: &RequestContext,
-    wanted: &GroupQuery,
-) -> Result<UnixNanos, ApiError> {
-    Ok(match wanted.older_than {
-        Some(_) => edge.replica.agreed_time(edge.read_deadline(call)).await?,
+    state: &AppState,
+    ctx: &RequestContext,
+    query: &GroupQuery,
+) -> ApiResult<UnixNanos> {
+    Ok(match query.older_than {
+        Some(_) => state.replica.agreed_time(state.read_deadline(ctx)).await?,
         None => UnixNanos::default(),
     })
 }
 
 /// Finds the groups that match at `now`, and passes them to `then`.
 async fn with_matches<T: Send + 'static>(
-    edge: &AppState,
-    call: &RequestContext,
-    (wanted, now): (GroupQuery, UnixNanos),
+    state: &AppState,
+    ctx: &RequestContext,
+    (query, now): (GroupQuery, UnixNanos),
     view: View,
-    then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let (rules, format) = (edge.options.ttl.clone(), edge.replica.log_format());
+    then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> ApiResult<T> + Send + 'static,
+) -> ApiResult<T> {
+    let (rules, format) = (state.options.ttl.clone(), state.replica.log_format());
     let work =
-        move || then(wanted.find(QueryScope { view: &view, now, rules: &rules, format })?, &rules);
-    in_turn(edge, call, work).await
+        move || then(query.find(QueryScope { view: &view, now, rules: &rules, format })?, &rules);
+    run_in_parser_slot(state, ctx, work).await
 }
 
 /// Runs `work` in a parser slot: regular expressions cost as much CPU and memory as large bodies.
-pub(super) async fn in_turn<T: Send + 'static>(
-    edge: &AppState,
-    call: &RequestContext,
-    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
-) -> Result<T, ApiError> {
-    let turn = edge.parsers.acquire(usize::MAX, edge.write_deadline(call)).await?;
+pub(super) async fn run_in_parser_slot<T: Send + 'static>(
+    state: &AppState,
+    ctx: &RequestContext,
+    work: impl FnOnce() -> ApiResult<T> + Send + 'static,
+) -> ApiResult<T> {
+    let permit = state.parsers.acquire(usize::MAX, state.write_deadline(ctx)).await?;
     let work = move || {
-        let _turn = turn;
+        let _permit = permit;
         work()
     };
     offload(true, work).await?
 }
 
 /// Builds a JSON response whose memory is counted against `lease` until it has been sent.
-pub(super) fn leased_response(data: &impl Serialize, mut lease: Lease) -> Result<Reply, ApiError> {
-    let chunks = json::success_within(data, |bytes| lease.grow_to(bytes).is_ok());
+pub(super) fn leased_response(data: &impl Serialize, mut lease: Lease) -> ApiResult<Reply> {
+    let chunks = json::to_chunks(&SuccessBody { data }, |bytes| lease.grow_to(bytes).is_ok());
     Ok(reply::hold(json_response(chunks.ok_or(ApiError::OutOfResponseMemory)?), lease))
 }
 
@@ -174,7 +168,7 @@ fn list_response(
     summary: Summary,
     groups: impl Iterator<Item = GroupEntry> + Clone,
     lease: Lease,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     leased_response(&GroupList { summary, groups: Some(LazyList(groups)), warning: None }, lease)
 }
 
@@ -182,7 +176,7 @@ fn list_response(
 fn response_without_list(summary: Summary) -> Reply {
     let warning = match summary.count {
         Some(_) => "deleted, but there is no memory for the list (--limits.answer-bytes)",
-        None => "deleted, but this replica does not know which groups went",
+        None => "deleted, but this replica does not know which groups matched",
     };
     let list: GroupList = GroupList { summary, groups: None, warning: Some(warning.to_owned()) };
     json_response(json::success(&list))

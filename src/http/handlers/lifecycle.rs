@@ -1,14 +1,12 @@
 //! The health, readiness and quit endpoints.
 
-use std::fmt::Write as _;
-
 use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::header::{ALLOW, HeaderValue};
 use http::{Method, StatusCode, Uri};
 
+use crate::http::request::parameters::Parameters;
 use crate::http::response::reply::{self, Reply};
-use crate::http::routing::url;
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::raft::{Check, Consistency, Health};
 
@@ -34,9 +32,7 @@ pub(crate) fn healthy(health: &Health) -> Reply {
 ///
 /// `--read.consistency` has no effect here: a probe must opt in.
 pub(crate) fn readiness(state: &AppState, query: Option<&str>) -> Reply {
-    let opts_in = url::query_pairs(query.unwrap_or_default())
-        .into_iter()
-        .any(|(name, value)| name == "consistency" && value == "stale");
+    let opts_in = Parameters::from_query(query).all("consistency").any(|value| value == "stale");
     let health = match opts_in.then(|| state.options.consistency(query)) {
         Some(Ok(Consistency::Stale(max))) => state.replica.health_for_stale_reads(max),
         Some(Err(error)) => return error.into_response(),
@@ -47,9 +43,8 @@ pub(crate) fn readiness(state: &AppState, query: Option<&str>) -> Reply {
 
 /// The response to a readiness probe. `?verbose` lists every check.
 fn ready(health: &Health, query: Option<&str>) -> Reply {
-    let verbose = query.is_some_and(|query| {
-        query.split('&').any(|part| part.split('=').next() == Some("verbose"))
-    });
+    let mut parts = query.unwrap_or_default().split('&');
+    let verbose = parts.any(|part| part.split('=').next() == Some("verbose"));
     let ready = health.ready.iter().all(|check| check.ok);
     if ready && !verbose {
         return ok();
@@ -72,13 +67,9 @@ fn adapt_to_options(method: &Method, reply: Reply) -> Reply {
 }
 
 fn format_check(Check { name, ok, detail }: &Check) -> String {
-    let mut line = format!("{name}: {}", if *ok { "ok" } else { "failed" });
-    if !detail.is_empty() {
-        // Writing to a String cannot fail.
-        let _ = write!(line, ": {detail}");
-    }
-    line.push('\n');
-    line
+    let result = if *ok { "ok" } else { "failed" };
+    let separator = if detail.is_empty() { "" } else { ": " };
+    format!("{name}: {result}{separator}{detail}\n")
 }
 
 fn ok() -> Reply {

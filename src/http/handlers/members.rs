@@ -5,19 +5,17 @@ use http::StatusCode;
 
 use crate::http::request::parameters::Parameters;
 use crate::http::request::selection;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::raft::MemberChange;
-
-type Response = Result<Reply, ApiError>;
 
 /// Adds the replica at `?address=` as a learner.
 pub(crate) async fn add(
     State(state): SharedState,
     query: Parameters,
     ctx: RequestContext,
-) -> Response {
+) -> ApiResult<Reply> {
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
     submit(&state, &ctx, address.map(|address| MemberChange::Add { address })).await
@@ -27,7 +25,7 @@ pub(crate) async fn remove(
     State(state): SharedState,
     query: Parameters,
     ctx: RequestContext,
-) -> Response {
+) -> ApiResult<Reply> {
     submit(&state, &ctx, member(&state, &query).map(MemberChange::Remove)).await
 }
 
@@ -36,7 +34,7 @@ pub(crate) async fn promote(
     State(state): SharedState,
     query: Parameters,
     ctx: RequestContext,
-) -> Response {
+) -> ApiResult<Reply> {
     submit(&state, &ctx, member(&state, &query).map(MemberChange::Promote)).await
 }
 
@@ -45,18 +43,21 @@ pub(crate) async fn transfer(
     State(state): SharedState,
     query: Parameters,
     ctx: RequestContext,
-) -> Response {
+) -> ApiResult<Reply> {
     let target = query.text("member").map(|_| member(&state, &query)).transpose();
     submit(&state, &ctx, target.map(MemberChange::TransferLeader)).await
 }
 
 /// Ends the downgrade window.
-pub(crate) async fn finish_upgrade(State(state): SharedState, ctx: RequestContext) -> Response {
+pub(crate) async fn finish_upgrade(
+    State(state): SharedState,
+    ctx: RequestContext,
+) -> ApiResult<Reply> {
     submit(&state, &ctx, Ok(MemberChange::FinishUpgrade)).await
 }
 
 /// Lifts the split-brain fence of this replica.
-pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> Response {
+pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     submit(&state, &ctx, Ok(MemberChange::Unfence)).await
 }
 
@@ -64,36 +65,27 @@ pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> R
 async fn submit(
     state: &AppState,
     ctx: &RequestContext,
-    change: Result<MemberChange, ApiError>,
-) -> Response {
+    change: ApiResult<MemberChange>,
+) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
-    state
-        .replica
-        .change_members(change?, state.write_deadline(ctx))
-        .await
-        .map_err(ApiError::Membership)?;
+    let changed = state.replica.change_members(change?, state.write_deadline(ctx)).await;
+    changed.map_err(ApiError::Membership)?;
     Ok(reply::text_line(StatusCode::OK, "done"))
 }
 
 /// The node id of the member that `?member=` names.
-fn member(state: &AppState, query: &Parameters) -> Result<u64, ApiError> {
-    let wanted = query.text("member").unwrap_or_default();
+fn member(state: &AppState, query: &Parameters) -> ApiResult<u64> {
+    let name = query.text("member").unwrap_or_default();
     let members = state.replica.status().members;
-    let matching: Vec<_> = members
-        .iter()
-        .filter(|member| member.name == wanted || format!("{:016x}", member.id) == wanted)
-        .collect();
-    match matching.as_slice() {
-        [one] => Ok(one.id),
-        [] => {
+    let mut matching =
+        members.iter().filter(|m| m.name == name || format!("{:016x}", m.id) == name);
+    let why = match (matching.next(), matching.next()) {
+        (Some(member), None) => return Ok(member.id),
+        (Some(_), Some(_)) => "several members have this name; use an id".to_owned(),
+        (None, _) => {
             let names: Vec<_> = members.iter().map(|member| member.name.as_str()).collect();
-            Err(ApiError::Query(format!(
-                "member={wanted}: no member has this name or id; there are: {}",
-                names.join(", ")
-            )))
+            format!("no member has this name or id; there are: {}", names.join(", "))
         }
-        _ => Err(ApiError::Query(format!(
-            "member={wanted}: several members have this name; use an id"
-        ))),
-    }
+    };
+    Err(ApiError::Query(format!("member={name}: {why}")))
 }

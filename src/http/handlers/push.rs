@@ -16,9 +16,9 @@ use crate::http::budget::Lease;
 use crate::http::request::body::{Decoded, Encoded};
 use crate::http::request::cost::{label_bytes, parsed_bytes};
 use crate::http::request::import::{IMPORT, ImportMode};
-use crate::http::request::path::PathLabels;
+use crate::http::request::path::{NotUtf8, PathLabels};
 use crate::http::request::{request_id, schedule, warnings};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::Reply;
 use crate::http::routing::GroupPath;
 use crate::http::spans;
@@ -36,7 +36,7 @@ pub(crate) async fn push(
     State(state): SharedState,
     route: GroupPath,
     mut ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     let options = &state.options;
     let labels = PathLabels::parse(&route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
@@ -113,7 +113,7 @@ impl PendingPush {
         state: &AppState,
         mut encoded: Encoded,
         deadline: Instant,
-    ) -> Result<Prepared, ApiError> {
+    ) -> ApiResult<Prepared> {
         let mut bytes = encoded.expected_bytes();
         loop {
             let permit = state.parsers.acquire(bytes, deadline).await?;
@@ -126,30 +126,27 @@ impl PendingPush {
                     ControlFlow::Continue(encoded) => ControlFlow::Continue((self, encoded)),
                 })
             };
-            match offload(heavy, move || spans::end_step(Span::child_of_current("parse"), work()))
-                .await??
-            {
+            let traced = move || spans::end_step(Span::child_of_current("parse"), work());
+            match offload(heavy, traced).await?? {
                 ControlFlow::Break(prepared) => return Ok(prepared),
-                ControlFlow::Continue(longer) => (self, encoded) = longer,
+                ControlFlow::Continue(larger) => (self, encoded) = larger,
             }
             bytes = bytes_max.saturating_add(1);
         }
     }
 
-    fn into_change(self, Decoded { bytes, mut lease }: Decoded) -> Result<Prepared, ApiError> {
+    fn into_change(self, Decoded { bytes, mut lease }: Decoded) -> ApiResult<Prepared> {
         let (len, budget) = (bytes.len(), self.limits.inflight_bytes);
         let mut reserve =
             |more| lease.grow_leaving_reserve(len.saturating_add(more), budget).is_ok();
-        let understood = parse_lenient(self.format, &bytes, &self.rules, &mut reserve);
-        let ParsedBody { families, clean, warning } = understood.map_err(|error| match error {
+        let parsed = parse_lenient(self.format, &bytes, &self.rules, &mut reserve);
+        let ParsedBody { families, clean, warning } = parsed.map_err(|error| match error {
             ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
             ParseError::Syntax(text) => ApiError::Parse(text),
         })?;
-        let key = self
-            .labels
-            .into_key()
-            .map_err(|fault| ApiError::Rejected(fault.reason(first_family_name(&families))))?;
+        let rejected = |error: NotUtf8| ApiError::Rejected(error.reason(first_family(&families)));
+        let key = self.labels.into_key().map_err(rejected)?;
         spans::record_group(&key);
         let series: usize = families.iter().map(|family| family.metric.len()).sum();
         Span::current().set_number(trace::key::SERIES, series).set_number(trace::key::BYTES, len);
@@ -187,7 +184,7 @@ impl PendingPush {
 }
 
 /// Rejects a change that is too large to replicate: in the leader's log, it would never commit.
-fn check_entry_size(change: &Change) -> Result<(), ApiError> {
+fn check_entry_size(change: &Change) -> ApiResult<()> {
     let bytes = change.encoded_len();
     if bytes <= ENTRY_BYTES_MAX {
         return Ok(());
@@ -198,7 +195,7 @@ fn check_entry_size(change: &Change) -> Result<(), ApiError> {
 }
 
 /// The family that an error about the grouping key names. Every push has `push_time_seconds`.
-fn first_family_name(families: &[MetricFamily]) -> &str {
+fn first_family(families: &[MetricFamily]) -> &str {
     families.first().map_or("push_time_seconds", |family| family.name())
 }
 

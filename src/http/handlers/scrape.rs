@@ -6,9 +6,9 @@ use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
 use super::usage::gauges;
-use crate::group::{Exposition, GroupStore, RenderOptions, View};
+use crate::group::{GroupStore, RenderOptions, View};
 use crate::http::request::accept::AcceptedFormat;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::spans;
 use crate::http::state::{
@@ -17,22 +17,8 @@ use crate::http::state::{
 use crate::pb::client::{LabelPair, MetricFamily};
 use crate::telemetry::trace::{Span, key};
 
-/// Wraps a rendered exposition in a response with its content type and encoding.
-fn reply(accepted: AcceptedFormat, exposition: Exposition) -> Reply {
-    let mut reply = reply::with_frames(StatusCode::OK, None, exposition.frames);
-    let headers = reply.headers_mut();
-    reply::set_text(headers, CONTENT_TYPE, &accepted.format.content_type());
-    if accepted.gzip {
-        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    }
-    reply
-}
-
 /// Handles a scrape of all groups.
-pub(crate) async fn scrape(
-    State(state): SharedState,
-    ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     let started = Instant::now();
     let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
     let reading = state.read(&ctx).await?;
@@ -51,10 +37,8 @@ pub(crate) async fn scrape(
     let cache = state.scrape_history.record_scrape(accepted.is_protobuf(), accepted.gzip, started);
     let render = Span::child_of_current("render");
     render.set_number(key::SERIES, reading.view.series_count());
-    let reply = spans::end_step(
-        render,
-        render_response(&state, accepted, reading.view, self_metrics, cache).await,
-    )?;
+    let rendered = render_response(&state, accepted, reading.view, self_metrics, cache).await;
+    let reply = spans::end_step(render, rendered)?;
     state.metrics.observe_scrape(started.elapsed());
     Ok(state.with_position(reply, position))
 }
@@ -72,7 +56,7 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
 pub(crate) async fn self_metrics(
     State(state): SharedState,
     headers: HeaderMap,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     let self_metrics = state.metrics.gather(&gauges(&state).await?);
     let no_groups = GroupStore::new([0; 16]).view();
     render_response(&state, AcceptedFormat::from_headers(&headers), no_groups, self_metrics, false)
@@ -82,25 +66,24 @@ pub(crate) async fn self_metrics(
 /// Renders `view` and `self_metrics`. With `cache`, the rendered bytes are kept for later scrapes.
 async fn render_response(
     state: &AppState,
-    accepted: AcceptedFormat,
+    AcceptedFormat { format, gzip }: AcceptedFormat,
     view: View,
     self_metrics: Vec<MetricFamily>,
     cache: bool,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     let heavy = view.series_count() > HEAVY_SERIES;
-    let AcceptedFormat { format, gzip } = accepted;
     let mut lease = state.response_lease();
     let render = move || {
         let reserve = &mut |bytes| lease.grow_to(bytes).is_ok();
-        let exposition = view.exposition_within(
-            &self_metrics,
-            format,
-            RenderOptions { gzip, keep: cache },
-            reserve,
-        )?;
-        Some((exposition, lease))
+        let options = RenderOptions { gzip, keep: cache };
+        Some((view.exposition_within(&self_metrics, format, options, reserve)?, lease))
     };
     let rendered = offload(heavy, render).await?;
     let (exposition, lease) = rendered.ok_or(ApiError::OutOfResponseMemory)?;
-    Ok(reply::hold(reply(accepted, exposition), lease))
+    let mut reply = reply::with_frames(StatusCode::OK, None, exposition.frames);
+    reply::set_text(reply.headers_mut(), CONTENT_TYPE, &format.content_type());
+    if gzip {
+        reply.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    Ok(reply::hold(reply, lease))
 }

@@ -1,6 +1,6 @@
 //! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
 
-use http::header::ALLOW;
+use http::header::{ALLOW, LOCATION};
 use http::{Method, StatusCode};
 
 use crate::http::request::warnings;
@@ -10,9 +10,9 @@ use crate::http::state::{AppState, RequestContext};
 
 pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
-    let with_allow = |mut reply: Reply, allow: &str| {
-        if !allow.is_empty() {
-            reply::set_text(reply.headers_mut(), ALLOW, allow);
+    let with_header = |mut reply: Reply, name, value: &str| {
+        if !value.is_empty() {
+            reply::set_text(reply.headers_mut(), name, value);
         }
         reply
     };
@@ -24,14 +24,14 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
             state.metrics.observe_redirected_change();
             let (err, logged_source) = (warnings::redirected_change(uri.path()), ctx.exchange.peer);
             tracing::warn!(%method, %logged_source, err, "redirected a push or delete");
-            reply::redirect_change(status, &location, &err)
+            with_header(reply::text_line(status, &err), LOCATION, &location)
         }
         Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
-        Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),
-        Some(Miss::MethodNotAllowed(allow)) => with_allow(
-            reply::text_line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"),
-            &allow,
-        ),
+        Some(Miss::Options(allow)) => with_header(reply::empty(StatusCode::OK), ALLOW, &allow),
+        Some(Miss::MethodNotAllowed(allow)) => {
+            let reply = reply::text_line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+            with_header(reply, ALLOW, &allow)
+        }
         Some(Miss::BadRequest) => reply::text_and_close(StatusCode::BAD_REQUEST, "400 Bad Request"),
         Some(Miss::NotFound) | None => reply::not_found(),
     }

@@ -7,7 +7,7 @@ use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, Totals, Usage};
 use crate::group::JobUsage;
 use crate::http::request::parameters::Parameters;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 use crate::http::response::ranking::ranked;
 use crate::http::response::reply::Reply;
 use crate::http::state::{
@@ -32,19 +32,19 @@ pub(super) const JOB_ORDERS: &[(&str, SortKey)] = &[
 
 /// Lists one page of jobs (`?sort=`, `?from=`, `?limit=`), or a single `?job=`.
 pub(crate) async fn usage(
-    State(edge): SharedState,
+    State(state): SharedState,
     parameters: Parameters,
-    call: RequestContext,
-) -> Result<Reply, ApiError> {
+    ctx: RequestContext,
+) -> ApiResult<Reply> {
     let (_, sort_key) = parameters.choice("sort", JOB_ORDERS)?;
     let from = parameters.number("from")?.unwrap_or(0);
     let limit = parameters.number("limit")?.unwrap_or(DEFAULT_LIMIT);
-    let reading = edge.read(&call).await?;
-    let (stamp, view) = (LogPosition::from_read(&reading), reading.view);
-    let lease = edge.response_lease();
+    let reading = state.read(&ctx).await?;
+    let (position, view) = (LogPosition::from_read(&reading), reading.view);
+    let lease = state.response_lease();
     let response = offload(view.job_count() > HEAVY_SERIES, move || {
-        let wanted = parameters.text("job");
-        let jobs = view.jobs().filter(|job| wanted.is_none_or(|wanted| wanted == job.job()));
+        let name = parameters.text("job");
+        let jobs = view.jobs().filter(|job| name.is_none_or(|name| name == job.job()));
         let jobs = ranked(jobs, |job| sort_key(job), false, (from, limit));
         let total = Totals {
             jobs: view.job_count(),
@@ -58,13 +58,13 @@ pub(crate) async fn usage(
         });
         leased_response(&Usage { total, jobs: LazyList(jobs) }, lease)
     });
-    Ok(edge.with_position(response.await??, stamp))
+    Ok(state.with_position(response.await??, position))
 }
 
 /// The replica's state gauges, including those of the largest jobs.
-pub(super) async fn gauges(edge: &AppState) -> Result<StateGauges, ApiError> {
-    let (mut gauges, view) = (edge.replica.gauges(), edge.replica.view());
-    let count = edge.options.limits.usage_jobs;
+pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
+    let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
+    let count = state.options.limits.usage_jobs;
     offload(view.job_count() > HEAVY_SERIES, move || {
         for job in ranked(view.jobs(), |job| job.bytes, false, (0, count)) {
             let (name, _) = job.job().split_at(job.job().floor_char_boundary(USAGE_NAME_BYTES_MAX));

@@ -68,8 +68,8 @@ pub(super) async fn admit(
 /// Turns an error into a JSON document, if the route uses those.
 fn format_error(route: &RouteContext, reply: Reply) -> Reply {
     let error = route.spec.json_errors.then(|| reply.extensions().get::<ApiError>()).flatten();
-    match error.map(ApiError::text) {
-        Some(text) => document::json_error(reply, &text),
+    match error.map(ApiError::to_string) {
+        Some(text) => document::json_error(reply, text),
         None => reply,
     }
 }

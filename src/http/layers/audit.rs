@@ -80,10 +80,9 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
         return Some(line);
     }
     line.add_detail("path", request.uri().path());
-    for (name, value) in selection::parameters(request.uri().query())
-        .unwrap_or_else(|_| Parameters::from_query(request.uri().query()))
-        .0
-    {
+    let query = request.uri().query();
+    let parameters = selection::parameters(query).unwrap_or_else(|_| Parameters::from_query(query));
+    for (name, value) in parameters.0 {
         if selection::MATCH.contains(&name.as_str()) {
             line.add_detail(selection::MATCH[0], &value);
         } else if PARAMETERS.contains(&name.as_str()) {
@@ -97,10 +96,8 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
 fn finish_line(line: &mut Line, reply: &Reply) {
     if let Some(error) = reply.extensions().get::<ApiError>() {
         let is_unknown = error.effect() == Effect::Unknown;
-        line.fail(
-            if is_unknown { AuditOutcome::Unknown } else { AuditOutcome::Refused },
-            &error.redacted_text(),
-        );
+        let outcome = if is_unknown { AuditOutcome::Unknown } else { AuditOutcome::Refused };
+        line.fail(outcome, &error.redacted_text());
     }
     let status = reply.status();
     line.status = Some(status.as_u16());

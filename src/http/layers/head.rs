@@ -20,27 +20,24 @@ pub(super) fn rejection(state: &AppState, head: &Request) -> Option<Reply> {
     if let Some(first) = codings.next()
         && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
     {
-        return Some(reply::text_and_close(
-            StatusCode::NOT_IMPLEMENTED,
-            "Unsupported transfer encoding",
-        ));
+        let text = "Unsupported transfer encoding";
+        return Some(reply::text_and_close(StatusCode::NOT_IMPLEMENTED, text));
     }
     // hyper parses a target without a leading slash as a host name.
     if head.uri().path().is_empty() {
-        return Some(bad_request("400 Bad Request"));
+        return Some(reply::text_and_close(StatusCode::BAD_REQUEST, "400 Bad Request"));
     }
     // HTTP/1.1 requires exactly one `Host` header.
     let mut hosts = head.headers().get_all(HOST).iter();
-    match (hosts.next(), hosts.next()) {
+    let text = match (hosts.next(), hosts.next()) {
         (None, _) if head.version() == Version::HTTP_11 => {
-            Some(bad_request("400 Bad Request: missing required Host header"))
+            "400 Bad Request: missing required Host header"
         }
-        (_, Some(_)) => Some(bad_request("400 Bad Request: too many Host headers")),
-        (Some(host), _) if !is_host(host.as_bytes()) => {
-            Some(bad_request("400 Bad Request: malformed Host header"))
-        }
-        _ => None,
-    }
+        (_, Some(_)) => "400 Bad Request: too many Host headers",
+        (Some(host), _) if !is_host(host.as_bytes()) => "400 Bad Request: malformed Host header",
+        _ => return None,
+    };
+    Some(reply::text_and_close(StatusCode::BAD_REQUEST, text))
 }
 
 /// Whether `host` has only characters valid in `host:port`, and brackets only around the address.
@@ -52,10 +49,6 @@ fn is_host(host: &[u8]) -> bool {
     let mut parts = rest.splitn(2, |byte| *byte == b']');
     parts.next().is_some_and(is_plain)
         && parts.next().is_some_and(|port| matches!(port, [] | [b':', ..]) && is_plain(port))
-}
-
-fn bad_request(text: &'static str) -> Reply {
-    reply::text_and_close(StatusCode::BAD_REQUEST, text)
 }
 
 /// The approximate size of the request line and headers on the wire.

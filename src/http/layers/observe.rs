@@ -5,12 +5,13 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use http::{Method, StatusCode};
+use tokio::time::Instant;
 
 use super::context::RouteContext;
 use super::head::head_bytes;
 use crate::api::error::ErrorHeader;
 use crate::group::shorten;
-use crate::http::exchange::{Exchange, SharedExchange};
+use crate::http::exchange::SharedExchange;
 use crate::http::listener::Peer;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
@@ -38,19 +39,15 @@ pub(super) async fn observe(
     } else if let Some(header) = ErrorHeader::for_status(reply.status()) {
         header.write(reply.headers_mut());
     }
-    count(&route, &exchange, &method, bytes, reply.status());
+    // As in the Pushgateway, only requests that reach their route count.
+    if let Some(start) = exchange.admission_start.get() {
+        count(&route, *start, &method, bytes, reply.status());
+    }
     spans::end_request(span.disarm(), reply)
 }
 
-/// Updates the request metrics. As in the Pushgateway, only requests that reach their route count.
-fn count(
-    route: &RouteContext,
-    exchange: &Exchange,
-    method: &Method,
-    bytes: u64,
-    status: StatusCode,
-) {
-    let Some(start) = exchange.admission_start.get() else { return };
+/// Updates the request metrics.
+fn count(route: &RouteContext, start: Instant, method: &Method, bytes: u64, status: StatusCode) {
     let (metrics, spec, method) = (&route.state.metrics, &route.spec, method.as_str());
     if let Some(label) = spec.handler_label {
         metrics.observe_request(label, method, status.as_u16());

@@ -25,7 +25,6 @@ impl AcceptedFormat {
 
 /// Joins the values of a repeated header into one comma-separated list.
 fn joined(headers: &HeaderMap, name: HeaderName) -> String {
-    let values: Vec<&str> =
-        headers.get_all(name).iter().filter_map(|value| value.to_str().ok()).collect();
-    values.join(", ")
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.collect::<Vec<_>>().join(", ")
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName};
 
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::url;
 use crate::raft::Consistency;
 
@@ -29,22 +29,19 @@ pub(crate) fn from_query(
     query: Option<&str>,
     mut stale: bool,
     mut max: Duration,
-) -> Result<Consistency, ApiError> {
+) -> ApiResult<Consistency> {
     for (name, value) in url::query_pairs(query.unwrap_or_default()) {
         match (name.as_str(), value.as_str()) {
             ("consistency", "linearizable") => stale = false,
             ("consistency", "stale") => stale = true,
             ("consistency", other) => {
-                return Err(ApiError::Query(format!(
-                    "consistency={other}: expected linearizable or stale"
-                )));
+                let text = format!("consistency={other}: expected linearizable or stale");
+                return Err(ApiError::Query(text));
             }
             ("max_staleness", text) => {
-                max = parse_age(text).ok_or_else(|| {
-                    ApiError::Query(format!(
-                        "max_staleness={text}: expected a time of at most 24h, such as 500ms, 5s or 2m"
-                    ))
-                })?;
+                let why = "expected a time of at most 24h, such as 500ms, 5s or 2m";
+                let invalid = || ApiError::Query(format!("max_staleness={text}: {why}"));
+                max = parse_age(text).ok_or_else(invalid)?;
             }
             _ => {}
         }

@@ -4,7 +4,7 @@ use http::HeaderMap;
 use http::header::HeaderName;
 
 use crate::group::{Change, Import, PushMode};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 
 /// The response echoes this header, so a client can detect an older version that ignores it.
 pub(crate) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
@@ -18,10 +18,7 @@ pub(crate) enum ImportMode {
 
 impl ImportMode {
     /// Parses the import header. Returns `None` for an ordinary push.
-    pub(crate) fn from_headers(
-        headers: &HeaderMap,
-        mode: PushMode,
-    ) -> Result<Option<ImportMode>, ApiError> {
+    pub(crate) fn from_headers(headers: &HeaderMap, mode: PushMode) -> ApiResult<Option<Self>> {
         let mut values = headers.get_all(IMPORT).into_iter().map(http::HeaderValue::as_bytes);
         match (values.next(), values.next(), mode) {
             (None, ..) => Ok(None),
@@ -35,7 +32,7 @@ impl ImportMode {
     }
 
     /// Converts a push into an import. An invalid one is rejected without marking its group as failed.
-    pub(crate) fn import(self, push: Change) -> Result<Change, ApiError> {
+    pub(crate) fn import(self, push: Change) -> ApiResult<Change> {
         let (schedule, replace) =
             (push.schedule().copied().unwrap_or_default(), self == ImportMode::Replace);
         match push {

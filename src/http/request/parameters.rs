@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::url::query_pairs;
 
 /// Extractor for the decoded query parameters, in their order.
@@ -37,7 +37,7 @@ impl Parameters {
     }
 
     /// The value of `name`; an error if it is repeated.
-    pub(crate) fn single<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>, ApiError> {
+    pub(crate) fn single<'a>(&'a self, name: &'a str) -> ApiResult<Option<&'a str>> {
         let mut all = self.all(name);
         let first = all.next();
         all.next()
@@ -45,7 +45,7 @@ impl Parameters {
     }
 
     /// A boolean parameter: false if absent, true if given without a value.
-    pub(crate) fn flag(&self, name: &str) -> Result<bool, ApiError> {
+    pub(crate) fn flag(&self, name: &str) -> ApiResult<bool> {
         match self.single(name)?.map(str::to_ascii_lowercase).as_deref() {
             None | Some("false" | "0") => Ok(false),
             Some("true" | "1" | "") => Ok(true),
@@ -54,15 +54,15 @@ impl Parameters {
     }
 
     /// Rejects any parameter that is not in `known`; for routes where a typo would do harm.
-    pub(crate) fn reject_unknown(&self, known: &[&str]) -> Result<(), ApiError> {
+    pub(crate) fn reject_unknown(&self, known: &[&str]) -> ApiResult<()> {
         let unknown = self.0.iter().find(|(name, _)| !known.contains(&name.as_str()));
         let Some((name, _)) = unknown else { return Ok(()) };
         Err(ApiError::Query(format!("unknown parameter {name:?}; supported: {}", known.join(", "))))
     }
 
-    pub(crate) fn number(&self, name: &str) -> Result<Option<usize>, ApiError> {
-        let wrong = |_| ApiError::Query(format!("{name} must be a non-negative integer"));
-        self.text(name).map(|text| text.parse().map_err(wrong)).transpose()
+    pub(crate) fn number(&self, name: &str) -> ApiResult<Option<usize>> {
+        let invalid = |_| ApiError::Query(format!("{name} must be a non-negative integer"));
+        self.text(name).map(|text| text.parse().map_err(invalid)).transpose()
     }
 
     /// The entry of `choices` that the parameter names; the first entry if it is absent.
@@ -70,9 +70,9 @@ impl Parameters {
         &self,
         name: &str,
         choices: &[(&'static str, T)],
-    ) -> Result<(&'static str, T), ApiError> {
-        let wanted = self.text(name);
-        let found = choices.iter().find(|(word, _)| wanted.is_none_or(|wanted| wanted == *word));
+    ) -> ApiResult<(&'static str, T)> {
+        let value = self.text(name);
+        let found = choices.iter().find(|(word, _)| value.is_none_or(|value| value == *word));
         found.copied().ok_or_else(|| {
             let words: Vec<_> = choices.iter().map(|(word, _)| *word).collect();
             ApiError::Query(format!("{name} must be one of {}", words.join(", ")))

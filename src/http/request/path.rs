@@ -6,7 +6,7 @@ use super::gobase64::{self, Corrupt};
 use crate::exposition::goquote::quote;
 use crate::exposition::name;
 use crate::group::GroupingKey;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::GroupPath;
 use crate::limits::Limits;
 
@@ -42,7 +42,7 @@ impl NotUtf8 {
 
 impl PathLabels {
     /// Parses job and labels. Reports the leftmost error, except that an empty job is checked last.
-    pub(crate) fn parse(route: &GroupPath, utf8_names: bool) -> Result<PathLabels, ApiError> {
+    pub(crate) fn parse(route: &GroupPath, utf8_names: bool) -> ApiResult<PathLabels> {
         let job = decoded_job(route)?;
         let mut labels = BTreeMap::new();
         for (name, value) in pairs(&route.labels)? {
@@ -57,7 +57,7 @@ impl PathLabels {
     }
 
     /// Checks the number of labels, and the length of their names and values.
-    pub(crate) fn check_limits(&self, limits: &Limits) -> Result<(), ApiError> {
+    pub(crate) fn check_limits(&self, limits: &Limits) -> ApiResult<()> {
         let labels_max = limits.labels_per_series;
         if self.0.len() > labels_max {
             return Err(ApiError::Labels(format!(
@@ -96,7 +96,7 @@ fn too_long(what: &str, bytes: usize, bytes_max: usize, flag: &str) -> ApiError 
 }
 
 /// Decodes only the job, without validating the rest of the path.
-pub(crate) fn decoded_job(route: &GroupPath) -> Result<Vec<u8>, ApiError> {
+pub(crate) fn decoded_job(route: &GroupPath) -> ApiResult<Vec<u8>> {
     if !route.job_base64 {
         return Ok(route.job.clone());
     }
@@ -112,7 +112,7 @@ pub(crate) fn decoded_job(route: &GroupPath) -> Result<Vec<u8>, ApiError> {
 type Pair<'a> = (&'a [u8], &'a [u8]);
 
 /// Splits the labels into names and values, in path order.
-fn pairs(labels: &[u8]) -> Result<Vec<Pair<'_>>, ApiError> {
+fn pairs(labels: &[u8]) -> ApiResult<Vec<Pair<'_>>> {
     let Some(text) = labels.strip_prefix(b"/").filter(|text| !text.is_empty()) else {
         return Ok(Vec::new());
     };
@@ -146,11 +146,7 @@ fn odd_components_hint(pairs: &[Pair<'_>], rest: &[u8]) -> String {
     )
 }
 
-fn decoded_label(
-    raw_name: &[u8],
-    value: &[u8],
-    utf8_names: bool,
-) -> Result<(String, Vec<u8>), ApiError> {
+fn decoded_label(raw_name: &[u8], value: &[u8], utf8_names: bool) -> ApiResult<(String, Vec<u8>)> {
     let stripped = raw_name.strip_suffix(BASE64_SUFFIX);
     let escaped_name = stripped.unwrap_or(raw_name);
     let Some(name) = label_name(escaped_name, utf8_names) else {
@@ -189,7 +185,7 @@ mod tests {
     fn parsed(path: &str, utf8_names: bool) -> Result<PathLabels, String> {
         let route = GroupPath::split("", path).unwrap();
         PathLabels::parse(&route, utf8_names)
-            .map_err(|error| error.text().split("\ncause: ").take(1).collect())
+            .map_err(|error| error.to_string().split("\ncause: ").take(1).collect())
     }
 
     type Expected<'a> = Result<&'a [(&'a str, &'a str)], &'a str>;
@@ -339,7 +335,7 @@ mod tests {
             ),
         ] {
             let checked = parsed(path, false).unwrap().check_limits(&limits);
-            assert_eq!(checked.map_err(|error| error.text()), expected.map_err(str::to_owned));
+            assert_eq!(checked.map_err(|error| error.to_string()), expected.map_err(str::to_owned));
         }
     }
 

@@ -13,44 +13,36 @@ use crate::telemetry::audit;
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The id of a push or delete. Equal only for the same principal, idempotency key, method and group.
-pub(crate) fn for_group_change(
-    request: &Parts,
-    principal: &Principal,
-    route: &GroupPath,
-) -> RequestId {
-    let base64: &[u8] = if route.job_base64 { b"base64" } else { b"" };
-    assign_id(request, principal, &[base64, &route.job, &route.labels])
+pub(crate) fn for_group_change(head: &Parts, principal: &Principal, path: &GroupPath) -> RequestId {
+    let base64: &[u8] = if path.job_base64 { b"base64" } else { b"" };
+    assign_id(head, principal, &[base64, &path.job, &path.labels])
 }
 
-pub(crate) fn for_wipe(request: &Parts, principal: &Principal) -> RequestId {
+pub(crate) fn for_wipe(head: &Parts, principal: &Principal) -> RequestId {
     // Cannot collide with a group change, whose first part is "base64" or empty.
-    assign_id(request, principal, &[b"wipe"])
+    assign_id(head, principal, &[b"wipe"])
 }
 
-pub(crate) fn for_selection(request: &Parts, principal: &Principal) -> RequestId {
-    assign_id(
-        request,
-        principal,
-        &[b"selection", request.uri.query().unwrap_or_default().as_bytes()],
-    )
+pub(crate) fn for_selection(head: &Parts, principal: &Principal) -> RequestId {
+    assign_id(head, principal, &[b"selection", head.uri.query().unwrap_or_default().as_bytes()])
 }
 
 /// Computes the id of a change that is about to be proposed, and adds it to the audit line.
-fn assign_id(request: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
-    let id = compute_id(request, principal, target);
+fn assign_id(head: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
+    let id = compute_id(head, principal, target);
     audit::update_current(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
     id
 }
 
 /// Hashes principal, method, `target` and idempotency key. Without a key, the id is random.
-fn compute_id(request: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
-    let key = request.headers.get(IDEMPOTENCY_KEY).map(http::HeaderValue::as_bytes);
+fn compute_id(head: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
+    let key = head.headers.get(IDEMPOTENCY_KEY).map(http::HeaderValue::as_bytes);
     let Some(key) = key.filter(|key| !key.is_empty()) else {
         return RequestId(rand::random());
     };
     // Every replica must compute the same id, so the hash is not keyed.
     let mut hasher = SipHasher13::new();
-    let method = request.method.as_str().as_bytes();
+    let method = head.method.as_str().as_bytes();
     // An anonymous principal is not hashed, because the retry may reach an older version.
     if *principal != Principal::Anonymous {
         hasher.write_usize(usize::MAX);

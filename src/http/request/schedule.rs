@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
 use crate::http::job_pattern::JobPattern;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 use crate::time::period;
@@ -18,19 +18,19 @@ pub(crate) const TTL: &str = "X-Pushgateway-TTL";
 pub(crate) const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
 
 /// Parses the TTL and expect-every headers of a push.
-pub(crate) fn from_headers(headers: &HeaderMap) -> Result<Schedule, ApiError> {
+pub(crate) fn from_headers(headers: &HeaderMap) -> ApiResult<Schedule> {
     let (ttl, expect_every) = (period_header(headers, TTL)?, period_header(headers, EXPECT_EVERY)?);
     Ok(Schedule { ttl, expect_every, ttl_by_rule: Duration::ZERO })
 }
 
-fn period_header(headers: &HeaderMap, name: &str) -> Result<Option<Duration>, ApiError> {
-    let wrong = |why: String| ApiError::Query(format!("the header {name} {why}"));
+fn period_header(headers: &HeaderMap, name: &str) -> ApiResult<Option<Duration>> {
+    let invalid = |why: String| ApiError::Query(format!("the header {name} {why}"));
     let mut values = headers.get_all(name).into_iter();
     let Some(first) = values.next() else { return Ok(None) };
     if values.any(|other| other != first) {
-        return Err(wrong("is given more than once, with different values".to_owned()));
+        return Err(invalid("is given more than once, with different values".to_owned()));
     }
-    period::parse_or_never(first.to_str().unwrap_or_default()).map(Some).map_err(wrong)
+    period::parse_or_never(first.to_str().unwrap_or_default()).map(Some).map_err(invalid)
 }
 
 /// The TTL for pushes without a TTL header: `--ttl.config.file`, or else `--ttl.default`.
@@ -66,9 +66,7 @@ impl TtlRules {
         file: Option<&Path>,
         metrics: &Metrics,
     ) -> Result<TtlRules, String> {
-        let Some(path) = file.map(Path::to_owned) else {
-            return Ok(TtlRules { default, file: None });
-        };
+        let Some(path) = file.map(Path::to_owned) else { return Ok(Self { default, file: None }) };
         let file = Reloaded::open("ttl", move |sources| sources.yaml(&path))?;
         file.watch(metrics);
         Ok(TtlRules { default, file: Some(file) })

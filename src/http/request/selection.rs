@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::parameters::Parameters;
 use super::schedule::TtlRules;
 use crate::group::{BatchFormat, Deletion, Group, Selection, Selector, View};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::time::clock::UnixNanos;
 use crate::time::period;
@@ -50,17 +50,15 @@ pub(crate) struct MatchedGroups<'a> {
 }
 
 /// Parses a query with selectors. `+` is a space in a form-encoded value, and literal in a typed one.
-pub(crate) fn parameters(query: Option<&str>) -> Result<Parameters, ApiError> {
+pub(crate) fn parameters(query: Option<&str>) -> ApiResult<Parameters> {
     let escape_plus = |pair: &str| match pair.split_once('=') {
         Some((_, value)) if value.contains(ALWAYS_ESCAPED) => Ok(pair.replace('+', "%2B")),
         // Ambiguous: some encoders leave `!~` as it is, and some clients escape only the quotes.
         Some((_, value))
             if value.contains('+') && value.contains("!~") && !value.contains("%3D") =>
         {
-            Err(ApiError::Query(
-                "a + in this selector is ambiguous: write %20 for a space or %2B for a plus"
-                    .to_owned(),
-            ))
+            let text = "a + in this selector is ambiguous: write %20 for a space or %2B for a plus";
+            Err(ApiError::Query(text.to_owned()))
         }
         _ => Ok(pair.to_owned()),
     };
@@ -70,20 +68,19 @@ pub(crate) fn parameters(query: Option<&str>) -> Result<Parameters, ApiError> {
 }
 
 /// Rejects `dry_run` on routes that do not support it, so that a dry run never changes anything.
-pub(crate) fn reject_dry_run(query: Option<&str>) -> Result<(), ApiError> {
+pub(crate) fn reject_dry_run(query: Option<&str>) -> ApiResult<()> {
     let is_false = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
     if Parameters::from_query(query).all(DRY_RUN).all(is_false) {
         return Ok(());
     }
-    Err(ApiError::Query(format!(
-        "only DELETE /api/v1/groups supports {DRY_RUN}; nothing was changed"
-    )))
+    let text = format!("only DELETE /api/v1/groups supports {DRY_RUN}; nothing was changed");
+    Err(ApiError::Query(text))
 }
 
 impl GroupQuery {
     /// Parses the parameters; compiling regexes can be slow. An empty value is an error, since ignoring
     /// it would select more groups.
-    pub(crate) fn from_parameters(parameters: &Parameters) -> Result<GroupQuery, ApiError> {
+    pub(crate) fn from_parameters(parameters: &Parameters) -> ApiResult<GroupQuery> {
         let texts: Vec<_> = MATCH.iter().flat_map(|name| parameters.all(name)).collect();
         let older_than = parameters.single(OLDER_THAN)?.map(period::parse).transpose();
         Ok(GroupQuery {
@@ -94,7 +91,7 @@ impl GroupQuery {
     }
 
     /// Rejects a selection that could delete all groups by accident.
-    pub(crate) fn check_for_deletion(&self) -> Result<(), ApiError> {
+    pub(crate) fn check_for_deletion(&self) -> ApiResult<()> {
         let why = if self.selectors.iter().any(Selector::is_unconstrained) {
             "each selector needs a matcher that does not match the empty string"
         } else if self.selectors.is_empty() && self.older_than.is_none_or(|age| age.is_zero()) {
@@ -106,7 +103,7 @@ impl GroupQuery {
     }
 
     /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
-    pub(crate) fn find(self, scope: QueryScope<'_>) -> Result<MatchedGroups<'_>, ApiError> {
+    pub(crate) fn find(self, scope: QueryScope<'_>) -> ApiResult<MatchedGroups<'_>> {
         let QueryScope { view, now, rules, format } = scope;
         let before = self.older_than.map(|age| now.minus(age));
         let selection = Selection { selectors: self.selectors, before };
@@ -127,11 +124,8 @@ impl GroupQuery {
             groups = find(view, &deletion.selection)?;
         } else {
             deletion.keep_scheduled = true;
-            deletion.keep_jobs = jobs
-                .into_iter()
-                .filter(|job| rules.never_expires(job))
-                .map(str::to_owned)
-                .collect();
+            let permanent = jobs.into_iter().filter(|job| rules.never_expires(job));
+            deletion.keep_jobs = permanent.map(str::to_owned).collect();
         }
         let (kept, postponed) = (Some(matched.len() - groups.len()), unscheduled - groups.len());
         Ok(MatchedGroups { groups, kept, postponed, deletion })
@@ -143,12 +137,11 @@ pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
     group.is_scheduled() || rules.never_expires(group.key().job())
 }
 
-fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {
+fn find<'a>(view: &'a View, selection: &Selection) -> ApiResult<Vec<&'a Group>> {
     let start = Instant::now();
     let has_time = || start.elapsed() <= SELECTION_TIME_MAX;
-    let is_affordable = view
-        .groups()
-        .all(|group| selection.steps(group.key()) <= SELECTION_STEPS_MAX && has_time());
+    let is_cheap = |group: &Group| selection.steps(group.key()) <= SELECTION_STEPS_MAX;
+    let is_affordable = view.groups().all(|group| is_cheap(group) && has_time());
     is_affordable.then(|| selection.find(view.groups(), has_time)).flatten().ok_or_else(|| {
         let text = "finding these groups takes too long: match the job first, or simplify the \
                             regular expressions";

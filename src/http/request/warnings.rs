@@ -39,9 +39,7 @@ fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
     let mut name = "LABEL";
     while let (Some(label), Some(value)) = (parts.next(), parts.next()) {
         if needs_base64(&url::decode_path(value).unwrap_or_default()) {
-            name = Some(label)
-                .filter(|label| (1..=NAME_BYTES_MAX).contains(&label.len()))
-                .unwrap_or(name);
+            name = if (1..=NAME_BYTES_MAX).contains(&label.len()) { label } else { name };
             break;
         }
     }
@@ -52,10 +50,8 @@ fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
 /// lacks the `_total` suffix of its samples.
 pub(crate) fn openmetrics_body(body: &[u8], families: &[MetricFamily]) -> Option<String> {
     let untyped = families.iter().filter(|family| family.r#type() == MetricType::Untyped);
-    let names: BTreeSet<&[u8]> = untyped
-        .filter_map(|family| family.name().strip_suffix("_total"))
-        .map(str::as_bytes)
-        .collect();
+    let names = untyped.filter_map(|family| family.name().strip_suffix("_total"));
+    let names: BTreeSet<&[u8]> = names.map(str::as_bytes).collect();
     if names.is_empty() {
         return None;
     }

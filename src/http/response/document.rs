@@ -1,11 +1,11 @@
-//! The success and error envelopes of the JSON API.
+//! Success and error responses of the JSON API.
 
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 
-use super::gojson::JsonWriter;
 use super::reply::{self, JSON, Reply};
+use crate::api::{ErrorBody, json};
 
 /// A 200 response with this JSON document and CORS headers.
 pub(in crate::http) fn json_response(document: Vec<Bytes>) -> Reply {
@@ -15,24 +15,15 @@ pub(in crate::http) fn json_response(document: Vec<Bytes>) -> Reply {
 }
 
 /// Replaces the body of an error response with a JSON error. Keeps its status and headers.
-pub(in crate::http) fn json_error(mut response: Reply, text: &str) -> Reply {
-    let kind = match response.status() {
+pub(in crate::http) fn json_error(mut response: Reply, error: String) -> Reply {
+    let error_type = match response.status() {
         StatusCode::BAD_REQUEST => "bad_data",
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::CONFLICT => "unavailable",
         StatusCode::FORBIDDEN => "forbidden",
         _ => "internal",
     };
-    let mut json = JsonWriter::default();
-    json.strings([("status", "error"), ("errorType", kind), ("error", text)]);
-    *response.body_mut() = reply::body_from_frames(json.finish());
+    *response.body_mut() = reply::body_from_frames(json::error(error_type, ErrorBody { error }));
     response.headers_mut().insert(CONTENT_TYPE, JSON);
     reply::add_cors_headers(&mut response);
     response
-}
-
-/// Writes the success envelope up to the value of `data`.
-pub(in crate::http) fn begin_success(json: &mut JsonWriter) {
-    json.begin_object();
-    json.member_string("status", "success");
-    json.key("data");
 }

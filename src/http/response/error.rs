@@ -10,116 +10,131 @@ use crate::api::error::{Effect, ErrorCode, ErrorHeader};
 use crate::raft::{MembershipError, Unavailable};
 use crate::telemetry::{RejectReason, redact};
 
-/// Why a request failed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) type ApiResult<T> = Result<T, ApiError>;
+
+/// Why a request failed. Displays as the message for the client, without a trailing newline.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ApiError {
+    #[error("{0}")]
     Denied(Denial),
     /// The path does not name a group.
+    #[error("{0}")]
     GroupingKey(String),
     /// A query parameter or a quorumgate-specific header is invalid.
+    #[error("{0}")]
     Query(String),
     /// The body does not match its `Content-Encoding`.
+    #[error("{0}")]
     Encoding(String),
     /// The body ended early, or its transfer encoding is malformed.
+    #[error("unexpected EOF")]
     BodyBroken,
+    #[error("the body was sent too slowly (--limits.body-timeout)")]
     BodyTooSlow,
     /// A slow upload was aborted, because other requests were waiting for its concurrency slot.
+    #[error(
+        "the body was sent too slowly while other requests were waiting \
+         (--limits.concurrent-requests); try again"
+    )]
     BodyBlocksOthers,
     /// The body came in too many chunks for its length.
+    #[error("the body comes in too many tiny chunks; buffer it, or send whole lines")]
     BodyFragmented,
     /// The body is too large, before or after decompression.
+    #[error("{0}")]
     BodyTooLarge(String),
+    #[error("too much memory is in use for request bodies (--limits.inflight-bytes); try again")]
     OutOfBodyMemory,
     /// No parser became free before the request timeout.
+    #[error("timed out waiting for a free parser (--limits.request-timeout); try again")]
     ParsersBusy,
+    #[error("too much memory is in use for responses (--limits.answer-bytes); try again")]
     OutOfResponseMemory,
     /// The body is not valid in its exposition format.
+    #[error("{0}")]
     Parse(String),
+    #[error("{0}")]
     TooManySeries(String),
     /// A name, a value or the number of labels exceeds its limit.
+    #[error("{0}")]
     Labels(String),
     /// The push is inconsistent with itself or with stored metrics.
+    #[error("pushed metrics are invalid or inconsistent with existing metrics: {0}")]
     Rejected(String),
     /// An `if-absent` import found that the group exists.
+    #[error("not imported: the group exists")]
     GroupExists,
     /// The push would exceed a limit on the stored state.
+    #[error("{0}")]
     OverLimit(String),
     /// No concurrency slot became free in time. Holds the limit.
+    #[error("{0} requests are being served already (--limits.concurrent-requests); try again")]
     Overload(usize),
     /// The replica cannot serve the request now.
-    Unavailable(Unavailable),
+    #[error("{0}")]
+    Unavailable(#[from] Unavailable),
+    #[error("{0}")]
     Membership(MembershipError),
     /// The audit log is required and cannot be written.
+    #[error("the audit log cannot be written (--audit.required); {}", match .0 {
+        Effect::NotApplied => "nothing was changed",
+        _ => "the change was applied anyway",
+    })]
     Unaudited(Effect),
     /// A bug or an unexpected internal failure.
+    #[error("internal error: {0}")]
     Internal(String),
-}
-
-impl From<Unavailable> for ApiError {
-    fn from(unavailable: Unavailable) -> ApiError {
-        ApiError::Unavailable(unavailable)
-    }
 }
 
 impl ApiError {
     /// The status and code of the response, and the `reason` label that the error is counted with.
     fn classify(&self) -> (StatusCode, ErrorCode, Option<RejectReason>) {
-        use {ErrorCode as Code, StatusCode as Status};
+        use MembershipError::{Permanent, Retryable};
+        use {ErrorCode as Code, RejectReason as Reason, StatusCode as Status};
         let invalid = |code| (Status::BAD_REQUEST, code, None);
         let retry = |code, reason| (Status::SERVICE_UNAVAILABLE, code, Some(reason));
         let too_large = |code, reason| (Status::PAYLOAD_TOO_LARGE, code, Some(reason));
         let full = |code, reason| (Status::INSUFFICIENT_STORAGE, code, Some(reason));
+        let busy = retry(Code::OVERLOADED, Reason::Overload);
         match self {
-            ApiError::GroupingKey(_) => invalid(Code::INVALID_GROUPING_KEY),
-            ApiError::Query(_) => invalid(Code::INVALID_PARAMETER),
-            ApiError::Encoding(_) => invalid(Code::INVALID_ENCODING),
-            ApiError::BodyBroken | ApiError::BodyFragmented => invalid(Code::INVALID_BODY),
-            ApiError::Parse(_) => invalid(Code::PARSE_ERROR),
-            ApiError::Rejected(_) => invalid(Code::INCONSISTENT_METRICS),
-            ApiError::Labels(_) => {
-                (Status::BAD_REQUEST, Code::LABEL_LIMIT, Some(RejectReason::Labels))
+            Self::GroupingKey(_) => invalid(Code::INVALID_GROUPING_KEY),
+            Self::Query(_) => invalid(Code::INVALID_PARAMETER),
+            Self::Encoding(_) => invalid(Code::INVALID_ENCODING),
+            Self::BodyBroken | Self::BodyFragmented => invalid(Code::INVALID_BODY),
+            Self::Parse(_) => invalid(Code::PARSE_ERROR),
+            Self::Rejected(_) => invalid(Code::INCONSISTENT_METRICS),
+            Self::Labels(_) => (Status::BAD_REQUEST, Code::LABEL_LIMIT, Some(Reason::Labels)),
+            Self::GroupExists => (Status::PRECONDITION_FAILED, Code::GROUP_EXISTS, None),
+            Self::BodyTooSlow | Self::BodyBlocksOthers => {
+                (Status::REQUEST_TIMEOUT, Code::BODY_TIMEOUT, Some(Reason::BodyTooSlow))
             }
-            ApiError::GroupExists => (Status::PRECONDITION_FAILED, Code::GROUP_EXISTS, None),
-            ApiError::BodyTooSlow | ApiError::BodyBlocksOthers => {
-                (Status::REQUEST_TIMEOUT, Code::BODY_TIMEOUT, Some(RejectReason::BodyTooSlow))
-            }
-            ApiError::BodyTooLarge(_) => {
-                too_large(Code::BODY_TOO_LARGE, RejectReason::BodyTooLarge)
-            }
-            ApiError::TooManySeries(_) => too_large(Code::TOO_MANY_SERIES, RejectReason::Series),
-            ApiError::OverLimit(_) => full(Code::STATE_LIMIT, RejectReason::Full),
-            ApiError::OutOfBodyMemory
-            | ApiError::OutOfResponseMemory
-            | ApiError::Overload(_)
-            | ApiError::Denied(Denial::PasswordsBusy) => {
-                retry(Code::OVERLOADED, RejectReason::Overload)
-            }
-            ApiError::ParsersBusy => retry(Code::OVERLOADED, RejectReason::Parsing),
-            ApiError::Unaudited(_) => retry(Code::AUDIT_FAILED, RejectReason::StorageFailed),
-            ApiError::Denied(Denial::RateLimit) => {
-                (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None)
-            }
-            ApiError::Denied(Denial::Unauthorized(_)) => {
-                (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None)
-            }
-            ApiError::Denied(Denial::Forbidden(_) | Denial::CrossSite) => {
-                (Status::FORBIDDEN, Code::FORBIDDEN, None)
-            }
-            ApiError::Membership(MembershipError::Retryable(_)) => {
+            Self::BodyTooLarge(_) => too_large(Code::BODY_TOO_LARGE, Reason::BodyTooLarge),
+            Self::TooManySeries(_) => too_large(Code::TOO_MANY_SERIES, Reason::Series),
+            Self::OverLimit(_) => full(Code::STATE_LIMIT, Reason::Full),
+            Self::OutOfBodyMemory | Self::OutOfResponseMemory | Self::Overload(_) => busy,
+            Self::ParsersBusy => retry(Code::OVERLOADED, Reason::Parsing),
+            Self::Unaudited(_) => retry(Code::AUDIT_FAILED, Reason::StorageFailed),
+            Self::Denied(denial) => match denial {
+                Denial::PasswordsBusy => busy,
+                Denial::RateLimit => (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None),
+                Denial::Unauthorized(_) => (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None),
+                Denial::Forbidden(_) | Denial::CrossSite => {
+                    (Status::FORBIDDEN, Code::FORBIDDEN, None)
+                }
+            },
+            Self::Membership(Retryable(_)) => {
                 (Status::SERVICE_UNAVAILABLE, Code::MEMBERSHIP_UNAVAILABLE, None)
             }
-            ApiError::Membership(MembershipError::Permanent(_)) => {
-                (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None)
-            }
-            ApiError::Internal(_) => (Status::INTERNAL_SERVER_ERROR, Code::INTERNAL, None),
-            ApiError::Unavailable(unavailable) => match unavailable {
-                Unavailable::Timeout(_) => retry(Code::TIMEOUT, RejectReason::Timeout),
-                Unavailable::NoQuorum(_) => retry(Code::NO_QUORUM, RejectReason::NoQuorum),
-                Unavailable::Starting(_) => retry(Code::STARTING, RejectReason::NoQuorum),
-                Unavailable::TooStale { .. } => retry(Code::TOO_STALE, RejectReason::NoQuorum),
-                Unavailable::ShuttingDown => retry(Code::SHUTTING_DOWN, RejectReason::ShuttingDown),
-                Unavailable::Fatal(_) => retry(Code::REPLICA_FAILED, RejectReason::StorageFailed),
-                Unavailable::DiskFull { .. } => full(Code::DISK_FULL, RejectReason::DiskFull),
+            Self::Membership(Permanent(_)) => (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None),
+            Self::Internal(_) => (Status::INTERNAL_SERVER_ERROR, Code::INTERNAL, None),
+            Self::Unavailable(unavailable) => match unavailable {
+                Unavailable::Timeout(_) => retry(Code::TIMEOUT, Reason::Timeout),
+                Unavailable::NoQuorum(_) => retry(Code::NO_QUORUM, Reason::NoQuorum),
+                Unavailable::Starting(_) => retry(Code::STARTING, Reason::NoQuorum),
+                Unavailable::TooStale { .. } => retry(Code::TOO_STALE, Reason::NoQuorum),
+                Unavailable::ShuttingDown => retry(Code::SHUTTING_DOWN, Reason::ShuttingDown),
+                Unavailable::Fatal(_) => retry(Code::REPLICA_FAILED, Reason::StorageFailed),
+                Unavailable::DiskFull { .. } => full(Code::DISK_FULL, Reason::DiskFull),
                 Unavailable::NotUpgraded(_) => (Status::CONFLICT, Code::UPGRADE_PENDING, None),
             },
         }
@@ -145,68 +160,12 @@ impl ApiError {
         }
     }
 
-    /// The message for the client, without a trailing newline.
-    pub(crate) fn text(&self) -> String {
-        match self {
-            ApiError::GroupingKey(text)
-            | ApiError::Query(text)
-            | ApiError::Encoding(text)
-            | ApiError::BodyTooLarge(text)
-            | ApiError::Parse(text)
-            | ApiError::TooManySeries(text)
-            | ApiError::Labels(text)
-            | ApiError::OverLimit(text) => text.clone(),
-            ApiError::Denied(denial) => denial.to_string(),
-            ApiError::GroupExists => "not imported: the group exists".to_owned(),
-            ApiError::BodyBroken => "unexpected EOF".to_owned(),
-            ApiError::BodyTooSlow => {
-                "the body was sent too slowly (--limits.body-timeout)".to_owned()
-            }
-            ApiError::BodyBlocksOthers => {
-                "the body was sent too slowly while other requests were waiting \
-                                 (--limits.concurrent-requests); try again"
-                    .to_owned()
-            }
-            ApiError::BodyFragmented => {
-                "the body comes in too many tiny chunks; buffer it, or send whole lines".to_owned()
-            }
-            ApiError::OutOfBodyMemory => {
-                "too much memory is in use for request bodies (--limits.inflight-bytes); try again"
-                    .to_owned()
-            }
-            ApiError::ParsersBusy => {
-                "timed out waiting for a free parser (--limits.request-timeout); try again"
-                    .to_owned()
-            }
-            ApiError::OutOfResponseMemory => {
-                "too much memory is in use for responses (--limits.answer-bytes); try again"
-                    .to_owned()
-            }
-            ApiError::Rejected(reason) => format!(
-                "pushed metrics are invalid or inconsistent with existing metrics: {reason}"
-            ),
-            ApiError::Overload(max) => format!(
-                "{max} requests are being served already (--limits.concurrent-requests); try again"
-            ),
-            ApiError::Unavailable(unavailable) => unavailable.to_string(),
-            ApiError::Membership(refused) => refused.to_string(),
-            ApiError::Unaudited(effect) => {
-                let outcome = match effect {
-                    Effect::NotApplied => "nothing was changed",
-                    _ => "the change was applied anyway",
-                };
-                format!("the audit log cannot be written (--audit.required); {outcome}")
-            }
-            ApiError::Internal(text) => format!("internal error: {text}"),
-        }
-    }
-
     /// The message for logs and traces, with quoted values redacted.
     pub(crate) fn redacted_text(&self) -> String {
         match self {
             ApiError::Parse(text) => redact::without_quotes(text),
-            ApiError::Rejected(_) => redact::without_values(&self.text()),
-            _ => self.text(),
+            ApiError::Rejected(_) => redact::without_values(&self.to_string()),
+            _ => self.to_string(),
         }
     }
 }
@@ -215,7 +174,7 @@ impl ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Reply {
         let (status, code, reason) = self.classify();
-        let mut reply = reply::text_line(status, &self.text());
+        let mut reply = reply::text_line(status, &self.to_string());
         let headers = reply.headers_mut();
         let is_temporary = status == StatusCode::SERVICE_UNAVAILABLE && reason.is_some();
         if is_temporary || code == ErrorCode::DISK_FULL {

@@ -1,5 +1,5 @@
-//! Writes JSON exactly as Go's `encoding/json` does (`serde_json` escapes fewer characters), in
-//! chunks and without building a tree first.
+//! A streaming JSON writer for `/api/v1/metrics`, with the output of Go's `encoding/json`. It writes
+//! stored metrics directly; documents with a fixed shape use [`crate::api::json`].
 
 use bytes::Bytes;
 
@@ -86,8 +86,7 @@ impl JsonWriter {
         self.end_object();
     }
 
-    /// Memory that the document uses so far, in bytes.
-    pub(crate) fn bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.finished_bytes + self.current.capacity()
     }
 

@@ -38,15 +38,8 @@ fn write_summary(json: &mut JsonWriter, metric: MetricRef<'_>, summary: SummaryR
     json.quoted_integer(summary.count());
     write_labels(json, metric);
     json.key("quantiles");
-    let quantiles = summary.quantiles().take(API_BUCKETS_MAX);
-    let quantiles: BTreeMap<String, f64> =
-        quantiles.map(|(quantile, value)| (format_float(quantile), value)).collect();
-    json.begin_object();
-    for (quantile, value) in quantiles {
-        json.key(&quantile);
-        json.quoted_float(value);
-    }
-    json.end_object();
+    let quantiles = summary.quantiles().map(|(quantile, value)| (quantile, Count::Float(value)));
+    write_by_bound(json, quantiles);
     json.key("sum");
     json.quoted_float(summary.sum());
 }
@@ -55,20 +48,12 @@ fn write_histogram(json: &mut JsonWriter, metric: MetricRef<'_>, histogram: Hist
     json.key("buckets");
     if histogram.has_spans() {
         json.begin_array();
-        for bucket in native::buckets_of(metric, API_BUCKETS_MAX) {
+        for bucket in native::decode_buckets(metric, API_BUCKETS_MAX) {
             write_native_bucket(json, &bucket);
         }
         json.end_array();
     } else {
-        let buckets = histogram.buckets().take(API_BUCKETS_MAX);
-        let buckets: BTreeMap<String, Count> =
-            buckets.map(|(bound, count)| (format_float(bound), count)).collect();
-        json.begin_object();
-        for (bound, count) in buckets {
-            json.key(&bound);
-            write_count(json, count);
-        }
-        json.end_object();
+        write_by_bound(json, histogram.buckets());
     }
     json.key("count");
     write_count(json, histogram.count());
@@ -77,9 +62,20 @@ fn write_histogram(json: &mut JsonWriter, metric: MetricRef<'_>, histogram: Hist
     json.quoted_float(histogram.sum());
 }
 
+/// Writes quantiles or classic buckets as an object. Of several equal bounds, the last one wins.
+fn write_by_bound(json: &mut JsonWriter, entries: impl Iterator<Item = (f64, Count)>) {
+    let entries = entries.take(API_BUCKETS_MAX).map(|(bound, value)| (format_float(bound), value));
+    json.begin_object();
+    for (bound, value) in entries.collect::<BTreeMap<_, _>>() {
+        json.key(&bound);
+        write_count(json, value);
+    }
+    json.end_object();
+}
+
 fn write_native_bucket(json: &mut JsonWriter, bucket: &NativeBucket) {
     json.begin_array();
-    json.integer(bucket.boundaries.rule());
+    json.integer(bucket.boundaries as u64);
     json.quoted_float(bucket.lower);
     json.quoted_float(bucket.upper);
     write_count(json, bucket.count);

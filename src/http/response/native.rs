@@ -9,23 +9,12 @@ const SCHEMAS: std::ops::RangeInclusive<i32> = -4..=8;
 /// An encoded metric up to this size is always decoded completely.
 const DECODED_BYTES_MIN: usize = 64 << 10;
 
-/// Which of its bounds a bucket includes.
+/// Which of its bounds a bucket includes. The values are the boundary rules of the JSON API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Boundaries {
-    Upper,
-    Lower,
-    Both,
-}
-
-impl Boundaries {
-    /// The numeric boundary rule in the JSON API.
-    pub(crate) fn rule(self) -> u64 {
-        match self {
-            Boundaries::Upper => 0,
-            Boundaries::Lower => 1,
-            Boundaries::Both => 3,
-        }
-    }
+    Upper = 0,
+    Lower = 1,
+    Both = 3,
 }
 
 /// A native histogram bucket with a non-zero count.
@@ -38,7 +27,7 @@ pub(crate) struct NativeBucket {
 }
 
 /// Up to `max` populated buckets in ascending order. Empty if the schema is unknown.
-pub(crate) fn buckets_of(metric: MetricRef<'_>, max: usize) -> Vec<NativeBucket> {
+pub(crate) fn decode_buckets(metric: MetricRef<'_>, max: usize) -> Vec<NativeBucket> {
     // Each encoded bucket takes at least one byte.
     let decoded = metric.decode_truncated(max.max(DECODED_BYTES_MIN));
     let histogram = decoded.and_then(|metric| metric.histogram).unwrap_or_default();
@@ -76,13 +65,9 @@ fn zero_bucket(histogram: &Histogram) -> Option<NativeBucket> {
         0.0 => Count::Integer(histogram.zero_count()),
         count => Count::Float(count),
     };
-    let threshold = histogram.zero_threshold();
-    (count != Count::Integer(0)).then_some(NativeBucket {
-        boundaries: Boundaries::Both,
-        lower: -threshold,
-        upper: threshold,
-        count,
-    })
+    let upper = histogram.zero_threshold();
+    let bucket = NativeBucket { boundaries: Boundaries::Both, lower: -upper, upper, count };
+    (count != Count::Integer(0)).then_some(bucket)
 }
 
 /// Indexes and counts of the populated buckets. The work is bounded by the number of counts, not by
@@ -93,10 +78,8 @@ fn populated(spans: &[BucketSpan], deltas: &[i64], floats: &[f64]) -> Vec<(i32, 
         Some(Count::Integer(u64::try_from(*sum).unwrap_or_default()))
     });
     let counts = running.chain(floats.iter().map(|&count| Count::Float(count)));
-    indexes(spans)
-        .zip(counts)
-        .filter(|(_, count)| !matches!(count, Count::Integer(0) | Count::Float(0.0)))
-        .collect()
+    let is_empty = |count: &Count| matches!(count, Count::Integer(0) | Count::Float(0.0));
+    indexes(spans).zip(counts).filter(|(_, count)| !is_empty(count)).collect()
 }
 
 fn indexes(spans: &[BucketSpan]) -> impl Iterator<Item = i32> {
@@ -140,7 +123,7 @@ mod tests {
 
     fn bucket_tuples(histogram: &Histogram) -> Vec<(u64, f64, f64, f64)> {
         let show = |bucket: NativeBucket| {
-            (bucket.boundaries.rule(), bucket.lower, bucket.upper, bucket.count.as_f64())
+            (bucket.boundaries as u64, bucket.lower, bucket.upper, bucket.count.as_f64())
         };
         buckets(histogram).into_iter().map(show).collect()
     }

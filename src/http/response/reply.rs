@@ -7,9 +7,7 @@ use std::task::{Context, Poll};
 
 use axum::response::IntoResponse as _;
 use bytes::Bytes;
-use http::header::{
-    CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue, X_CONTENT_TYPE_OPTIONS,
-};
+use http::header::{self, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Response, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use tokio::sync::mpsc;
@@ -148,11 +146,8 @@ impl Body for ReplyBody {
     }
 
     fn size_hint(&self) -> SizeHint {
-        if self.omit_length || self.stream.is_some() {
-            SizeHint::default()
-        } else {
-            SizeHint::with_exact(self.unsent_bytes)
-        }
+        let is_unknown = self.omit_length || self.stream.is_some();
+        if is_unknown { SizeHint::default() } else { SizeHint::with_exact(self.unsent_bytes) }
     }
 }
 
@@ -182,7 +177,7 @@ pub(crate) fn streamed(status: StatusCode, stream: mpsc::Receiver<Bytes>) -> Rep
 /// A plain-text response with a trailing newline, in the format of the Pushgateway's errors.
 pub(crate) fn text_line(status: StatusCode, text: &str) -> Reply {
     let mut reply = with_frames(status, Some(TEXT), vec![Bytes::from(format!("{text}\n"))]);
-    reply.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    reply.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     reply
 }
 
@@ -210,21 +205,12 @@ pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> R
         let link = format!("<a href=\"{}\">{reason}</a>.\n\n", escape_html(location));
         with_frames(status, Some(HTML), vec![Bytes::from(link)])
     } else if *method == Method::HEAD {
-        let mut reply = with_frames(status, Some(HTML), Vec::new());
-        *reply.body_mut() =
-            axum::body::Body::new(ReplyBody { omit_length: true, ..ReplyBody::default() });
-        reply
+        let body = ReplyBody { omit_length: true, ..ReplyBody::default() };
+        with_frames(status, Some(HTML), Vec::new()).map(|_| axum::body::Body::new(body))
     } else {
         empty(status)
     };
-    set_text(reply.headers_mut(), http::header::LOCATION, location);
-    reply
-}
-
-/// A redirect of a push or delete. Most clients do not follow it, so the body explains it.
-pub(crate) fn redirect_change(status: StatusCode, location: &str, text: &str) -> Reply {
-    let mut reply = text_line(status, text);
-    set_text(reply.headers_mut(), http::header::LOCATION, location);
+    set_text(reply.headers_mut(), header::LOCATION, location);
     reply
 }
 
@@ -233,9 +219,8 @@ pub(crate) fn accepted(status: StatusCode, warnings: &[String]) -> Reply {
     if warnings.is_empty() {
         return empty(status);
     }
-    let lines: Vec<String> =
-        warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
-    plain_text(status, lines.concat())
+    let lines = warnings.iter().map(|warning| format!("warning: {warning}\n"));
+    plain_text(status, lines.collect::<String>())
 }
 
 /// Sets a header to a computed value, or to `?` if that is not a valid header value.
@@ -246,34 +231,20 @@ pub(crate) fn set_text(headers: &mut HeaderMap, name: HeaderName, value: &str) {
 
 /// Adds the CORS and no-cache headers of the JSON API.
 pub(crate) fn add_cors_headers(reply: &mut Reply) {
-    use http::header::{
-        ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-        ACCESS_CONTROL_EXPOSE_HEADERS,
-    };
     for (name, value) in [
-        (ACCESS_CONTROL_ALLOW_HEADERS, "Accept, Authorization, Content-Type, Origin"),
-        (ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE, OPTIONS"),
-        (ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
-        (ACCESS_CONTROL_EXPOSE_HEADERS, "Date"),
-        (CACHE_CONTROL, "no-cache, no-store, must-revalidate"),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, "Accept, Authorization, Content-Type, Origin"),
+        (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, DELETE, OPTIONS"),
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, "Date"),
+        (header::CACHE_CONTROL, "no-cache, no-store, must-revalidate"),
     ] {
         reply.headers_mut().insert(name, HeaderValue::from_static(value));
     }
 }
 
 fn escape_html(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&#34;"),
-            '\'' => escaped.push_str("&#39;"),
-            plain => escaped.push(plain),
-        }
-    }
-    escaped
+    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    text.replace('"', "&#34;").replace('\'', "&#39;")
 }
 
 #[cfg(test)]

@@ -69,17 +69,11 @@ fn lifecycle_routes(prefix: &str) -> Routes {
         // Without the prefix, as in the Pushgateway.
         Route::new(GET, exact("")("/-/quit"), lifecycle::quit_help, RouteSpec::new(Public)),
     ];
+    let (healthy, ready) = (probe(Handler::Healthy), probe(Handler::Ready));
     // Load balancers probe with any of these methods.
     for method in [GET, HEAD, OPTIONS] {
-        routes.extend([
-            Route::new(
-                method.clone(),
-                at("/-/healthy"),
-                lifecycle::health_probe,
-                probe(Handler::Healthy),
-            ),
-            Route::new(method, at("/-/ready"), lifecycle::ready_probe, probe(Handler::Ready)),
-        ]);
+        routes.push(Route::new(method.clone(), at("/-/healthy"), lifecycle::health_probe, healthy));
+        routes.push(Route::new(method, at("/-/ready"), lifecycle::ready_probe, ready));
     }
     routes
 }
@@ -100,6 +94,7 @@ fn api_routes(prefix: &str) -> Routes {
     let at = exact(&root);
     let (read, public) = (RouteSpec::new(Read).json_errors(), RouteSpec::new(Public));
     let delete = RouteSpec::new(DeleteSelected).changes("delete-matching").json_errors();
+    let preflight = public.counted(Handler::ApiOptions);
     vec![
         Route::new(GET, at("status"), api_v1::status, read.counted(Handler::ApiStatus)),
         Route::new(GET, at("metrics"), api_v1::metrics, read.counted(Handler::ApiMetrics).traced()),
@@ -108,12 +103,7 @@ fn api_routes(prefix: &str) -> Routes {
         Route::new(GET, at("groups"), groups::list, read),
         Route::new(DELETE, at("groups"), groups::delete, delete.counted(Handler::Delete)),
         Route::new(OPTIONS, at("groups"), groups::deny_preflight, public),
-        Route::new(
-            OPTIONS,
-            Below(root.clone()),
-            api_v1::preflight,
-            public.counted(Handler::ApiOptions),
-        ),
+        Route::new(OPTIONS, Below(root.clone()), api_v1::preflight, preflight),
     ]
 }
 

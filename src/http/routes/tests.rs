@@ -32,7 +32,7 @@ struct Table {
 impl Table {
     fn new(prefix: &'static str, telemetry_path: &str, admin_api: bool) -> Table {
         let routes = table(prefix, telemetry_path, admin_api);
-        let paths = routing::paths_of(prefix, &routes);
+        let paths = routing::paths(prefix, &routes);
         let echo = |route: Option<&Route<_>>| {
             let found =
                 route.map(|it| (Extension(it.method.clone()), Extension(it.pattern.clone())));

@@ -51,7 +51,7 @@ impl<S> Route<S> {
 }
 
 /// The methods and paths of these routes.
-pub(super) fn paths_of<S>(route_prefix: &str, routes: &[Route<S>]) -> Paths {
+pub(super) fn paths<S>(route_prefix: &str, routes: &[Route<S>]) -> Paths {
     let routes = routes.iter().map(|route| (route.method.clone(), route.pattern.clone()));
     Paths::new(route_prefix, routes.collect())
 }
@@ -69,28 +69,28 @@ where
     T::Future: Send,
 {
     let mut by_path = BTreeMap::<String, Vec<&Route<S>>>::new();
-    for own in routes {
+    for route in routes {
         // axum picks the path first and then the method, so a path also needs the wildcards above it.
         let covers = |other: &&Route<S>| {
             let is_wildcard = !matches!(other.pattern, Pattern::Exact(_));
-            other.pattern == own.pattern
-                || (is_wildcard && other.pattern.matches(own.pattern.root().as_bytes()))
+            other.pattern == route.pattern
+                || (is_wildcard && other.pattern.matches(route.pattern.root().as_bytes()))
         };
-        for path in own.pattern.axum_paths() {
+        for path in route.pattern.axum_paths() {
             by_path.entry(path).or_default().extend(routes.iter().filter(covers));
         }
     }
     let mut app = Router::new().fallback_service(unmatched.clone());
     for (path, routes) in by_path {
         let services = routes.iter().map(|route| (route.method.clone(), service(route)));
-        let (mut methods, mut taken) = (any_service(unmatched.clone()), Vec::new());
+        let (mut methods, mut added) = (any_service(unmatched.clone()), Vec::new());
         // Without a HEAD route, axum would use the GET route. The Pushgateway responds with 405.
         for (method, service) in services.chain([(Method::HEAD, unmatched.clone())]) {
             if let Ok(filter) = MethodFilter::try_from(method)
-                && !taken.contains(&filter)
+                && !added.contains(&filter)
             {
                 methods = methods.on_service(filter, service);
-                taken.push(filter);
+                added.push(filter);
             }
         }
         app = app.route(&path, methods);

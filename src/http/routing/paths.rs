@@ -63,9 +63,9 @@ impl Paths {
             Ok(path) => path,
             Err(miss) => return Some(miss),
         };
-        let routes = self.routes.iter();
+        let is_api = self.is_api(&path);
         let routes =
-            routes.filter(|(_, it)| self.is_api(it.root().as_bytes()) == self.is_api(&path));
+            self.routes.iter().filter(|(_, it)| self.is_api(it.root().as_bytes()) == is_api);
         let patterns = routes.clone().filter(|(other, _)| other == method).map(|(_, it)| it);
         if patterns.clone().any(|pattern| pattern.matches(&path)) {
             return None;

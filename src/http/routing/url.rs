@@ -29,11 +29,7 @@ fn hex_value(digit: u8) -> Option<u8> {
 
 /// Encodes a decoded path for a `Location` header.
 pub(crate) fn encode_path(path: &[u8]) -> String {
-    let mut encoded = String::with_capacity(path.len());
-    for &byte in path {
-        push_escaped_unless(&mut encoded, byte, is_plain(byte));
-    }
-    encoded
+    encode_unless(path, is_plain)
 }
 
 /// Whether a byte of a path needs no percent encoding.
@@ -53,23 +49,19 @@ pub(crate) fn is_canonical(raw: &str) -> bool {
 
 /// Escapes a raw query for a `Location` header: only bytes that are not printable ASCII change.
 pub(crate) fn encode_query(query: &str) -> String {
-    let mut encoded = String::with_capacity(query.len());
-    for byte in query.bytes() {
-        push_escaped_unless(&mut encoded, byte, byte.is_ascii_graphic());
-    }
-    encoded
+    encode_unless(query.as_bytes(), |byte| byte.is_ascii_graphic())
 }
 
-fn push_escaped_unless(out: &mut String, byte: u8, plain: bool) {
-    const DIGITS: [char; 16] =
-        ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'A', 'B', 'C', 'D', 'E', 'F'];
-    if plain {
-        out.push(char::from(byte));
-    } else {
-        out.push('%');
-        out.extend(DIGITS.get(usize::from(byte >> 4)));
-        out.extend(DIGITS.get(usize::from(byte & 15)));
+fn encode_unless(bytes: &[u8], is_plain: impl Fn(u8) -> bool) -> String {
+    let mut encoded = String::with_capacity(bytes.len());
+    for &byte in bytes {
+        if is_plain(byte) {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push_str(percent_encoding::percent_encode_byte(byte));
+        }
     }
+    encoded
 }
 
 /// The parameters of a query, decoded, in their order.
@@ -79,12 +71,8 @@ pub(crate) fn query_pairs(query: &str) -> Vec<(String, String)> {
         percent_encoding::percent_decode_str(&text).decode_utf8_lossy().into_owned()
     };
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
-    pairs
-        .map(|pair| {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            (decode(name), decode(value))
-        })
-        .collect()
+    let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    pairs.map(|(name, value)| (decode(name), decode(value))).collect()
 }
 
 /// Resolves `.` and `..`, joins repeated slashes and keeps a trailing slash.

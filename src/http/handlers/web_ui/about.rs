@@ -3,7 +3,7 @@
 use super::context::{Content, PageContext};
 use super::display::RelativeTime;
 use crate::http::options::Options;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 
 #[derive(askama::Template)]
 #[template(path = "page/status.html")]
@@ -19,15 +19,12 @@ struct Help<'a> {
     scrape_path: &'a str,
 }
 
-pub(super) fn status(page: &PageContext<'_>) -> Result<Content, ApiError> {
-    let options = page.options;
-    Content::render(
-        "Status",
-        &Status { options, started: RelativeTime::new(options.started, page.now) },
-    )
+pub(super) fn status(page: &PageContext<'_>) -> ApiResult<Content> {
+    let started = RelativeTime::new(page.options.started, page.now);
+    Content::render("Status", &Status { options: page.options, started })
 }
 
-pub(super) fn help(page: &PageContext<'_>) -> Result<Content, ApiError> {
+pub(super) fn help(page: &PageContext<'_>) -> ApiResult<Content> {
     let scrape_path = page.options.telemetry_path.trim_matches('/');
     Content::render("Help", &Help { base: &page.base, scrape_path })
 }

@@ -9,7 +9,7 @@ use crate::http::request::parameters::Parameters;
 use crate::http::request::selection::{
     GroupQuery, KEEP_SCHEDULED, OLDER_THAN, QueryScope, is_scheduled,
 };
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::PAGE_ROWS_MAX;
 
 #[derive(askama::Template)]
@@ -29,7 +29,7 @@ struct Cleanup<'a> {
     hidden: Option<String>,
 }
 
-pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let fields =
         ["match", OLDER_THAN, KEEP_SCHEDULED].map(|name| (name, page.parameters.text(name)));
     let filled = fields.iter().filter_map(|(name, text)| Some(((*name).into(), (*text)?.into())));
@@ -37,32 +37,25 @@ pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
     let matching_groups = matching_groups(page, &parameters);
     let [selector, older_than, _] = fields.map(|(_, text)| text.unwrap_or_default());
     let is_filled = !selector.is_empty() || !older_than.is_empty();
-    let error = matching_groups.as_ref().err().filter(|_| is_filled).map(ApiError::text);
-    let keep_scheduled = parameters.flag(KEEP_SCHEDULED).unwrap_or_default();
+    let error = matching_groups.as_ref().err().filter(|_| is_filled).map(ApiError::to_string);
     let is_scheduled = |group: &Group| is_scheduled(group, &page.options.ttl);
     let (groups, mut budget) = (matching_groups.unwrap_or_default(), PageBudget::new());
     let row = |group: &&Group| {
-        let facts = budget
-            .has_remaining()
-            .then(|| GroupSummary::new(group, &mut budget, page.options.utf8_names, page.now));
-        Some((facts?, is_scheduled(group)))
+        let summary = |budget| GroupSummary::new(group, budget, page.options.utf8_names, page.now);
+        budget.has_remaining().then(|| (summary(&mut budget), is_scheduled(group)))
     };
     let rows: Vec<_> = groups.iter().take(PAGE_ROWS_MAX).map_while(row).collect();
-    let hidden = Some((groups.len() - rows.len()) as u64).filter(|more| *more > 0).map(count);
     let scheduled = groups.iter().filter(|group| is_scheduled(group)).count() as u64;
-    let scheduled = (scheduled > 0).then(|| count_with_noun(scheduled, "group has", "groups have"));
-    let (query, found) =
-        (link(parameters.0), count_with_noun(groups.len() as u64, "group", "groups"));
     let view = Cleanup {
         selector,
         older_than,
-        keep_scheduled,
-        query,
+        keep_scheduled: parameters.flag(KEEP_SCHEDULED).unwrap_or_default(),
+        query: link(parameters.0),
         error,
-        found,
-        scheduled,
+        found: count_with_noun(groups.len() as u64, "group", "groups"),
+        scheduled: (scheduled > 0).then(|| count_with_noun(scheduled, "group has", "groups have")),
+        hidden: Some((groups.len() - rows.len()) as u64).filter(|more| *more > 0).map(count),
         rows,
-        hidden,
     };
     Ok(Content { title: "Clean up".to_owned(), ..Content::render("Groups", &view)? })
 }
@@ -70,7 +63,7 @@ pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
 fn matching_groups<'a>(
     page: &PageContext<'a>,
     parameters: &Parameters,
-) -> Result<Vec<&'a Group>, ApiError> {
+) -> ApiResult<Vec<&'a Group>> {
     let query = GroupQuery::from_parameters(parameters)?;
     query.check_for_deletion()?;
     if let Some(error) = page.clock_error.as_ref().filter(|_| query.older_than.is_some()) {

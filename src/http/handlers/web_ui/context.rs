@@ -3,7 +3,7 @@
 use crate::group::{BatchFormat, View};
 use crate::http::options::Options;
 use crate::http::request::parameters::Parameters;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::time::clock::UnixNanos;
 
 /// Everything that a page is rendered from.
@@ -25,14 +25,12 @@ pub(super) struct Content {
     pub(super) tab: &'static str,
     pub(super) title: String,
     pub(super) html: String,
+    /// False if the page is sent with status 404.
     pub(super) found: bool,
 }
 
 impl Content {
-    pub(super) fn render(
-        tab: &'static str,
-        view: &impl askama::Template,
-    ) -> Result<Content, ApiError> {
+    pub(super) fn render(tab: &'static str, view: &impl askama::Template) -> ApiResult<Content> {
         let html = view.render().map_err(|error| ApiError::Internal(error.to_string()))?;
         Ok(Content { tab, title: tab.to_owned(), html, found: true })
     }

@@ -20,6 +20,7 @@ pub(super) fn link<N: AsRef<str>, V: AsRef<str>>(
     format!("?{}", pairs.into_iter().map(pair).collect::<Vec<_>>().join("&"))
 }
 
+/// The grouping labels, with `job` moved to the front.
 pub(super) fn job_first(key: &GroupingKey) -> impl Iterator<Item = (&str, &str)> {
     std::iter::once((JOB, key.job())).chain(key.labels().filter(|(name, _)| *name != JOB))
 }
@@ -77,11 +78,8 @@ impl RelativeTime {
             seconds @ 7200..172_800 => format!("{} h", seconds / 3600),
             seconds => format!("{} days", seconds / 86_400),
         };
-        RelativeTime {
-            exact: rfc3339(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000))),
-            age,
-            ahead: false,
-        }
+        let exact = rfc3339(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000)));
+        RelativeTime { exact, age, ahead: false }
     }
 
     /// A timestamp that may be in the future.

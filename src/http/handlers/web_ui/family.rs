@@ -49,12 +49,11 @@ impl FamilyTable {
         key: &GroupingKey,
         budget: &mut PageBudget,
         now: UnixNanos,
-    ) -> FamilyTable {
+    ) -> Self {
         let (kind, help) = (family.kind(), shortened(family.help()).into_owned());
         budget.charge_block();
-        for text in [family.name(), &help] {
-            budget.charge_text(text);
-        }
+        budget.charge_text(family.name());
+        budget.charge_text(&help);
         let mut rows = Vec::new();
         for metric in MetricsIter::new(&family.metrics()) {
             if !budget.charge_series() {
@@ -95,12 +94,10 @@ impl Row {
                 let quantiles = summary.quantiles().map(|(quantile, value)| {
                     format!("quantile {}: {}", format_number(quantile), format_number(value))
                 });
-                let quantiles = truncate_lines(quantiles);
-                let totals = [
-                    format!("count: {}", summary.count()),
-                    format!("sum: {}", format_number(summary.sum())),
-                ];
-                quantiles.into_iter().chain(totals).collect()
+                let mut lines = truncate_lines(quantiles);
+                lines.push(format!("count: {}", summary.count()));
+                lines.push(format!("sum: {}", format_number(summary.sum())));
+                lines
             }
             Some(ValueRef::Histogram(histogram)) => histogram_lines(metric, histogram),
             None => Vec::new(),
@@ -111,7 +108,7 @@ impl Row {
 
 fn histogram_lines(metric: MetricRef<'_>, histogram: HistogramRef<'_>) -> Vec<String> {
     let mut lines: Vec<String> = if histogram.has_spans() {
-        truncate_lines(native::buckets_of(metric, PAGE_BUCKETS_MAX + 1).iter().map(native_line))
+        truncate_lines(native::decode_buckets(metric, PAGE_BUCKETS_MAX + 1).iter().map(native_line))
     } else {
         let line =
             |(bound, count)| format!("\u{2264} {}: {}", format_number(bound), format_count(count));

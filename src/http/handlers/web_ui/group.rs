@@ -6,7 +6,7 @@ use super::display::{Labels, RelativeTime, count, job_first, link, size};
 use super::family::FamilyTable;
 use super::page_budget::{PageBudget, shortened};
 use crate::group::{Deadlines, Group, GroupingKey};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 use crate::time::clock::UnixNanos;
 
 /// The prefix of the query parameters that hold grouping labels.
@@ -35,7 +35,7 @@ impl GroupSummary {
         budget: &mut PageBudget,
         utf8_names: bool,
         now: UnixNanos,
-    ) -> GroupSummary {
+    ) -> Self {
         let key = group.key();
         let labels = job_first(key).map(|(name, value)| (format!("{LABEL_PREFIX}{name}"), value));
         let link = link(std::iter::once(("view".to_owned(), "group")).chain(labels));
@@ -77,7 +77,7 @@ struct Detail<'a> {
 #[template(path = "page/not_found.html")]
 struct GroupNotFound;
 
-pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let label = |(name, value): &(String, String)| {
         Some((name.strip_prefix(LABEL_PREFIX)?.to_owned(), value.clone()))
     };

@@ -7,7 +7,7 @@ use super::listing::Listing;
 use super::page_budget::PageBudget;
 use super::search::Search;
 use crate::group::Group;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 
 type Rank = fn(&Group) -> i128;
 
@@ -35,7 +35,7 @@ struct Groups<'a> {
     rows: Vec<GroupSummary>,
 }
 
-pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let (sort, rank) = page.parameters.choice("sort", ORDERS)?;
     let mut listing = Listing::from_parameters(&page.parameters, sort)?;
     let mut search = Search::parse(listing.filter)?;
@@ -48,10 +48,9 @@ pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
         found.retain(fails);
     }
     let mut budget = PageBudget::new();
+    let (utf8_names, now) = (page.options.utf8_names, page.now);
     let row = |group| {
-        budget
-            .has_remaining()
-            .then(|| GroupSummary::new(group, &mut budget, page.options.utf8_names, page.now))
+        budget.has_remaining().then(|| GroupSummary::new(group, &mut budget, utf8_names, now))
     };
     let rows = listing.rows(found, |group| rank(group), row);
     Content::render("Groups", &Groups { page, totals: totals(page.view), failing, listing, rows })

@@ -7,7 +7,7 @@ use super::page_budget::{PageBudget, shortened};
 use super::search::Search;
 use crate::group::JobUsage;
 use crate::http::handlers::usage::JOB_ORDERS;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 
 #[derive(askama::Template)]
 #[template(path = "page/jobs.html")]
@@ -25,7 +25,7 @@ struct Row {
     percent: u64,
 }
 
-pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let (sort, figure) = page.parameters.choice("sort", JOB_ORDERS)?;
     let mut listing = Listing::from_parameters(&page.parameters, sort)?;
     let mut search = Search::parse(listing.filter)?;

@@ -2,7 +2,7 @@
 
 use super::display::{count, link};
 use crate::http::request::parameters::Parameters;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::ranking::ranked;
 use crate::limits::{PAGE_ROWS_MAX, PAGE_SEARCH_BYTES_MAX};
 
@@ -22,12 +22,11 @@ impl<'a> Listing<'a> {
     pub(super) fn from_parameters(
         parameters: &'a Parameters,
         sort: &'static str,
-    ) -> Result<Self, ApiError> {
+    ) -> ApiResult<Self> {
         let filter = parameters.text("filter").unwrap_or_default();
         if filter.len() > PAGE_SEARCH_BYTES_MAX {
-            return Err(ApiError::Query(format!(
-                "a search may have at most {PAGE_SEARCH_BYTES_MAX} bytes"
-            )));
+            let text = format!("a search may have at most {PAGE_SEARCH_BYTES_MAX} bytes");
+            return Err(ApiError::Query(text));
         }
         let from = parameters.number("from")?.unwrap_or(0);
         let reverse = parameters.text("reverse").is_some();

@@ -11,13 +11,12 @@ use http::StatusCode;
 use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
-use super::groups::in_turn;
-use crate::group::View;
+use super::groups::run_in_parser_slot;
 use crate::http::budget::Exhausted;
 use crate::http::request::parameters::Parameters;
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, HTML, Reply};
-use crate::http::state::{AppState, RequestContext, SharedState, offload};
+use crate::http::state::{RequestContext, SharedState, offload};
 use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
 use crate::time::clock::Clock;
@@ -46,7 +45,7 @@ const STYLE: &str = concat!(
 );
 const SCRIPT: &str = include_str!("../../../../templates/page/page.js");
 
-type RenderFn = fn(&PageContext<'_>) -> Result<Content, ApiError>;
+type RenderFn = fn(&PageContext<'_>) -> ApiResult<Content>;
 
 /// The pages, by the value of `?view=`.
 const VIEWS: &[(&str, RenderFn)] = &[
@@ -63,6 +62,7 @@ const VIEWS: &[(&str, RenderFn)] = &[
 struct Frame<'a> {
     /// The CSP nonce of the inline style and script. `None` omits both, for the script's refreshes.
     nonce: Option<&'a str>,
+    /// Whether a quorum confirmed that the shown state is current.
     confirmed: bool,
     cluster: ClusterPanel,
     content: Content,
@@ -73,11 +73,14 @@ pub(crate) async fn status_page(
     State(state): SharedState,
     parameters: Parameters,
     ctx: RequestContext,
-) -> Result<Reply, ApiError> {
+) -> ApiResult<Reply> {
     let nonce = format!("{:032x}", rand::random::<u128>());
     let policy = policy(&nonce);
     let deadline = state.read_deadline(&ctx).min(Instant::now() + PAGE_QUORUM_WAIT);
-    let (view, confirmed) = read_state(&state, deadline).await;
+    let (view, confirmed) = match state.replica.read(Consistency::Linearizable, deadline).await {
+        Ok(reading) => (reading.view, true),
+        Err(_) => (state.replica.view(), false),
+    };
     let (now, clock_error) = match state.replica.agreed_time(deadline).await {
         Ok(now) => (now, None),
         Err(error) => (Clock::System.now(), Some(error.into())),
@@ -98,7 +101,7 @@ pub(crate) async fn status_page(
         html.map(|html| (status, html)).map_err(|error| ApiError::Internal(error.to_string()))
     };
     let (status, html) = if has_selector {
-        in_turn(&state, &ctx, render).await?
+        run_in_parser_slot(&state, &ctx, render).await?
     } else {
         offload(true, render).await??
     };
@@ -116,7 +119,7 @@ pub(crate) async fn static_file() -> Reply {
     reply::not_found()
 }
 
-fn content(page: &PageContext<'_>) -> Result<Content, ApiError> {
+fn content(page: &PageContext<'_>) -> ApiResult<Content> {
     let (_, show) = page.parameters.choice("view", VIEWS)?;
     show(page)
 }
@@ -130,17 +133,9 @@ fn policy(nonce: &str) -> String {
     )
 }
 
-/// The state, and whether the read was linearizable. Falls back to the local state.
-async fn read_state(state: &AppState, deadline: Instant) -> (View, bool) {
-    match state.replica.read(Consistency::Linearizable, deadline).await {
-        Ok(reading) => (reading.view, true),
-        Err(_) => (state.replica.view(), false),
-    }
-}
-
 /// The paths that the delete buttons of all groups use.
 #[cfg(any(test, fuzzing))]
-pub(crate) fn delete_paths(view: &View, utf8_names: bool) -> Vec<String> {
+pub(crate) fn delete_paths(view: &crate::group::View, utf8_names: bool) -> Vec<String> {
     let (mut budget, now) = (page_budget::PageBudget::new(), view.last_at());
     let path = |stored| {
         drop(family::FamilyTable::all(stored, &mut budget, now));

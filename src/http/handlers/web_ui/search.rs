@@ -3,7 +3,7 @@
 use super::display::label;
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::PAGE_SEARCH_WORDS_MAX;
 
 /// A search query. Every word must match, each in any label.
@@ -18,7 +18,7 @@ struct Word {
 }
 
 impl Search {
-    pub(super) fn parse(text: &str) -> Result<Search, ApiError> {
+    pub(super) fn parse(text: &str) -> ApiResult<Search> {
         let (mut quoted, mut escaped) = (false, false);
         // Braces and commas also separate words, so that a selector can be pasted.
         let is_separator = |c: char| {
@@ -29,9 +29,8 @@ impl Search {
         let words = text.split(is_separator).filter(|word| !word.is_empty());
         let words: Vec<_> = words.take(PAGE_SEARCH_WORDS_MAX + 1).map(Word::new).collect();
         if words.len() > PAGE_SEARCH_WORDS_MAX {
-            return Err(ApiError::Query(format!(
-                "a search may have at most {PAGE_SEARCH_WORDS_MAX} words"
-            )));
+            let text = format!("a search may have at most {PAGE_SEARCH_WORDS_MAX} words");
+            return Err(ApiError::Query(text));
         }
         Ok(Search(words))
     }

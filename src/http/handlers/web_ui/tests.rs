@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::exposition::{ParseRules, parse_text};
 use crate::group::{
-    Batch, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits,
+    Batch, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits, View,
     prepare_push,
 };
 use crate::http::options::Options;

@@ -19,7 +19,7 @@ use crate::http::budget::{Lease, MemoryBudget};
 use crate::http::concurrency::ConcurrencyLimit;
 use crate::http::request::decode::gzip::Header;
 use crate::http::request::decode::{DecodeError, gzip, snappy};
-use crate::http::response::error::ApiError;
+use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::{
     BODY_BYTES_FREE, BODY_BYTES_PER_SECOND_CROWDED, BODY_BYTES_PER_SECOND_MIN, BODY_LINGER, Limits,
 };
@@ -73,11 +73,9 @@ impl ContentEncoding {
     /// Detects undeclared compression by its magic bytes, which no text or protobuf body starts with.
     fn or_sniffed(self, body: &[u8]) -> ContentEncoding {
         match self {
-            ContentEncoding::Identity if body.starts_with(b"\x1f\x8b\x08") => ContentEncoding::Gzip,
-            ContentEncoding::Identity if body.starts_with(b"\xff\x06\0\0sNaPpY") => {
-                ContentEncoding::Snappy
-            }
-            named => named,
+            Self::Identity if body.starts_with(b"\x1f\x8b\x08") => Self::Gzip,
+            Self::Identity if body.starts_with(b"\xff\x06\0\0sNaPpY") => Self::Snappy,
+            declared => declared,
         }
     }
 }
@@ -100,13 +98,11 @@ pub(crate) struct Decoded {
 impl Encoded {
     /// Estimates the decompressed size. Trusts the size in a gzip trailer.
     pub(crate) fn expected_bytes(&self) -> usize {
-        let usual = self.bytes.len().saturating_mul(TYPICAL_COMPRESSION_RATIO);
+        let typical = self.bytes.len().saturating_mul(TYPICAL_COMPRESSION_RATIO);
         match (self.encoding, self.bytes.last_chunk()) {
             (ContentEncoding::Identity, _) => self.bytes.len(),
-            (ContentEncoding::Gzip, Some(stated)) => {
-                usual.max(u32::from_le_bytes(*stated) as usize)
-            }
-            _ => usual,
+            (ContentEncoding::Gzip, Some(size)) => typical.max(u32::from_le_bytes(*size) as usize),
+            _ => typical,
         }
     }
 
@@ -115,7 +111,7 @@ impl Encoded {
         mut self,
         limits: &Limits,
         within: usize,
-    ) -> Result<ControlFlow<Decoded, Encoded>, ApiError> {
+    ) -> ApiResult<ControlFlow<Decoded, Encoded>> {
         let max = limits.decoded_body_bytes.min(within);
         let decoded = match self.encoding {
             ContentEncoding::Identity => Ok(None),
@@ -137,6 +133,7 @@ impl Encoded {
     }
 }
 
+/// Reads the body of one request.
 pub(crate) struct BodyReader {
     body: RequestBody,
     encoding: ContentEncoding,
@@ -159,7 +156,7 @@ pub(crate) struct BodyReader {
     aborted: bool,
 }
 
-/// The bytes received so far. A single frame, the usual case, is not copied.
+/// The bytes received so far. A single frame, the typical case, is not copied.
 #[derive(Debug)]
 enum Received {
     One(Bytes),
@@ -184,11 +181,7 @@ impl Received {
 }
 
 impl BodyReader {
-    pub(crate) fn new(
-        body: RequestBody,
-        headers: &HeaderMap,
-        bodies: &Arc<BodyResources>,
-    ) -> BodyReader {
+    pub(crate) fn new(body: RequestBody, headers: &HeaderMap, bodies: &Arc<BodyResources>) -> Self {
         BodyReader {
             body,
             encoding: ContentEncoding::from_headers(headers),
@@ -214,7 +207,7 @@ impl BodyReader {
     /// Reads just the header of a gzip body, and rejects the body if that is invalid.
     ///
     /// The Pushgateway does this before it routes a request.
-    pub(crate) async fn check_gzip_header(&mut self, may_be_empty: bool) -> Result<(), ApiError> {
+    pub(crate) async fn check_gzip_header(&mut self, may_be_empty: bool) -> ApiResult<()> {
         if self.encoding != ContentEncoding::Gzip {
             return Ok(());
         }
@@ -227,26 +220,22 @@ impl BodyReader {
         if may_be_empty && self.received.bytes().is_empty() {
             return Ok(());
         }
-        match verdict.error(self.received.bytes()) {
-            Some(text) => Err(ApiError::Encoding(text.to_owned())),
-            None => Ok(()),
-        }
+        let error = verdict.error(self.received.bytes());
+        error.map_or(Ok(()), |text| Err(ApiError::Encoding(text.to_owned())))
     }
 
     /// Reads the rest of the body. The request then holds a concurrency slot until `finish`.
-    pub(crate) async fn read_all(&mut self) -> Result<Encoded, ApiError> {
+    pub(crate) async fn read_all(&mut self) -> ApiResult<Encoded> {
         let max = self.bodies.limits.body_bytes;
-        let announced = self.body.size_hint().lower();
-        if announced > max as u64 {
+        if self.body.size_hint().lower() > max as u64 {
             return Err(body_too_large(max));
         }
         while self.read_frame().await? {}
         if self.slot.is_none() {
-            let taken = self.bodies.small_slots.acquire().await?;
-            self.hold_slot(taken);
+            let acquired = self.bodies.small_slots.acquire().await?;
+            self.hold_slot(acquired);
         }
-        let received = std::mem::replace(&mut self.received, Received::One(Bytes::new()));
-        let bytes = match received {
+        let bytes = match std::mem::replace(&mut self.received, Received::One(Bytes::new())) {
             Received::One(bytes) => bytes,
             Received::Many(bytes) => Bytes::from(bytes),
         };
@@ -256,7 +245,7 @@ impl BodyReader {
     }
 
     /// Reads one frame. Returns false at the end of the body.
-    async fn read_frame(&mut self) -> Result<bool, ApiError> {
+    async fn read_frame(&mut self) -> ApiResult<bool> {
         if self.has_ended() {
             return Ok(false);
         }
@@ -275,8 +264,8 @@ impl BodyReader {
             return Err(ApiError::BodyFragmented);
         }
         if len > BODY_BYTES_FREE && self.slot.is_none() {
-            let taken = self.bodies.large_slots.acquire().await?;
-            self.hold_slot(taken);
+            let acquired = self.bodies.large_slots.acquire().await?;
+            self.hold_slot(acquired);
             // The wait for the slot does not count against the client.
             self.min_rate = None;
             let allowance = self.bodies.limits.request_timeout / 4;
@@ -294,7 +283,7 @@ impl BodyReader {
         (self.slot, self.waited) = (Some(slot), waited);
     }
 
-    async fn next_frame(&mut self) -> Result<Option<Frame<Bytes>>, ApiError> {
+    async fn next_frame(&mut self) -> ApiResult<Option<Frame<Bytes>>> {
         self.expects_continue = false;
         let allowance = self.bodies.limits.body_timeout;
         let min_rate = self

@@ -2,7 +2,7 @@
 
 use flate2::{Decompress, FlushDecompress, Status};
 
-use super::{DecodeError, Output, UNEXPECTED_EOF, corrupt};
+use super::{DecodeError, DecodeResult, Output, UNEXPECTED_EOF, corrupt};
 use crate::http::budget::Lease;
 
 const INVALID_HEADER: &str = "gzip: invalid header";
@@ -28,10 +28,7 @@ pub(in crate::http) enum Header {
 
 impl Header {
     pub(in crate::http) fn read(bytes: &[u8]) -> Header {
-        match read_header(bytes) {
-            Ok(len) => Header::Complete(len),
-            Err(verdict) => verdict,
-        }
+        read_header(bytes).map_or_else(|failure| failure, Header::Complete)
     }
 
     /// The error message if the body ends after `bytes`; `None` for a valid header.
@@ -82,11 +79,7 @@ fn skip_string(bytes: &[u8]) -> Result<&[u8], Header> {
 }
 
 /// Decompresses a complete body to at most `bytes_max` bytes.
-pub(in crate::http) fn decode(
-    encoded: &[u8],
-    bytes_max: usize,
-    lease: &mut Lease,
-) -> Result<Vec<u8>, DecodeError> {
+pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Lease) -> DecodeResult {
     let mut output = Output::new(encoded.len(), bytes_max, lease);
     let mut rest = encoded;
     loop {

@@ -2,7 +2,7 @@
 //!
 //! Clients see the error messages, so they match those of the Pushgateway's Go libraries.
 
-use crate::http::budget::{Exhausted, Lease};
+use crate::http::budget::Lease;
 
 pub(crate) mod gzip;
 pub(crate) mod snappy;
@@ -13,14 +13,11 @@ pub(crate) enum DecodeError {
     Corrupt(String),
     /// The decompressed body would exceed the size limit.
     TooLarge,
+    /// The memory budget for bodies is exhausted.
     Exhausted,
 }
 
-impl From<Exhausted> for DecodeError {
-    fn from(Exhausted: Exhausted) -> DecodeError {
-        DecodeError::Exhausted
-    }
-}
+type DecodeResult = Result<Vec<u8>, DecodeError>;
 
 fn corrupt(text: &str) -> DecodeError {
     DecodeError::Corrupt(text.to_owned())
@@ -33,7 +30,7 @@ struct Output<'a> {
     bytes: Vec<u8>,
     bytes_max: usize,
     /// The size of the compressed body, which the lease must cover too.
-    base_bytes: usize,
+    encoded_len: usize,
     lease: &'a mut Lease,
 }
 
@@ -41,7 +38,7 @@ const GROWTH_BYTES_MIN: usize = 16 << 10;
 
 impl<'a> Output<'a> {
     fn new(encoded_len: usize, bytes_max: usize, lease: &'a mut Lease) -> Output<'a> {
-        Output { bytes: Vec::new(), bytes_max, base_bytes: encoded_len, lease }
+        Output { bytes: Vec::new(), bytes_max, encoded_len, lease }
     }
 
     /// Ensures spare capacity. Allows one byte over the limit, to detect that it is exceeded.
@@ -52,14 +49,15 @@ impl<'a> Output<'a> {
         if self.bytes.len() < self.bytes.capacity() {
             return Ok(());
         }
-        let wanted = self.bytes.len().saturating_mul(2).max(GROWTH_BYTES_MIN);
-        let wanted = wanted.min(self.bytes_max.saturating_add(1));
-        self.lease.grow_to(self.base_bytes.saturating_add(wanted))?;
-        self.bytes.reserve_exact(wanted - self.bytes.len());
+        let size = self.bytes.len().saturating_mul(2).max(GROWTH_BYTES_MIN);
+        let size = size.min(self.bytes_max.saturating_add(1));
+        let total = self.encoded_len.saturating_add(size);
+        self.lease.grow_to(total).map_err(|_| DecodeError::Exhausted)?;
+        self.bytes.reserve_exact(size - self.bytes.len());
         Ok(())
     }
 
-    fn finish(self) -> Result<Vec<u8>, DecodeError> {
+    fn finish(self) -> DecodeResult {
         if self.bytes.len() > self.bytes_max { Err(DecodeError::TooLarge) } else { Ok(self.bytes) }
     }
 }

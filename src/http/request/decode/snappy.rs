@@ -4,7 +4,7 @@ use std::io::Read as _;
 
 use snap::read::FrameDecoder;
 
-use super::{DecodeError, Output, corrupt};
+use super::{DecodeResult, Output, corrupt};
 use crate::http::budget::Lease;
 
 const CORRUPT: &str = "snappy: corrupt input";
@@ -12,11 +12,7 @@ const UNSUPPORTED: &str = "snappy: unsupported input";
 const STEP_BYTES: usize = 64 << 10;
 
 /// Decompresses a complete body to at most `bytes_max` bytes.
-pub(in crate::http) fn decode(
-    encoded: &[u8],
-    bytes_max: usize,
-    lease: &mut Lease,
-) -> Result<Vec<u8>, DecodeError> {
+pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Lease) -> DecodeResult {
     let mut output = Output::new(encoded.len(), bytes_max, lease);
     let mut decoder = FrameDecoder::new(encoded);
     loop {
@@ -47,6 +43,7 @@ fn go_error_text(error: &std::io::Error) -> &'static str {
 mod tests {
     use super::*;
     use crate::http::budget::MemoryBudget;
+    use crate::http::request::decode::DecodeError;
     use crate::limits::Limits;
     use proptest::prelude::*;
     use std::io::Write as _;
