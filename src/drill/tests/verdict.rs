@@ -30,9 +30,9 @@ fn only_survivors_count_for_the_verdict() {
 /// Modifies a passing round.
 type Change = Box<dyn Fn(&mut Round)>;
 
-#[test]
-fn each_threshold_and_each_finding_fails_a_drill() {
-    let cases: Vec<(&str, Change, &str)> = vec![
+/// Command lines and changes that fail a drill, each with a part of the expected reason.
+fn failing_cases() -> Vec<(&'static str, Change, &'static str)> {
+    vec![
         (
             "drill --max-gap 500ms",
             Box::new(|_| {}),
@@ -99,8 +99,12 @@ fn each_threshold_and_each_finding_fails_a_drill() {
             Box::new(|round| round.fault_errors.push("no leader".to_owned())),
             "round 1: no leader",
         ),
-    ];
-    for (line, change, part) in cases {
+    ]
+}
+
+#[test]
+fn each_threshold_and_each_finding_fails_a_drill() {
+    for (line, change, part) in failing_cases() {
         let mut round = round();
         change(&mut round);
         if line.contains("--max-failed") {
