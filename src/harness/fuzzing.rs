@@ -15,7 +15,7 @@ use crate::group::{
     Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
-use crate::http::fuzzing::populated;
+use crate::http::fuzzing::populated_store;
 use crate::instrument::peak_memory::measure;
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::time::clock::UnixNanos;
@@ -85,7 +85,7 @@ pub fn selector(data: &[u8]) {
     let (parsed, memory) = measure(|| Selector::parse_all(&[&text]));
     assert!(memory.peak <= SELECTORS_MAX, "parsing the selector used {memory:?}");
     let Ok(selectors) = parsed else { return };
-    let mut store = populated(HASH_KEY);
+    let mut store = populated_store(HASH_KEY);
     // Give every label in the selector a value, so that each of its expressions is evaluated.
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let names: BTreeSet<_> =
@@ -109,7 +109,7 @@ fn check_memory(format: BodyFormat, body: &[u8]) {
     let (peak, bytes) = (memory.peak, body.len());
     let max = PARSED_BASE + PARSED_PER_BYTE * bytes;
     assert!(peak <= max, "parsing {bytes} bytes used {peak}; the limit is {max}");
-    crate::http::fuzzing::weigh(format, body);
+    crate::http::fuzzing::check_push_memory(format, body);
 }
 
 /// Pushes the families to two groups of a populated store, checks every rendering, and deletes all.
@@ -118,7 +118,7 @@ fn push_and_scrape(families: &[MetricFamily]) {
     let push =
         |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &PUSH_RULES);
     let [first, second] = &keys;
-    let mut store = populated(HASH_KEY);
+    let mut store = populated_store(HASH_KEY);
     let pushes = [
         (1, push(first, PushMode::Replace)),
         (2, push(second, PushMode::Merge)),
@@ -196,7 +196,7 @@ fn check_view(view: &View) {
         let after_restore = restored.exposition(&[], format, false);
         assert!(after_restore == escaped, "the restored state renders differently");
     }
-    crate::http::fuzzing::show(view);
+    crate::http::fuzzing::render(view);
 }
 
 /// Checks the naming rules whose violation makes Prometheus reject the entire scrape.

@@ -69,7 +69,7 @@ pub(crate) fn path(data: &[u8]) {
 }
 
 /// A store that has each metric type, under names that fuzz inputs are likely to use.
-pub(crate) fn populated(hash_key: [u8; 16]) -> GroupStore {
+pub(crate) fn populated_store(hash_key: [u8; 16]) -> GroupStore {
     const BODIES: [(u8, &str, &str); 3] = [
         (101, "a", "# TYPE a counter\na{b=\"c\"} 1\nm 1\n"),
         (102, "stored", "# TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 1\nh_count 1\n"),
@@ -90,7 +90,7 @@ pub(crate) fn populated(hash_key: [u8; 16]) -> GroupStore {
 
 /// Checks that each delete button of the web UI addresses its own group.
 fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
-    let mut store = populated([0; 16]);
+    let mut store = populated_store([0; 16]);
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation { id: RequestId([0; 16]), change }];
@@ -107,7 +107,7 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
 }
 
 /// Renders a state for the JSON API and the web UI.
-pub(crate) fn show(view: &View) {
+pub(crate) fn render(view: &View) {
     let mut lease = MemoryBudget::for_responses(&Limits::default()).lease();
     let Ok(json) = api_v1::write_groups(view, &mut lease) else { return };
     let json = json.concat();
@@ -120,7 +120,7 @@ pub(crate) fn show(view: &View) {
 }
 
 /// Checks that a push takes no more memory than is counted for it in `--limits.inflight-bytes`.
-pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
+pub(crate) fn check_push_memory(format: BodyFormat, body: &[u8]) {
     let limits = Limits::default();
     let rules = ParseRules::new(&limits, true);
     for labels in [1, limits.labels_per_series / 2] {

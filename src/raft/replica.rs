@@ -405,7 +405,7 @@ impl Replica {
             let gauges = if let Some(running) = self.maybe_running() {
                 status::gauges(&running, &self.health_issues(&running))
             } else {
-                let health_issues = self.status().troubles.iter().map(|it| it.trouble).collect();
+                let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
                 StateGauges { health_issues, ..StateGauges::default() }
             };
             let usage = self.local().data_dir.set_aside_usage();

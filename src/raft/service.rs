@@ -120,7 +120,7 @@ impl Service {
             running.raft.pre_vote(decoded).await
         } else {
             // Before the vote is persisted, which may be slow.
-            running.candidacy.on_other_candidate();
+            running.election_timer.on_other_candidate();
             // The successor's vote request may arrive before the old leader's transfer request.
             if decoded.leadership_transfer {
                 running.transfer.record_remote(decoded.vote.leader_id.term.saturating_sub(1));
@@ -136,7 +136,7 @@ impl Service {
         requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
     ) -> Result<ResponseStream<v1::AppendResponse>, CallError> {
         let running = self.admit(route)?;
-        let (contact, timer) = (Arc::clone(&running.contact), running.candidacy.clone());
+        let (contact, timer) = (Arc::clone(&running.contact), running.election_timer.clone());
         // openraft responds in request order.
         let arrivals = Arc::new(Mutex::new(VecDeque::new()));
         let recorded = Arc::clone(&arrivals);
@@ -203,7 +203,7 @@ impl Service {
         let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
         running.transfer.record_remote(decoded.from_leader().leader_id.term);
         let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
-        running.candidacy.on_leader_transfer();
+        running.election_timer.on_leader_transfer();
         Ok(convert::transfer_reply_to_pb(&response))
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::telemetry::{HealthIssue, StateGauges};
 
 use super::health::diagnosis::Finding;
-use super::health::members::{MemberStatus, local_applied, members, voters_wanted};
+use super::health::members::{MemberStatus, local_applied, members, target_voters};
 use super::leader::upgrade::UpgradePhase;
 use super::node::running::Running;
 use super::node::state::NodeState;
@@ -62,7 +62,7 @@ const LEADERLESS: &[HealthIssue] =
     &[HealthIssue::NoLeader, HealthIssue::NoQuorum, HealthIssue::Removed];
 
 fn has(troubles: &[Finding], issues: &[HealthIssue]) -> bool {
-    troubles.iter().any(|finding| issues.contains(&finding.trouble))
+    troubles.iter().any(|finding| issues.contains(&finding.issue))
 }
 
 /// The status of a replica that runs Raft.
@@ -82,7 +82,7 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
     let voters = members.iter().filter(|member| member.voter).count();
     let following = members.iter().filter(|member| member.voter && member.follows).count();
     let leader = metrics.current_leader.filter(|_| !has(&troubles, LEADERLESS));
-    let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.trouble.is_critical());
+    let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.issue.is_critical());
     // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
     let tolerance = following.saturating_sub(voters / 2 + 1);
@@ -96,7 +96,7 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
         checkpoint: running.machine.checkpoint(),
         log: Some(log),
         healthy,
-        voters_wanted: voters_wanted(running, &metrics) as u64,
+        voters_wanted: target_voters(running, &metrics) as u64,
         failure_tolerance: if healthy { tolerance as u64 } else { 0 },
         waits_for: None,
         fenced_at: None,
@@ -148,9 +148,9 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         members: count(|_| true),
         voters: count(|member| member.voter),
         voters_reachable: count(|member| member.voter && member.follows),
-        voters_wanted: voters_wanted(running, &metrics) as u64,
+        voters_wanted: target_voters(running, &metrics) as u64,
         uncommitted: running.stall.duration(),
-        health_issues: troubles.iter().map(|finding| finding.trouble).collect(),
+        health_issues: troubles.iter().map(|finding| finding.issue).collect(),
         staleness: running.staleness(),
         groups: view.group_count(),
         series: view.series_count(),

@@ -391,7 +391,7 @@ fn replica_options(
             name,
             disk_free_min: limits.disk_free_bytes,
             #[cfg(test)]
-            by_hand: None,
+            log_driver: None,
         },
         cluster: cluster.map(|(address, cluster)| raft::ClusterOptions {
             address,

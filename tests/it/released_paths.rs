@@ -28,5 +28,5 @@ fn former_names_still_work() {
     let mut store = GroupStore::new([0; 16]);
     let _removed: Swept = store.take_swept();
     assert_eq!(store.refusal(quorumgate::clock::UnixNanos(0), &Change::Wipe), None);
-    let _is_open = quorumgate::group::Selector::is_open;
+    assert_eq!(None.map(quorumgate::group::Selector::is_open), None);
 }

@@ -309,7 +309,7 @@ pub(crate) fn run_all(only: &[String], seed: Option<u64>) -> bool {
         match scenario.is_clean(runs, &mut random) {
             Ok(true) => {}
             Ok(false) => {
-                problems.push(format!("the scenario of {} fails without the bug", scenario.bug))
+                problems.push(format!("the scenario of {} fails without the bug", scenario.bug));
             }
             Err(why) => problems.push(format!("{}: {why}", scenario.bug)),
         }

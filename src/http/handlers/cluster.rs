@@ -18,8 +18,8 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
     let status = state.replica.status();
     let cluster_id = status.cluster_id.map(|id| format!("{:032x}", u128::from_be_bytes(id)));
     let issues = status.troubles.into_iter().map(|finding| Issue {
-        reason: finding.trouble.name().to_owned(),
-        severity: finding.trouble.severity().to_owned(),
+        reason: finding.issue.name().to_owned(),
+        severity: finding.issue.severity().to_owned(),
         text: finding.text,
         remedy: finding.remedy,
     });

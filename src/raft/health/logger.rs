@@ -37,8 +37,8 @@ impl HealthLogger {
     pub(super) fn log(&mut self, inputs: &HealthInputs, now: Instant) {
         let (due, resolved) = self.update(inputs, now);
         for finding in due {
-            let (reason, remedy) = (finding.trouble.name(), &finding.remedy);
-            if finding.trouble.is_critical() {
+            let (reason, remedy) = (finding.issue.name(), &finding.remedy);
+            if finding.issue.is_critical() {
                 tracing::error!(reason, detail = finding.text, remedy, "health issue detected");
             } else {
                 tracing::warn!(reason, detail = finding.text, remedy, "health issue detected");
@@ -58,10 +58,10 @@ impl HealthLogger {
     ) -> (Vec<Finding>, Vec<(HealthIssue, Duration)>) {
         let mut findings = diagnose(inputs, SILENCE_MAX);
         // The bootstrap code logs this one.
-        findings.retain(|finding| finding.trouble != HealthIssue::NoCluster);
+        findings.retain(|finding| finding.issue != HealthIssue::NoCluster);
         let mut resolved = Vec::new();
         self.issues.retain(|issue, tracked| {
-            if findings.iter().any(|finding| finding.trouble == *issue) {
+            if findings.iter().any(|finding| finding.issue == *issue) {
                 return true;
             }
             if tracked.logged_at.is_none() {
@@ -71,7 +71,7 @@ impl HealthLogger {
             resolved.extend(has_ended.then(|| (*issue, now - tracked.since)));
             !has_ended
         });
-        findings.retain(|finding| self.is_due(finding.trouble, inputs, now));
+        findings.retain(|finding| self.is_due(finding.issue, inputs, now));
         (findings, resolved)
     }
 

@@ -126,7 +126,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
 }
 
 /// The target voter count; 0: unlimited.
-pub(in crate::raft) fn voters_wanted(running: &Running, metrics: &Metrics) -> usize {
+pub(in crate::raft) fn target_voters(running: &Running, metrics: &Metrics) -> usize {
     running.members.target_voters(metrics.membership_config.membership())
 }
 

@@ -21,7 +21,7 @@ use crate::telemetry::audit;
 
 use self::diagnosis::{DiskState, Finding, HealthInputs, client_summary, diagnose};
 use self::logger::HealthLogger;
-use self::members::{members, voters_wanted};
+use self::members::{members, target_voters};
 
 /// How long pushes may fail before that is reported as an issue: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -75,7 +75,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         },
         joining,
         members: members(running, &metrics),
-        voters_wanted: voters_wanted(running, &metrics),
+        target_voters: target_voters(running, &metrics),
         leader: metrics.current_leader,
         is_leader,
         leaderless_for: running.leaderless_for().unwrap_or_else(|| running.started_at.elapsed()),

@@ -59,7 +59,7 @@ pub(in crate::raft) fn from_running(
     let inputs = collect_inputs(running, failure.as_deref(), state);
     let findings = diagnose(&inputs, LEADERLESS_MAX);
     let describe = |issues: &[HealthIssue]| {
-        findings.iter().find(|f| issues.contains(&f.trouble)).map(Finding::to_string)
+        findings.iter().find(|f| issues.contains(&f.issue)).map(Finding::to_string)
     };
     let metrics = running.metrics();
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
@@ -116,7 +116,7 @@ fn leader(running: &Running, silence: Option<Duration>, findings: &[Finding]) ->
     let is_silent = silence.is_none_or(|silence| silence > LEADERLESS_MAX);
     // A leader that has committed nothing in its term does not know the commit index.
     let is_old = running.staleness().is_none_or(|age| age > BEHIND_MAX);
-    let blocks_readiness = |f: &&Finding| match f.trouble {
+    let blocks_readiness = |f: &&Finding| match f.issue {
         // Otherwise stay ready: scrapes still work, and no other replica accepts pushes either.
         HealthIssue::NoQuorum | HealthIssue::NoLeader => is_silent || is_old,
         HealthIssue::LeaderUnreachable => true,

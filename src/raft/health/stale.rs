@@ -28,7 +28,7 @@ pub(in crate::raft) fn relax(
         return health;
     }
     let findings = current_issues(running, None, state);
-    let has = |issue| findings.iter().any(|finding| finding.trouble == issue);
+    let has = |issue| findings.iter().any(|finding| finding.issue == issue);
     if !has(HealthIssue::NoQuorum) || has(HealthIssue::Disagrees) {
         return health;
     }

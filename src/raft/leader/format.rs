@@ -36,7 +36,7 @@ pub(in crate::raft) struct FormatSelector {
     time: AgreedTime,
     pub(in crate::raft) window: DowngradeWindow,
     /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
-    pub(in crate::raft) began_with_newest: bool,
+    pub(in crate::raft) created_with_newest: bool,
     log_throttle: LogThrottle,
 }
 
@@ -80,7 +80,7 @@ impl FormatSelector {
             machine: Arc::clone(machine),
             time: time.clone(),
             window,
-            began_with_newest: cluster.ends_with(&FOUNDING_MARK),
+            created_with_newest: cluster.ends_with(&FOUNDING_MARK),
             log_throttle: LogThrottle::default(),
         }
     }
@@ -151,7 +151,7 @@ impl FormatSelector {
         let silent = peers.iter().find(|peer| peer.format.is_none());
         let phase = match (peers.iter().find(is_older), silent, written) {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
-            (None, _, None) if self.began_with_newest => return finished,
+            (None, _, None) if self.created_with_newest => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
             (None, None, _) => match self.window.phase(peers.iter().map(|peer| peer.id)) {
                 UpgradePhase::Finished => return finished,

@@ -13,7 +13,7 @@ pub(in crate::raft) struct LogMeter {
 }
 
 impl LogMeter {
-    pub(in crate::raft) fn begin_at(&self, bytes: u64) {
+    pub(in crate::raft) fn set_initial(&self, bytes: u64) {
         self.bytes.store(bytes, Ordering::Relaxed);
     }
 

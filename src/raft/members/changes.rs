@@ -142,7 +142,8 @@ impl Members {
             Change::Unfence(_) => Err(Permanent("this replica is not fenced".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
-                let proposed = self.inner.proposer.propose_own(group::Change::Upgrade, deadline);
+                let proposed =
+                    self.inner.proposer.propose_internal(group::Change::Upgrade, deadline);
                 proposed.await.map_err(|unavailable| match unavailable {
                     Unavailable::NotUpgraded(why) => Permanent(why),
                     other => Retryable(other.to_string()),

@@ -66,7 +66,7 @@ impl NodeState {
         let (metrics, table) = (running.metrics(), &running.peer_table);
         let membership = metrics.membership_config.membership();
         let (applied_index, digest) = running.machine.digest();
-        let history = running.machine.history().with(&self.metadata.memberships);
+        let history = running.machine.history().merge(&self.metadata.memberships);
         v1::IdentifyResponse {
             cluster_id: running.identity.cluster.to_vec().into(),
             initialized: running.is_initialized(),

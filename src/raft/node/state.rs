@@ -165,6 +165,6 @@ impl NodeState {
     /// The committed memberships that are known while Raft is not running.
     pub(in crate::raft) fn history(&self) -> History {
         let in_log = self.persisted().map(|persisted| persisted.history.clone());
-        in_log.unwrap_or_default().with(&self.metadata.memberships)
+        in_log.unwrap_or_default().merge(&self.metadata.memberships)
     }
 }

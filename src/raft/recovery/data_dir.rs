@@ -18,7 +18,7 @@ pub(crate) struct Options {
     pub(crate) disk_free_min: u64,
     /// In the simulator, drives the log's writer in place of a thread, and disables the state database.
     #[cfg(test)]
-    pub(crate) by_hand: Option<crate::raft::tests::sim::LogDriver>,
+    pub(crate) log_driver: Option<crate::raft::tests::sim::LogDriver>,
 }
 
 /// Locks the data directory for this process, and returns it with the replica's identity.

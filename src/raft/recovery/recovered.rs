@@ -50,7 +50,10 @@ impl Recovered {
         let log_options = LogOptions {
             on_sync: meter.observer(metrics),
             #[cfg(test)]
-            manual_writer: options.by_hand.as_ref().map(crate::raft::tests::sim::LogDriver::hooks),
+            manual_writer: options
+                .log_driver
+                .as_ref()
+                .map(crate::raft::tests::sim::LogDriver::hooks),
             ..LogOptions::default()
         };
         let content = DiskContent::read(&data_dir, &identity, log_options)?;
@@ -81,10 +84,10 @@ impl Recovered {
             path = %path.display(),
             "recovered the state"
         );
-        meter.begin_at(log_bytes_after(&log, snapshots.newest().map(|file| file.index))?);
+        meter.set_initial(log_bytes_after(&log, snapshots.newest().map(|file| file.index))?);
         let machine = Arc::new(Machine::new(store, last_applied, metrics.clone()));
         #[cfg(test)]
-        if options.by_hand.is_some() {
+        if options.log_driver.is_some() {
             let (log, writer) = (Arc::new(log), StateWriter::absent());
             return Ok(Recovered { identity, machine, log, meter, snapshots, writer, data_dir });
         }

@@ -24,7 +24,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
                 continue;
             };
             let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
-            let result = proposer.propose_own(change, Instant::now() + PROPOSE_TIMEOUT).await;
+            let result = proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await;
             // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
             if result.is_err() || !is_due(&committer, until) {
                 sleep(INTERVAL).await;

@@ -70,7 +70,7 @@ impl Proposer {
     }
 
     /// Commits a change that originates in the leader, such as an expiry.
-    pub(in crate::raft) async fn propose_own(
+    pub(in crate::raft) async fn propose_internal(
         &self,
         change: Change,
         deadline: Instant,

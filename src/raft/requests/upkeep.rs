@@ -22,11 +22,11 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
             let is_leader = matches!(committer.leader.current(), Leader::Local(_));
             if let Some(change) = change.filter(|_| is_leader) {
                 // A proposal that fails is made again in the next round.
-                drop(proposer.propose_own(change, Instant::now() + TIMEOUT).await);
+                drop(proposer.propose_internal(change, Instant::now() + TIMEOUT).await);
             }
             sleep(INTERVAL).await;
         };
-        while machine.newest_format().is_none() && committer.formats.began_with_newest {
+        while machine.newest_format().is_none() && committer.formats.created_with_newest {
             sleep(INTERVAL).await;
         }
         if machine.newest_format() != Some(BatchFormat::NEWEST) {

@@ -40,7 +40,7 @@ impl Starting {
     /// Reads the state from the disk.
     pub(super) async fn recover(&self, identity: &Identity) -> Result<Recovered, Error> {
         #[cfg(test)]
-        if let Some(by_hand) = &self.storage.by_hand {
+        if let Some(by_hand) = &self.storage.log_driver {
             by_hand.until_closed().await;
         }
         let (data_dir, identity) = (Arc::clone(&self.data_dir), identity.clone());

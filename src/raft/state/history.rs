@@ -27,7 +27,7 @@ impl History {
     }
 
     /// Merges in another history of the same log.
-    pub(in crate::raft) fn with(mut self, other: &[MembershipSpan]) -> History {
+    pub(in crate::raft) fn merge(mut self, other: &[MembershipSpan]) -> History {
         for span in other {
             self.insert(*span);
         }
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn a_replay_adds_nothing_and_old_memberships_are_forgotten() {
         let full = log(&[(0, 11, "a"), (12, 50, "b")]);
-        assert_eq!(full.clone().with(&log(&[(0, 5, "a")]).0), full);
+        assert_eq!(full.clone().merge(&log(&[(0, 5, "a")]).0), full);
         let many = log(&(0..100).map(|index| (index, index, "a")).collect::<Vec<_>>());
         assert_eq!((many.0.len(), many.newest()), (SPANS_MAX, Some(99)));
     }

@@ -115,7 +115,7 @@ impl Cluster {
         };
         let path = self.node(name).dir.path().join("data");
         let storage =
-            data_dir::Options { path, name: name.to_owned(), disk_free_min: 0, by_hand: None };
+            data_dir::Options { path, name: name.to_owned(), disk_free_min: 0, log_driver: None };
         let run = run_options(self.net.at(address), self.snapshot_entries);
         let voters = VoterPolicy { expect, replace_after: self.replace_after };
         let downgrade_window = self.downgrade_window;

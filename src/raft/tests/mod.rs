@@ -43,7 +43,7 @@ use net::Net;
 
 fn storage_in(folder: &TempDir) -> data_dir::Options {
     let (path, name) = (folder.path().join("data"), "a".to_owned());
-    data_dir::Options { path, name, disk_free_min: 0, by_hand: None }
+    data_dir::Options { path, name, disk_free_min: 0, log_driver: None }
 }
 
 pub(super) async fn start(folder: &TempDir, snapshot_entries: u64) -> Replica {

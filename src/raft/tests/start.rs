@@ -139,7 +139,7 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
         path: folder.path().join("data"),
         name: "b".to_owned(),
         disk_free_min: 0,
-        by_hand: None,
+        log_driver: None,
     };
     let (disk, mut identity) = data_dir::lock(&storage).unwrap();
     let node = identity.node;

@@ -212,7 +212,7 @@ fn rules_and_tokens_are_reloaded() {
             .map(|principal| send_as(&gate, principal, "GET", "/metrics", "").status)
     };
     expect_log_after(&gate, "previous one remains active", || {
-        site.write("auth.yml", "principals:\n")
+        site.write("auth.yml", "principals:\n");
     });
     assert_eq!(reads(), [200, 401, 403]);
     let open = auth_file("- {principals: [anonymous], verbs: [read]}");

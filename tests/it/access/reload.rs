@@ -87,7 +87,7 @@ fn a_truncated_file_never_disables_auth_and_otherwise_applies_after_a_delay() {
                 }
                 let started = Instant::now();
                 expect_log_after(&gate, "may be partially written", || {
-                    site.write(&file, &truncated)
+                    site.write(&file, &truncated);
                 });
                 assert!(status() == before || started.elapsed() >= RELOAD_DOUBT, "{truncated}");
                 gate.wait_for_log(RELOADED);

@@ -145,16 +145,16 @@ fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_repl
     }
     drop(client);
 
-    let pushed = pushes.pushed;
+    let total = pushes.pushed;
     let up = prometheus.samples("up[10m]");
     let lost: Vec<f64> = up.iter().filter(|(_, up)| up == "0").map(|(at, _)| *at).collect();
     print_uncaptured(&format!(
-        "vip: {stops} stops, {} kills, {pushed} pushes, {failures} failed, {} scrapes, {} failed",
+        "vip: {stops} stops, {} kills, {total} pushes, {failures} failed, {} scrapes, {} failed",
         kills.len(),
         up.len(),
         lost.len()
     ));
-    assert!(pushed > 100, "too few pushes prove nothing: {pushed}");
+    assert!(total > 100, "too few pushes prove nothing: {total}");
     for scrape in &lost {
         // A scrape is timestamped when it starts, a kill after the process has exited.
         let was_in_flight =

@@ -180,7 +180,7 @@ fn trial(
         Ok(server) => {
             match expected {
                 Expected::All(before) => {
-                    assert!(exposed_state(&server) == *before, "{what} is silent")
+                    assert!(exposed_state(&server) == *before, "{what} is silent");
                 }
                 Expected::Acknowledged(ledger) => check(&server, ledger),
             }

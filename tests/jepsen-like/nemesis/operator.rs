@@ -139,7 +139,7 @@ impl Nemesis for Operator {
         match self.act {
             OperatorAction::PutBack => self.on.retain(has_copy),
             OperatorAction::BackUp | OperatorAction::Clone | OperatorAction::Recover => {
-                self.on.retain(has_disk)
+                self.on.retain(has_disk);
             }
             _ => {}
         }

@@ -18,7 +18,7 @@ pub(super) fn stop(world: &mut World, holder: StepId, number: usize) -> Result<(
     match status {
         Some(status) if status.success() => return Ok(()),
         Some(status) => {
-            world.report_violation(format!("{name} exited with {status} after SIGTERM"))
+            world.report_violation(format!("{name} exited with {status} after SIGTERM"));
         }
         None => {
             world.report_violation(format!("{name} did not stop within {STOP_LIMIT:?}"));

@@ -19,7 +19,7 @@ pub(super) fn transfer_to(world: &World, number: usize) -> Result<(), String> {
         }
         match http::send(world.network.web(leader), "PUT", &target, b"", LIMIT) {
             Ok(response) => {
-                last_response = format!("{} {}", response.status, response.text().trim())
+                last_response = format!("{} {}", response.status, response.text().trim());
             }
             Err(err) => last_response = err,
         }

@@ -59,8 +59,8 @@ impl Status {
         let (voters, learners): (Vec<_>, Vec<_>) =
             members.iter().partition(|member| member["voter"] == true);
         // If a learner has this name too, the voter is the replica's former identity from a lost disk.
-        let named = |member: &&&Value| member["name"] == data["replica"];
-        let me = voters.iter().find(named).filter(|_| !learners.iter().any(|one| named(&one)));
+        let is_self = |member: &&&Value| member["name"] == data["replica"];
+        let me = voters.iter().find(is_self).filter(|_| !learners.iter().any(|one| is_self(&one)));
         let votes_as = me.map(|me| text(&me["id"]));
         let names = |members: Vec<&Value>| members.iter().map(|m| text(&m["name"])).collect();
         let (checkpoint, log) = (&data["checkpoint"], &data["log"]);

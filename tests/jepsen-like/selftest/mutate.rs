@@ -124,7 +124,7 @@ pub(super) fn lost_push((history, evidence): &Run) -> Option<Run> {
     let case = overwritten(&history).into_iter().next_back()?;
     for read in history.ops.iter_mut().filter(|op| op.last) {
         edit_read(read, |picture| {
-            drop(picture.groups.insert(case.group.clone(), case.old.clone()))
+            drop(picture.groups.insert(case.group.clone(), case.old.clone()));
         });
     }
     Some((history, evidence.clone()))

@@ -67,7 +67,9 @@ pub(super) fn one_sided_push(run: &Run) -> Option<Run> {
 /// No replica accepts a push, though all disks are intact.
 pub(super) fn whole_and_idle(run: &Run) -> Option<Run> {
     with_final_states(run, |stands| {
-        stands.iter_mut().for_each(|final_state| final_state.takes = false)
+        for state in stands {
+            state.takes = false;
+        }
     })
 }
 

@@ -28,7 +28,7 @@ impl ClusterPanel {
         let (tone, headline) = match (status.healthy, is_intact) {
             (true, true) => ("good", "Healthy"),
             (true, false) => ("warn", "Needs attention"),
-            (false, _) if status.troubles.iter().any(|found| found.trouble.is_critical()) => {
+            (false, _) if status.troubles.iter().any(|found| found.issue.is_critical()) => {
                 ("bad", "Not accepting pushes")
             }
             (false, _) => ("warn", "Electing a leader"),

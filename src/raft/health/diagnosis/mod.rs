@@ -22,7 +22,7 @@ const BEHIND_REMEDY: &str = "if this persists, check the load on its disk";
 /// One health issue with its description and remedy, which every health signal shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
-    pub(crate) trouble: HealthIssue,
+    pub(crate) issue: HealthIssue,
     pub(crate) text: String,
     /// What the operator should do; empty if `text` includes that.
     pub(crate) remedy: String,
@@ -41,7 +41,7 @@ impl Finding {
     }
 
     fn new(trouble: HealthIssue, text: impl Into<String>, remedy: impl Into<String>) -> Finding {
-        Finding { trouble, text: text.into(), remedy: remedy.into() }
+        Finding { issue: trouble, text: text.into(), remedy: remedy.into() }
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) struct HealthInputs {
     /// All members as this replica sees them, itself included.
     pub(super) members: Vec<MemberStatus>,
     /// The target voter count; 0: unlimited.
-    pub(super) voters_wanted: usize,
+    pub(super) target_voters: usize,
     /// The node id of the leader, as far as this replica knows.
     pub(super) leader: Option<u64>,
     /// Whether this replica is the leader.
@@ -152,7 +152,7 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         findings.push(Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY));
     }
     findings.extend(disagreement(inputs));
-    if !findings.iter().any(|finding| finding.trouble.is_critical()) {
+    if !findings.iter().any(|finding| finding.issue.is_critical()) {
         findings.extend(members_down(inputs));
         findings.extend(too_few_voters(inputs));
         findings.extend(members_rejecting(inputs));
@@ -193,7 +193,7 @@ fn following(inputs: &HealthInputs) -> usize {
 
 /// Summarizes for a client why its request found no quorum: no error details, and no remedy.
 pub(super) fn client_summary(inputs: &HealthInputs) -> String {
-    match diagnose(inputs, Duration::ZERO).first().map(|worst| worst.trouble) {
+    match diagnose(inputs, Duration::ZERO).first().map(|worst| worst.issue) {
         Some(HealthIssue::Failed) => "this replica has failed".to_owned(),
         Some(HealthIssue::Removed) => "this replica was removed from its cluster".to_owned(),
         Some(HealthIssue::NoCluster) => {
@@ -270,7 +270,7 @@ fn members_down(inputs: &HealthInputs) -> Option<Finding> {
 
 /// The finding for voters that were removed or never joined, as opposed to members that are down.
 fn too_few_voters(inputs: &HealthInputs) -> Option<Finding> {
-    let (count, target) = (voters(inputs).count(), inputs.voters_wanted);
+    let (count, target) = (voters(inputs).count(), inputs.target_voters);
     (count < target).then(|| {
         let names: Vec<_> = inputs.members.iter().map(|member| member.name.as_str()).collect();
         let text =

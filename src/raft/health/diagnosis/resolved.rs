@@ -52,7 +52,7 @@ pub(in crate::raft::health) fn is_resolved(
         HealthIssue::NoRoom => reaches_leader && inputs.disk != DiskState::FullEverywhere,
         HealthIssue::Unaudited => !inputs.is_unaudited,
         HealthIssue::MemberDown => voters(inputs).all(|member| member.follows),
-        HealthIssue::TooFewVoters => voters(inputs).count() >= inputs.voters_wanted,
+        HealthIssue::TooFewVoters => voters(inputs).count() >= inputs.target_voters,
         HealthIssue::MemberRefuses => inputs.rejecting.is_empty() && reporters.all(|m| m.reachable),
         HealthIssue::Disagrees => reporters.all(|member| inputs.agreeing.contains(&member.id)),
     }

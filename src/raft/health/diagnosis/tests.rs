@@ -46,7 +46,7 @@ fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
         removed: None,
         joining: None,
         members: members.into(),
-        voters_wanted: 3,
+        target_voters: 3,
         leader: Some(1),
         is_leader: false,
         leaderless_for: Duration::ZERO,
@@ -65,7 +65,7 @@ fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
 
 fn findings(facts: &HealthInputs) -> Vec<(&'static str, String)> {
     let found = diagnose(facts, GRACE);
-    found.iter().map(|finding| (finding.trouble.name(), finding.to_string())).collect()
+    found.iter().map(|finding| (finding.issue.name(), finding.to_string())).collect()
 }
 
 fn check(facts: &HealthInputs, reason: &str, parts: &[&str]) {
@@ -191,7 +191,10 @@ fn local_issues_supersede_all_others() {
 
 #[test]
 fn fewer_voters_than_wanted_are_a_warning() {
-    let wanting = |voters_wanted| HealthInputs { voters_wanted, ..facts_of([1, 2, 3].map(member)) };
+    let wanting = |voters_wanted| HealthInputs {
+        target_voters: voters_wanted,
+        ..facts_of([1, 2, 3].map(member))
+    };
     check(&wanting(5), "too_few_voters", &["voters 3 of 5", "member keep gate-1,gate-2,gate-3`"]);
     for wanted in [0, 1, 3] {
         assert_eq!(findings(&wanting(wanted)), vec![], "{wanted} wanted");
@@ -234,8 +237,8 @@ fn a_condition_that_is_superseded_or_unknown_is_not_resolved() {
         (HealthIssue::Disagrees, HealthInputs { differing: [3].into(), ..healthy() }, one_down()),
         (
             HealthIssue::TooFewVoters,
-            HealthInputs { voters_wanted: 5, ..healthy() },
-            HealthInputs { voters_wanted: 5, ..no_leader() },
+            HealthInputs { target_voters: 5, ..healthy() },
+            HealthInputs { target_voters: 5, ..no_leader() },
         ),
     ] {
         let (mut logger, start) = (HealthLogger::default(), tokio::time::Instant::now());

@@ -39,9 +39,10 @@ async fn lose_leader(world: World) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
     let far = |latency| {
-        world
-            .net
-            .set_conditions(NetConditions { latency_ms: Some(latency), ..NetConditions::default() })
+        world.net.set_conditions(NetConditions {
+            latency_ms: Some(latency),
+            ..NetConditions::default()
+        });
     };
     far(FAR_MS);
     tokio::time::sleep(SETTLING).await;

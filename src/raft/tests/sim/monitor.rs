@@ -71,8 +71,8 @@ pub(super) fn check(world: &World, record: &Shared) {
             check_start(world, index, &running);
         }
         let node = running.identity.node;
-        if world.nodes()[index].node_id != Some(node) && running.durable_index() > 0 {
-            world.nodes()[index].node_id = Some(node);
+        if world.nodes()[index].committed_id != Some(node) && running.durable_index() > 0 {
+            world.nodes()[index].committed_id = Some(node);
         }
         record.cluster = running.identity.cluster;
         let metrics = running.metrics();
@@ -92,7 +92,7 @@ fn check_start(world: &World, index: usize, running: &Running) {
     }
     let (name, known_as) = {
         let nodes = world.nodes();
-        (nodes[index].name, nodes[index].node_id)
+        (nodes[index].name, nodes[index].committed_id)
     };
     if known_as.is_some_and(|known| known != node) {
         world.add_violation(format!("{name} got a new node id although its disk is intact"));

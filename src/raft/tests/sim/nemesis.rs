@@ -166,7 +166,7 @@ impl Nemesis {
     fn corrupt_disk(&self) -> bool {
         let index = self.world.random.index(NODES);
         // Only if the other replicas are running and have the data.
-        let has_data = |other: usize| self.world.nodes()[other].node_id.is_some();
+        let has_data = |other: usize| self.world.nodes()[other].committed_id.is_some();
         let runs = |other: usize| self.world.replica(other).is_some();
         let others_intact =
             (0..NODES).all(|other| other == index || (has_data(other) && runs(other)));

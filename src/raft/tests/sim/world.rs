@@ -55,7 +55,7 @@ pub(super) struct Node {
     /// When the replica was stopped, if it is down.
     pub(super) down_since: Option<Instant>,
     /// Its node id, once its disk holds a part of a cluster's log that is committed.
-    pub(super) node_id: Option<u64>,
+    pub(super) committed_id: Option<u64>,
 }
 
 impl Node {
@@ -81,7 +81,7 @@ impl Node {
             disk,
             is_corrupt: false,
             down_since: None,
-            node_id: None,
+            committed_id: None,
         }
     }
 }
@@ -221,7 +221,7 @@ impl World {
             path: node.disk.clone(),
             name: node.name.to_owned(),
             disk_free_min: 0,
-            by_hand: Some(by_hand),
+            log_driver: Some(by_hand),
         };
         let run = running::Options {
             transport: self.net.at(&node.address, &node.process),
@@ -381,7 +381,7 @@ impl World {
         log_event(format!("{} gets a new disk", node.name));
         node.disk = self.inner.base.path().join(format!("{index}-{}-new", node.starts));
         node.is_corrupt = true;
-        node.node_id = None;
+        node.committed_id = None;
     }
 
     /// Corrupts the disk of a stopped replica.
@@ -391,7 +391,7 @@ impl World {
         let what = power::corrupt_random_file(&node.disk, self.random.below(u64::MAX));
         log_event(format!("{}: {}", node.name, what.unwrap_or_default()));
         node.is_corrupt = true;
-        node.node_id = None;
+        node.committed_id = None;
     }
 
     /// The virtual time since the start of the run.
