@@ -239,7 +239,7 @@ impl Response {
 
     /// The status code and the first line of the body, for an error message.
     pub(crate) fn summary(&self) -> String {
-        format!("answered {}: {}", self.status.as_u16(), self.first_line())
+        format!("returned {}: {}", self.status.as_u16(), self.first_line())
     }
 
     /// The log index of the state that the response shows.
@@ -260,7 +260,7 @@ impl Response {
                  server other than quorumgate; to migrate from a Pushgateway, pass its \
                  --persistence.file to `ctl snapshot restore`"
             ),
-            _ => format!("answered {status}: {}", self.first_line()),
+            _ => format!("returned {status}: {}", self.first_line()),
         }))
     }
 
@@ -272,7 +272,7 @@ impl Response {
     /// Converts an error response.
     pub(super) fn to_failure(&self) -> Failure {
         let has_body = !self.body.is_empty();
-        self.failure(if has_body { self.first_line() } else { format!("answered {}", self.status) })
+        self.failure(if has_body { self.first_line() } else { format!("returned {}", self.status) })
     }
 
     /// Converts an error response of the admin API. `why` explains why the peer port was not used.

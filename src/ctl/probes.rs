@@ -98,7 +98,7 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocat
     };
     let (replica, status) = (stream.replica(), stream.response.status());
     if !status.is_success() {
-        return result(replica, Some(format!("answered {status}")));
+        return result(replica, Some(format!("returned {status}")));
     }
     let error = match stream.has_line(|line| line == sample.as_bytes()).await {
         Ok(true) => None,

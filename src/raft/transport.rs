@@ -53,10 +53,10 @@ pub(crate) enum CallError {
     #[error("lost: {0}")]
     Lost(String),
     /// The peer did not respond in time; it may have acted.
-    #[error("no answer in time")]
+    #[error("no response in time")]
     Timeout,
     /// The peer rejected the call without acting, for example because it was addressed to another node.
-    #[error("refused: {0}")]
+    #[error("rejected: {0}")]
     Refused(String),
     /// The peer failed, or its response is invalid.
     #[error("failed: {0}")]

@@ -205,7 +205,7 @@ fn a_token_does_not_follow_a_redirect() {
     });
     SecretsDir::new().assert_fails(
         &format!("QUORUMGATE_TOKEN=abc ctl status --endpoint {here}"),
-        "answered 307",
+        "returned 307",
     );
     assert!(request_head.join().unwrap().contains("Bearer abc"));
     other.set_nonblocking(true).unwrap();

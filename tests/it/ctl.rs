@@ -199,7 +199,7 @@ fn subcommands_inspect_and_change_a_cluster() {
 /// Checks the read-only subcommands.
 fn check_read_only_commands(a: &Node, all_endpoints: &str) {
     let table = ctl_ok(&["status", "--endpoint", &a.url()]);
-    for (name, value) in [("told", "by"), ("healthy", "yes"), ("failure", "tolerance")] {
+    for (name, value) in [("reported", "by"), ("healthy", "yes"), ("failure", "tolerance")] {
         assert_eq!(row(&table, name)[1], value, "{table}");
     }
     assert_eq!(row(&table, "NAME").len(), 9, "{table}");

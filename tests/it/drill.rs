@@ -457,7 +457,7 @@ fn setup_errors_are_one_line_and_exit_code_2() {
     assert!(why.contains("gate-0 exited") && why.contains("--nope"), "{why}");
     let elsewhere = Server::start(&["--web.telemetry-path=/elsewhere"]);
     let why = setup_error(&drill(&[&format!("--endpoint={}", elsewhere.addr())]));
-    assert!(why.contains(&format!("{}: GET /metrics: answered 404", elsewhere.addr())), "{why}");
+    assert!(why.contains(&format!("{}: GET /metrics: returned 404", elsewhere.addr())), "{why}");
     assert!(!why.contains("may be left"), "nothing was pushed: {why}");
 }
 

@@ -48,7 +48,7 @@ impl MemberStatus {
     pub(super) fn describe_problem(&self) -> String {
         let since = self.since.map(|at| format!(" since {}", rfc3339_seconds(at)));
         let since = since.unwrap_or_default();
-        let what = if self.reachable { "cannot follow" } else { "no answer" };
+        let what = if self.reachable { "not replicating" } else { "no response" };
         format!("{}: {what}{since}: {}", self.name, self.detail)
     }
 }

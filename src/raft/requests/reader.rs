@@ -135,7 +135,7 @@ where
 {
     while let Some(first) = queue.recv().await {
         let mut waiting = vec![first];
-        "no answer in time".clone_into(&mut last_error.lock());
+        "no response in time".clone_into(&mut last_error.lock());
         loop {
             // Every read that has arrived by now is served by the next request.
             while let Ok(more) = queue.try_recv() {
@@ -291,7 +291,7 @@ mod tests {
             rejected.to_string()
         };
         let (short, long) = tokio::join!(read(1), read(10));
-        assert!(short.contains("no answer in time"), "{short}");
+        assert!(short.contains("no response in time"), "{short}");
         assert!(long.contains("leader unreachable"), "{long}");
     }
 

@@ -59,7 +59,7 @@ const REJECTED_BY_QUORUMGATE: &[(&str, &str)] = &[
     ("TLS  client_auth_type: RequireAndVerifyClientCert", "needs client_ca or client_ca_file"),
     ("TLS  client_auth_type: VerifyClientCertIfGiven\n  client_ca_file: web.yml", "no certificate"),
     ("basic_auth_users: {a: $2y$04$SHORT}", NO_HASH),
-    ("basic_auth_users: {a: $2y$17$REST}", "4 to 16 are allowed"),
+    ("basic_auth_users: {a: $2y$17$REST}", "allowed are 4 to 16"),
     ("rate_limit: {interval: 1s}", "burst must be at least 1"),
     ("rate_limit: {interval: 1s, burst: 0}", "burst must be at least 1"),
 ];

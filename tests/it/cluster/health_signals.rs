@@ -66,7 +66,7 @@ fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
     assert_eq!(ctl_status(&cluster, last, &[]).0, Some(0), "the cluster is available");
     let (code, output) = ctl_status(&cluster, second, &["--check"]);
     assert_eq!(code, Some(5), "{output}");
-    for part in [&format!("{first}: no answer since 20"), &format!("ctl member remove {first}")] {
+    for part in [&format!("{first}: no response since 20"), &format!("ctl member remove {first}")] {
         assert!(output.contains(part), "{part}: {output}");
     }
     assert_eq!(cluster.status(second)["failure_tolerance"], 0);

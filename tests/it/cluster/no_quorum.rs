@@ -67,7 +67,7 @@ fn check_sole_survivor(was_leader: bool) {
         });
     }
     let text = expect_no_quorum(&cluster, last, &scrape("?consistency=linearizable"));
-    assert!(others.iter().all(|name| text.contains(&format!("{name}: "))), "{text}");
+    assert!(text.contains(&format!("(missing: {})", others.join(", "))), "{text}");
     expect_no_quorum(&cluster, last, &http::request("GET", "/api/v1/metrics", &[], b""));
     expect_no_quorum(&cluster, last, &http::request("PUT", "/api/v1/admin/wipe", &[], b""));
 

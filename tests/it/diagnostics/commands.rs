@@ -47,7 +47,7 @@ fn recover_without_force_changes_and_creates_no_file() {
     fs::remove_file(dir.path().join("data/high-water")).unwrap();
     let mut inspect = quorumgate_command();
     inspect.args(INSPECT).current_dir(dir.path());
-    assert_contains(&expect_exit(1, inspect), &[": data/high-water: it is missing"]);
+    assert_contains(&expect_exit(1, inspect), &[": data/high-water: it does not exist"]);
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn a_crash_is_not_reported_as_corruption() {
     assert_eq!(gate.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     gate.kill();
     let gate = Server::start_in(dir.path(), &[]);
-    assert_contains(&wait_for_line(&gate, "as after a crash"), &["level=info"]);
+    assert_contains(&wait_for_line(&gate, "normal after a crash"), &["level=info"]);
     assert!(!gate.stderr().contains("Corruption"), "{}", gate.stderr());
 }
 

@@ -100,7 +100,7 @@ fn healthy_cluster_and_election_report_nothing() {
 #[test]
 fn down_member_is_reported_with_time_and_remedy() {
     let parts = [
-        "gate-3: no answer since 2023-11-14T22:14:50Z: connection refused",
+        "gate-3: no response since 2023-11-14T22:14:50Z: connection refused",
         "start gate-3 again, with its disk; if permanently lost: `quorumgate ctl member remove gate-3`",
     ];
     check(&facts_of([member(1), member(2), down(3)]), "member_down", &parts);
@@ -113,7 +113,7 @@ fn a_full_disk_and_a_lost_replica_together_are_no_quorum() {
     check(&facts_of([member(1), full(2), full(3)]), "no_quorum", &["1 of 3 voters reachable"]);
     let stuck = HealthInputs { uncommitted: GRACE * 2, ..facts };
     let parts = [
-        "no quorum: 1 of 3 voters reachable (gate-2: cannot follow: disk full; gate-3: no answer",
+        "no quorum: 1 of 3 voters reachable (gate-2: not replicating: disk full; gate-3: no response",
         "fix the reported problem on gate-2; start gate-3 again, with its disk",
         "`quorumgate recover`",
     ];
