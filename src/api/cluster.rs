@@ -64,7 +64,8 @@ pub(crate) struct LogIndexes {
     pub(crate) vote_term: u64,
 }
 
-/// The node id and peer address of a replica with a fence that an operator can lift.
+/// The node id and peer address of a replica with a fence that an operator can lift. A fence keeps
+/// the replica from running Raft, to prevent a split brain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Fence {
     pub(crate) fenced: bool,

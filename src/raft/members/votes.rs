@@ -28,7 +28,8 @@ impl Members {
         !matches!(slot, Err(PromotionBlocker::Full(_)))
     }
 
-    /// Sets the target voter count, and the names to keep unless `keep` is empty.
+    /// Sets the target voter count. Also stores `keep`, the names given to `ctl member keep`, in
+    /// the membership, unless it is empty.
     pub(super) async fn set_target_voters(
         &self,
         metrics: &Metrics,

@@ -126,8 +126,8 @@ impl Joiner<'_> {
         }
     }
 
-    /// The addresses to send the join request to, each with a label. Older versions require their own
-    /// label, even while a label is being rolled out.
+    /// The addresses to send the join request to, each with the `--cluster.label` to send: the
+    /// peer's own if it is known, because older versions reject any other, even during a rollout.
     fn targets(&self) -> Vec<(String, String)> {
         let (running, label) = (self.running, self.replica.state().options.label.clone());
         let peers = running.peer_table.cluster_peers();

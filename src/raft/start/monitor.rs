@@ -50,11 +50,12 @@ impl Monitor {
         }
     }
 
+    /// Makes later rounds also probe the addresses that the replicas of `cluster` reported.
     pub(super) fn learn_addresses(&mut self, round: &ProbeRound, cluster: [u8; 16]) {
         self.prober.learn_addresses(round, cluster);
     }
 
-    /// Probes forever without acting on the results. Returns only with a fatal error.
+    /// Probes forever, for a replica without a supervisor. Returns only with a fatal error.
     pub(super) async fn run(mut self) -> Error {
         loop {
             match self.probe(None).await {
