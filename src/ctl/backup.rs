@@ -127,7 +127,9 @@ impl Source {
     async fn next(&mut self, wait: Duration) -> Result<Option<Bytes>, Failure> {
         let next = match self {
             Source::Peer(chunks) => match timeout(wait, chunks.next()).await {
-                Err(_) => Err(format!("no data received for {wait:?}")),
+                Err(_) => Err(format!(
+                    "no data received for {wait:?}; retry, with a longer --timeout if needed"
+                )),
                 Ok(None) => Ok(None),
                 Ok(Some(Err(err))) => Err(err.to_string()),
                 Ok(Some(Ok(chunk))) if crc32fast::hash(&chunk.data) != chunk.crc32 => {
