@@ -187,7 +187,10 @@ impl ResponseStream {
         while let Some(data) = self.next().await? {
             body.extend_from_slice(&data);
             if body.len() > bytes {
-                return Err(format!("the response has more than {bytes} bytes"));
+                return Err(format!(
+                    "the response exceeds this tool's limit of {bytes} bytes; check the URL, or \
+                     select fewer groups"
+                ));
             }
         }
         if let Some(hint) = self.auth_hint {

@@ -79,7 +79,8 @@ impl SlotFile {
         Ok((SlotFile { file, path: path.to_path_buf(), subject }, latest))
     }
 
-    /// Overwrites the older slot. Not durable until [`SlotFile::sync`].
+    /// Overwrites slot `sequence % 2`, which is the older one if sequence numbers are consecutive.
+    /// Not durable until [`SlotFile::sync`].
     ///
     /// # Panics
     /// When the record is longer than [`RECORD_BYTES_MAX`].

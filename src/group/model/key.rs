@@ -9,7 +9,7 @@ pub(crate) const JOB: &str = "job";
 /// The label that every stored series has, empty unless pushed or part of the grouping key.
 pub(crate) const INSTANCE: &str = "instance";
 
-/// The labels of a group, sorted by name, each name once; `job` is one of them.
+/// The labels of a group, sorted by name, each name once; `job` is normally one of them.
 ///
 /// Keys are ordered by job, then by all labels. That order is the order of groups everywhere:
 /// in a scrape, in the API and in snapshots.

@@ -14,6 +14,7 @@ const CHUNK_JOBS: u32 = 16;
 pub struct JobUsage {
     /// The key of a current or former group of the job, which avoids a copy of the name.
     key: Arc<GroupingKey>,
+    /// The hash that decides chunk boundaries, taken from the group that `key` belongs to.
     mark: u32,
     /// Groups stored.
     pub groups: u64,

@@ -115,6 +115,7 @@ impl ResultCache {
         [true, false].into_iter().find(|correct| self.set(*correct).read().contains(tag.as_ref()))
     }
 
+    /// Caches a result and returns `is_correct`. A full set is cleared first.
     fn insert(&self, tag: &hmac::Tag, is_correct: bool) -> bool {
         let mut tags = self.set(is_correct).write();
         if tags.len() >= PASSWORDS_REMEMBERED_MAX {

@@ -44,6 +44,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    /// Whether a grant allows `verb` on `job`. Without a job, any grant of the verb is enough.
     pub(super) fn may(&self, verb: Verb, job: Option<&str>) -> bool {
         self.has_grant(|grant| grant.covers(verb, job))
     }

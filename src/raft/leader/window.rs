@@ -86,7 +86,8 @@ impl DowngradeWindow {
         self.stored.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
     }
 
-    /// The window of a cluster in which this replica and these peers all support the newest format.
+    /// Whether the window is still open, and until when. `peers` are the node ids of the other
+    /// members, which must all support the newest format.
     pub(super) fn phase(&self, peers: impl Iterator<Item = u64>) -> UpgradePhase {
         let start =
             peers.map(|id| self.time.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);

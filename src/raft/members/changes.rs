@@ -33,7 +33,7 @@ use super::{down::DownTracker, invited::Invited, request::MembershipRequest, slo
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_LEADER: &str =
-    "no leader is known; if this persists, start its other members, with their disks";
+    "the cluster has no known leader; if this persists, start its other members, with their disks";
 const TOO_FEW: &str =
     "too few voters respond to the leader: start its other members, with their disks";
 /// Pause before a change is retried.

@@ -13,7 +13,7 @@ use super::recovered::{Recovered, unreadable_entry};
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct PersistedMemberState {
     pub(in crate::raft) last_index: u64,
-    /// The index up to which the log is known to be committed.
+    /// The last applied index, capped at `last_index`. Later entries may be committed too.
     pub(in crate::raft) durable_index: u64,
     pub(in crate::raft) membership: Membership,
     /// Whether this replica has certainly been a member. If the entry that added it was never

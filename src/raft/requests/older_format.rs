@@ -5,8 +5,8 @@ use crate::group::{BatchFormat, Change, Import, Schedule};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
 
-/// Rewrites a change for `format`, or rejects it until the upgrade has ended. The leader keeps an import
-/// unchanged, for `Committer::write_with_imports`.
+/// Rewrites a change for `format`. If that is impossible, rejects the change with the reason `why`
+/// and returns `None`. The leader keeps an import unchanged, for `Committer::write_with_imports`.
 pub(super) fn downgrade(
     mut pending: PendingChange,
     format: BatchFormat,

@@ -194,7 +194,8 @@ impl Supervisor {
     async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {
         let state = self.starting.replica.state();
         let Some((recovered, persisted)) = self.recovered.take().zip(state.persisted()) else {
-            return Err(Error::Untrusted("there is no log to resume".to_owned()));
+            let why = "cannot start Raft: the log is not loaded; restart the replica";
+            return Err(Error::Untrusted(why.to_owned()));
         };
         self.record_start(state.lineage(), round)?;
         let is_alone = persisted.is_only_voter(state.identity.node);
