@@ -8,7 +8,7 @@ use axum::response::IntoResponse as _;
 use http::{HeaderValue, StatusCode};
 use tokio::time::timeout;
 
-use super::context::RouteContext;
+use super::{context::RouteContext, observe};
 use crate::api::error::Effect;
 use crate::http::access::{Principal, has_certificate};
 use crate::http::exchange::SharedExchange;
@@ -36,6 +36,7 @@ pub(super) async fn audit(
     };
     line.bytes = exchange.content_length;
     let (options, has_certificate) = (&route.state.options, has_certificate(request.extensions()));
+    let (method, uri) = (request.method().clone(), request.uri().clone());
     let record = Record::new(line);
     let reply = record.scope(next.run(request)).await;
     record.update(|line| finish_line(line, &reply));
@@ -45,7 +46,11 @@ pub(super) async fn audit(
         && timeout(options.limits.request_timeout, record.finish()).await != Ok(true)
     {
         // An unchecked push that was rejected has a success status, too.
-        let effect = reply.extensions().get().map_or(Effect::Applied, ApiError::effect);
+        let rejection = reply.extensions().get::<ApiError>();
+        if let Some(rejection) = rejection {
+            observe::report(&route.state.metrics, rejection, &method, uri.path(), exchange.peer);
+        }
+        let effect = rejection.map_or(Effect::Applied, ApiError::effect);
         let mut error = ApiError::Unaudited(effect).into_response();
         if let Some(guard) = &options.guard {
             guard.add_response_headers(has_certificate, &mut error);

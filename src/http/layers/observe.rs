@@ -61,7 +61,13 @@ fn count(route: &RouteContext, start: Instant, method: &Method, bytes: u64, stat
 }
 
 /// Counts an error, logs it, and adds it to the span.
-fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logged_source: Peer) {
+pub(super) fn report(
+    metrics: &Metrics,
+    error: &ApiError,
+    method: &Method,
+    path: &str,
+    logged_source: Peer,
+) {
     if let Some(reason) = error.reject_reason() {
         metrics.observe_rejection(reason);
     }

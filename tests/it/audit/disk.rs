@@ -102,8 +102,12 @@ fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
 #[test]
 fn a_required_log_on_a_full_disk_blocks_writes() {
     let (gate, log) = audited(&["--audit.required"], link_to_dev_full);
-    for (method, text) in [("PUT", "was applied anyway"), ("DELETE", "nothing was changed")] {
+    for (method, text, header) in [
+        ("PUT", "was applied anyway", "audit_failed; applied=yes"),
+        ("DELETE", "nothing was changed", "audit_failed; applied=no"),
+    ] {
         let response = gate.send(method, "/metrics/job/1", "a 1\n");
+        assert_eq!(response.header("X-Quorumgate-Error"), Some(header));
         assert!(response.status == 503 && response.text().contains(text), "{}", response.text());
     }
     assert!(gate.send("GET", "/metrics", "").text().contains("job=\"1\""));
