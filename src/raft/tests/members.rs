@@ -161,6 +161,7 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
             ..v1::Member::default()
         };
         replica.running().unwrap().members.change(Change::Join(gone), soon()).await.unwrap();
+        eventually("the leader to list z", || member(&cluster, leader, "z")).await;
         let shortly = Instant::now() + Duration::from_secs(1);
         let result = replica.change_members(MemberChange::Promote(99), shortly).await;
         assert!(

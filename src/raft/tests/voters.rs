@@ -154,13 +154,7 @@ async fn an_unfence_for_another_node_is_rejected() {
         service.change_members(Route::default(), request)
     };
     assert_eq!(unfence("a").await.unwrap().refused, "this replica is not fenced");
-    assert!(
-        unfence("b")
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("another replica, a, has this address")
-    );
+    assert!(unfence("b").await.unwrap_err().to_string().contains("belongs to another replica, a"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
