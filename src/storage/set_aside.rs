@@ -1,7 +1,7 @@
 //! Retention of the `set-aside-*` directories, which hold a replica's data from before a reset.
 //!
-//! Only a directory that is marked as redundant is ever deleted: any other may hold the only copy of an
-//! acknowledged push.
+//! In a reset, a replica starts over with no data. Only redundant directories and the previous
+//! `set-aside-removed` are ever deleted: any other may hold the only copy of an acknowledged push.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};

@@ -40,7 +40,7 @@ impl DataDir {
     }
 
     /// Completes a [`DataDir::commit_staging`] that a crash interrupted or prevented. Staged content
-    /// is complete if it has an identity.
+    /// is complete if it has an `IDENTITY` file.
     pub(super) fn resume_staging_commit(&self) -> Result<(), Error> {
         // A failed lookup is an error, not a missing file.
         let exists = |path: PathBuf| fs::exists(&path).map_err(read_error(&path));

@@ -1,4 +1,4 @@
-//! Wall-clock time. No other module reads the system clock.
+//! Wall-clock time. Apart from TLS certificate dates, no other module reads the system clock.
 //!
 //! Time enters the replicated state as a value in the proposed log entry; applying an entry never
 //! reads a clock. Timers and timeouts use the runtime's monotonic clock instead.

@@ -17,7 +17,7 @@ const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
 ];
 
-/// Parses a duration to milliseconds. A unit is required, so that days are never read as seconds.
+/// Parses a duration. Only `0` may omit the unit, so that days are never read as seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let invalid = || "must be a duration with its unit, such as 90s, 1h30m or 7d".to_owned();
     let (mut rest, mut total) = (text.trim(), 0_u128);

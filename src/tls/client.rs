@@ -38,7 +38,8 @@ pub(crate) struct ClientTls {
 }
 
 impl ClientTls {
-    /// Loads the files. A server that presents the `pinned` certificate is trusted without further checks.
+    /// Loads the files. A server that presents `pinned` is trusted without further checks;
+    /// `quorumgate ctl` pins the certificate of the server in its own container.
     pub(crate) fn load(
         flags: &ClientFlags,
         pinned: Option<CertificateDer<'static>>,
@@ -98,7 +99,7 @@ pub(crate) fn explain_with_hint(err: &io::Error) -> Option<String> {
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => " (--tls.ca-file)",
         Error::InvalidCertificate(NotValidForNameContext { .. }) => " (--tls.server-name)",
         Error::AlertReceived(AlertDescription::CertificateRequired) => " (--tls.cert-file)",
-        Error::InvalidMessage(_) => " (is it http://?)",
+        Error::InvalidMessage(_) => " (try http:// instead of https://)",
         _ => "",
     };
     Some(explain(err)? + remedy)

@@ -43,6 +43,7 @@ fn describe(error: &Error) -> String {
     }
 }
 
+/// What is wrong with a certificate, as a phrase that follows "its certificate".
 fn problem(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => "is signed by an unknown CA".to_owned(),

@@ -23,7 +23,9 @@ const BACKDATED: Duration = Duration::from_hours(1);
 pub(crate) enum CertificateRole {
     #[default]
     Cluster,
+    /// A server with these host names or IP addresses.
     Server(Vec<String>),
+    /// A client with this name.
     Client(String),
 }
 
@@ -74,6 +76,7 @@ pub(crate) fn new_certificate(
     signed.map_err(with_path(ca))
 }
 
+/// Generates a key and its certificate, which expires at `end` (time since the Unix epoch).
 fn sign(
     issuer: &Issuer<'_, KeyPair>,
     role: &CertificateRole,

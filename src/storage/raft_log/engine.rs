@@ -114,6 +114,7 @@ impl Batch {
         added.map_err(|e| to_io(&e))
     }
 
+    /// Drops the entries below `first`.
     pub(super) fn purge(&mut self, first: u64) -> io::Result<()> {
         self.break_sequence()?;
         self.items.add_command(REGION, Command::Compact { index: first });
@@ -284,6 +285,7 @@ impl LogEngine {
     }
 }
 
+/// Total size of the rewrite files in `dir`.
 fn rewrite_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {

@@ -54,6 +54,7 @@ pub(super) struct LogFileWriter {
 }
 
 impl LogFileSystem {
+    /// Wraps an opened file and records it as needed; a `.raftlog` file also becomes `newest`.
     fn track(&self, inner: InnerHandle, path: &Path) -> io::Result<LogFile> {
         let (content, path) = (Arc::new(File::open(path)?), path.to_path_buf());
         if path.extension().is_some_and(|extension| extension == APPEND_EXTENSION) {

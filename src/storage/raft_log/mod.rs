@@ -11,6 +11,8 @@
 //! one queue, so changes reach the disk and complete in submission order. Changes that arrive during
 //! a sync form the next batch (group commit).
 //!
+//! The high-water mark is a copy of the log's metadata in a separate file; it reveals a lost tail.
+//!
 //! After a failed write or sync, every later operation returns the same error. The data of a failed
 //! fsync may or may not be on disk, and a retry could falsely report success.
 
@@ -178,7 +180,7 @@ impl RaftLog {
         self.shared.live.lock().committed.clone()
     }
 
-    /// The marker of the last purge.
+    /// The `marker` of the last purge: the caller's encoding of the last purged log id.
     pub(crate) fn purged_marker(&self) -> Option<Bytes> {
         self.shared.live.lock().marker.clone()
     }

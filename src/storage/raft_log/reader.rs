@@ -93,6 +93,7 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     Ok(records)
 }
 
+/// Like `find_corruption`, but retries once after an I/O error.
 fn verify(engine: &LogEngine, range: Range<u64>) -> Option<CorruptEntries> {
     let (corruption, is_transient) = find_corruption(engine, range.clone())?;
     if !is_transient {

@@ -36,6 +36,7 @@ pub(super) struct Writer {
     pub(super) commit_hint: Option<Bytes>,
     /// The high-water mark's sequence number at startup. A reset continues above it.
     pub(super) sequence_min: u64,
+    /// Size limit of the in-memory cache of recent records.
     pub(super) tail_bytes_max: usize,
     pub(super) on_sync: OnSync,
     pub(super) batch: Batch,

@@ -146,7 +146,7 @@ impl Snapshots {
         fsutil::sync_dir(&self.dir).map_err(Error::wrap(Subject::Snapshot, Action::Sync, &self.dir))
     }
 
-    /// Removes all files older than `oldest`, which must not be needed any more.
+    /// Removes all files older than `oldest`, the oldest snapshot that is still needed.
     pub(crate) fn remove_older_than(&self, oldest: &SnapshotFile) -> Result<(), Error> {
         let older = |id: IndexAndTerm| id < (oldest.index, oldest.term);
         for (_, path) in self.list()?.into_iter().filter(|(id, _)| older(*id)) {

@@ -112,6 +112,7 @@ impl<W: Write> Encoder<W> {
         Ok(self.out)
     }
 
+    /// Appends to the item stream, and writes each block that fills up.
     fn stream(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let free = BLOCK_BYTES_MAX - self.block.len();
@@ -139,6 +140,7 @@ impl<W: Write> Encoder<W> {
         self.put(&out)
     }
 
+    /// Writes `bytes` to the output and adds them to the file's hash.
     fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.hash.update(bytes);
         self.out.write_all(bytes)

@@ -54,6 +54,7 @@ impl Files {
         Ok((mark, latest.sequence))
     }
 
+    /// Whether a process died inside `guard_open`, and left `state.opening` behind.
     pub(super) fn last_open_failed(&self) -> bool {
         self.opening.exists()
     }

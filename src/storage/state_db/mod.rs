@@ -226,6 +226,7 @@ enum Unusable {
     Inaccessible(Error),
 }
 
+/// Runs `read` in `guard_open`. A panic or an interrupted open counts as corruption.
 fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     if files.is_new().map_err(Unusable::Inaccessible)? {
         files.create_mark().map_err(Unusable::Inaccessible)?;
@@ -237,6 +238,7 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     loaded.unwrap_or_else(|panic| Err(Unusable::Corrupt(panic)))
 }
 
+/// Opens sled, then reads and verifies every item.
 fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     let corrupt = Unusable::Corrupt;
     let (mark, flushed) = files.open_mark().map_err(|e| corrupt(e.to_string()))?;
@@ -258,6 +260,7 @@ fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     Ok((StateDb::new(db, files, mark, checksums), items))
 }
 
+/// The part of `StateDb::create_empty` that may panic: opens sled in a new directory.
 fn open_empty(files: &Files) -> Result<StateDb, Error> {
     let (mark, _) = files.open_mark()?;
     let db = open_sled(files).map_err(|unusable| match unusable {

@@ -64,7 +64,10 @@ impl Destination {
         } else if self.is_regular && max > 0 && stat.len() > 0 && stat.len() + bytes > max {
             self.close();
             self.rotate().map_err(|err| {
-                io::Error::other(format!("cannot rotate the file: {err} (--audit.max-bytes)"))
+                io::Error::other(format!(
+                    "cannot rotate the file: {err} (--audit.max-bytes); make its directory \
+                     writable, or set that flag to 0"
+                ))
             })?;
         }
         Ok(())

@@ -77,7 +77,7 @@ pub(crate) fn is_enabled() -> bool {
     QUEUE.get().is_some()
 }
 
-/// Whether changes to groups must be audited before they are acknowledged.
+/// Whether changes to groups must be audited before they are acknowledged (`--audit.required`).
 pub(crate) fn is_required() -> bool {
     QUEUE.get().is_some_and(|queue| queue.required)
 }
@@ -134,6 +134,7 @@ impl Record {
         }
     }
 
+    /// Queues the line, at most once. Returns its sequence number, or `None` if it was not queued.
     fn enqueue(&mut self) -> Option<u64> {
         let (queue, mut sequence) = (QUEUE.get()?, None);
         std::mem::take(&mut self.0).update(|line| sequence = queue.push(line));

@@ -78,6 +78,7 @@ impl Histogram {
         }
     }
 
+    /// Converts an observed value to the exposed unit.
     fn scaled(&self, value: u64) -> f64 {
         to_f64(value) / to_f64(self.per_unit)
     }

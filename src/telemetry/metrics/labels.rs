@@ -103,13 +103,13 @@ pub(crate) enum RejectReason {
     Connections,
     /// The disk is nearly full: 507.
     DiskFull,
-    /// The limit on stored groups or series is reached: 507.
+    /// A limit on the stored groups, series or bytes is reached: 507.
     Full,
     /// The request headers are too large or arrived too slowly.
     Header,
     /// Too many labels, or a label or name is too long: 400.
     Labels,
-    /// No quorum: 503.
+    /// No quorum, or the replica is still starting or too stale: 503.
     NoQuorum,
     /// Too many concurrent requests: 503.
     Overload,
@@ -119,7 +119,7 @@ pub(crate) enum RejectReason {
     Series,
     /// The process is shutting down: 503.
     ShuttingDown,
-    /// The state database or the Raft log has failed: 503.
+    /// The replica has had a fatal error, or the required audit log cannot be written: 503.
     StorageFailed,
     /// The request timed out: 503.
     Timeout,
@@ -194,7 +194,7 @@ pub(crate) enum HealthIssue {
     Removed,
     /// Several consecutive commits were slow.
     Slow,
-    /// The cluster is below its target voter count.
+    /// The cluster has fewer voters than it should (`voters_wanted` in the API).
     TooFewVoters,
     /// The audit log is required, but cannot be written.
     Unaudited,

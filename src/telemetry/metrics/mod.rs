@@ -50,13 +50,13 @@ pub(crate) struct StateGauges {
     pub(crate) voters: u64,
     /// Voters known to be reachable and able to follow a leader, including this replica.
     pub(crate) voters_reachable: u64,
-    /// The target voter count; 0 means unlimited.
+    /// How many voters the cluster should have; 0 means any number.
     pub(crate) voters_wanted: u64,
     /// Upper bound on the age of the applied state, if known.
     pub(crate) staleness: Option<Duration>,
     /// The log entry format in use; `None` without a cluster.
     pub(crate) log_format: Option<u32>,
-    /// Time left in the downgrade window; `None` before it starts.
+    /// Time left to roll back an upgrade (`--storage.downgrade-window`); `None` before it starts.
     pub(crate) downgrade_window_left: Option<Duration>,
     /// Groups stored.
     pub(crate) groups: u64,
@@ -213,7 +213,7 @@ impl Metrics {
         *self.inner.denied.lock().entry(reason).or_default() += count;
     }
 
-    /// Counts a push or delete that was redirected because of its path.
+    /// Counts a push or delete that was not applied, but redirected (301) to a corrected path.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
     }
@@ -271,7 +271,8 @@ impl Metrics {
         self.inner.reloaded.lock().insert(config, u64::from(is_current));
     }
 
-    /// Records the expiry (Unix seconds) of the certificate for `used_for`; `None` removes the series.
+    /// Records a certificate's expiry in Unix seconds; `None` removes the series. `used_for` is the
+    /// `use` label, such as `web` or `cluster_ca`.
     pub(crate) fn set_certificate_expiry(&self, used_for: &'static str, expiry: Option<i64>) {
         let mut expiries = self.inner.certificate_expiries.lock();
         match expiry {

@@ -67,6 +67,7 @@ impl Context {
         self.0.as_ref().map(|ids| (ids.trace_id().to_string(), ids.span_id().to_string()))
     }
 
+    /// The span's ids, if it is sampled.
     pub(super) fn sampled(&self) -> Option<&SpanContext> {
         self.0.as_deref().filter(|ids| ids.is_sampled())
     }

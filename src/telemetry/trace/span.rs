@@ -1,4 +1,4 @@
-//! A span handle that is just two null pointers unless its trace is sampled.
+//! A span handle that records nothing, and costs almost nothing, unless its trace is sampled.
 //!
 //! Parents are always explicit: one task works for many requests, so the span that `tracing` has
 //! entered on the thread would be the wrong parent.

@@ -33,6 +33,7 @@ use crate::telemetry::Metrics;
 pub(crate) struct PeerTls(Reloaded<Trust>);
 
 impl PeerTls {
+    /// Loads the credentials. A reload must have a valid certificate and the same allowed names.
     fn open(credentials: PeerCredentials) -> Result<PeerTls, String> {
         let validate = |old: &Trust, new: &Trust| match new.own_certificate_error() {
             Some(_) => {

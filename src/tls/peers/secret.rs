@@ -40,7 +40,7 @@ pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, Certif
             ));
         }
         if authorities.len() == SECRETS_MAX {
-            return Err(format!("holds more than {SECRETS_MAX} secrets"));
+            return Err(format!("holds more than {SECRETS_MAX} secrets; remove the unused ones"));
         }
         authorities.push(authority(line).map_err(|err| err.to_string())?);
     }
@@ -51,6 +51,7 @@ pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, Certif
     Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), identity))
 }
 
+/// Derives a CA from `secret`. The same secret always yields the same key and name.
 fn authority(secret: &str) -> Result<Authority, rcgen::Error> {
     // HKDF-Extract, whose output has the length of an Ed25519 key.
     let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SALT), secret.as_bytes());

@@ -14,6 +14,7 @@ pub(crate) enum Mode {
 }
 
 /// The files with which members authenticate each other: a shared secret, or certificates.
+/// `names` are the `--cluster.tls.allowed-name` values; if empty, the only DNS name of `cert`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum PeerCredentials {
     Secret(PathBuf),
@@ -90,7 +91,8 @@ impl PeerFlags {
             (secret, [false, false, false]) if names.is_empty() => {
                 Ok(PeerCredentials::Secret(secret.into()))
             }
-            _ => Err("set either --cluster.secret-file or the files and names of --cluster.tls.*"
+            _ => Err("set either --cluster.secret-file or the files and names of \
+                      --cluster.tls.*, not both"
                 .to_owned()),
         }
     }

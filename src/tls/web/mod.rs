@@ -51,6 +51,7 @@ pub(crate) struct WebTls {
 
 impl TlsServerConfig {
     /// Loads the configuration, resolving paths against `dir`. Returns `None` for an empty section.
+    /// With `alpn`, the server advertises HTTP/1.1 and HTTP/1.0 in the handshake.
     pub(crate) fn load(
         mut self,
         sources: &mut Sources,
