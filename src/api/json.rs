@@ -63,6 +63,7 @@ impl Formatter for GoFormatter {
     }
 }
 
+/// Collects output in chunks. `chunk_bytes` is the total size of the finished ones.
 struct ChunkWriter<F> {
     chunks: Vec<Bytes>,
     chunk_bytes: usize,

@@ -93,7 +93,7 @@ impl Tokens {
     fn expand(&mut self, path: &str) -> Result<(), String> {
         self.files_expanded += 1;
         if self.files_expanded > FILES_MAX {
-            return Err(format!("more than {FILES_MAX} arguments files"));
+            return Err(format!("more than {FILES_MAX} @file arguments"));
         }
         let text = std::fs::read_to_string(path)
             .map_err(|why| format!("failed to open arguments file {path:?}: {why}"))?;

@@ -173,6 +173,7 @@ pub(crate) fn parse_timeout(value: &str) -> Result<Duration, String> {
     parse_up_to(value, TIMEOUT_MAX)
 }
 
+/// Parses a Go duration above zero and up to `max`.
 fn parse_up_to(value: &str, max: Duration) -> Result<Duration, String> {
     let nanos = parse_duration(value)?.0;
     match u64::try_from(nanos).map(Duration::from_nanos) {

@@ -73,7 +73,7 @@ async fn stream_to(
     }
     out.flush().map_err(&failed)?;
     if !offline::is_snapshot_end(&trailer) {
-        return Err(Failure::Local("the snapshot is truncated".to_owned()));
+        return Err(Failure::Local("the snapshot is truncated; discard it and retry".to_owned()));
     }
     let notice = format!("wrote a complete snapshot of {length} bytes");
     Ok(Output::with_notice(String::new(), 0, &notice))
@@ -133,7 +133,7 @@ impl Source {
                 Ok(None) => Ok(None),
                 Ok(Some(Err(err))) => Err(err.to_string()),
                 Ok(Some(Ok(chunk))) if crc32fast::hash(&chunk.data) != chunk.crc32 => {
-                    Err("a chunk failed its checksum".to_owned())
+                    Err("a chunk failed its checksum; retry".to_owned())
                 }
                 Ok(Some(Ok(chunk))) => Ok(Some(chunk.data)),
             },

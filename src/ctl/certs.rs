@@ -14,6 +14,7 @@ use super::{DRY_RUN, Output, table};
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CertificateRole, Issued};
 
+/// The default of `--days`.
 const DAYS: u32 = 730;
 
 pub(super) fn create(args: &Invocation) -> Result<Output, String> {

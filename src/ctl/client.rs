@@ -44,6 +44,7 @@ enum Timeout {
 }
 
 impl Timeout {
+    /// Awaits `step` within the timeout. `what` names the awaited thing in the error.
     async fn run<T>(self, what: &str, step: impl Future<Output = T>) -> Result<T, String> {
         let deadline = match self {
             Timeout::PerStep(wait) => Instant::now() + wait,
@@ -256,7 +257,7 @@ impl Response {
         Err(self.failure(match status {
             StatusCode::OK => match serde_json::from_slice(&self.body) {
                 Ok(SuccessBody { data }) => return Ok(data),
-                Err(err) => format!("not a quorumgate API response: {err}"),
+                Err(err) => format!("not a quorumgate API response: {err}; check --endpoint"),
             },
             StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => format!(
                 "HTTP {status}: the URL lacks its route prefix, or points to the internal listener or a \

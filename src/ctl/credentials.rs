@@ -87,10 +87,12 @@ pub(super) fn has_flag(name: &str) -> bool {
 
 type Set<T> = fn(&mut T, &str) -> Result<(), String>;
 
+/// A flag whose value is shown as `FILE` in `--help`.
 const fn file<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
     Flag { name, value: "FILE", help, set }
 }
 
+/// A flag whose value is shown as `NAME` in `--help`.
 const fn name<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
     Flag { name, value: "NAME", help, set }
 }

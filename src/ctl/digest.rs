@@ -70,6 +70,7 @@ impl Samples {
         Ok(())
     }
 
+    /// Records the digest that member `id` has at `index`.
     fn sample(&mut self, id: &str, index: u64, digest: &str) {
         let digests = self.digests.entry(index).or_default();
         if digests.entry(id.to_owned()).or_insert_with(|| digest.to_owned()) != digest {

@@ -71,7 +71,7 @@ fn schedule_comment(group: &GroupEntry) -> String {
     if settings.is_empty() { String::new() } else { format!("  # {}", settings.join(", ")) }
 }
 
-/// A note on scheduled groups that were kept, or that `--keep-scheduled` would keep.
+/// A note on the groups with a TTL or an expected push that `--keep-scheduled` kept or would keep.
 fn schedule_note(list: &GroupList) -> Option<String> {
     let marked = list.groups.iter().flatten().filter(|group| group.scheduled).count();
     match (list.summary.kept.filter(|kept| *kept > 0), list.summary.kept_until_upgraded) {
@@ -86,6 +86,7 @@ fn schedule_note(list: &GroupList) -> Option<String> {
     }
 }
 
+/// The API path, with the selectors and flags as its query.
 fn path(args: &Invocation) -> String {
     let operand = Some(&args.operand).filter(|operand| !operand.is_empty());
     let pairs = (operand.into_iter().chain(&args.selectors).map(|text| ("match", &**text)))

@@ -81,6 +81,7 @@ async fn drain_and_remove(
 
 /// Sets the target voter count. A failure is only returned as a warning: older versions have no
 /// target count, and a cluster that is down must not block the rollout that repairs it.
+/// The warning is an exit code (always 0) and a text for standard error.
 async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
     let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
     let request = v1::ChangeMembersRequest {

@@ -148,7 +148,11 @@ async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member,
         PeerError::Unreachable(format!("no replica responds at {address} ({why})"))
     })?;
     if identity.initialized {
-        let text = format!("{} at {address} already belongs to a cluster", identity.name);
+        let text = format!(
+            "{} at {address} already belongs to a cluster; only a replica with an empty data \
+             directory can be added",
+            identity.name
+        );
         return Err(PeerError::Failed(Failure::Local(text)));
     }
     let v1::IdentifyResponse { node_id, name, address, .. } = identity;

@@ -85,12 +85,14 @@ impl Overwrite {
         Output::with_notice(out, 0, &why)
     }
 
+    /// A line for each displaced file, which starts with the verb `replace` or `delete`.
     fn lines(&self, replace: &str, delete: &str) -> String {
         let replaced = self.replace.iter().map(|path| (replace, path));
         let all = replaced.chain(self.delete.iter().map(|path| (delete, path)));
         all.map(|(verb, path)| format!("{verb} {}\n", path.display())).collect::<Vec<_>>().concat()
     }
 
+    /// Formats `document` with the displaced files added as `plan`.
     fn json(&self, document: Value) -> String {
         let delete: Vec<_> = self.delete.iter().map(|path| path.display().to_string()).collect();
         let plan = json!({ "replace": self.replace.is_some(), "delete": delete });

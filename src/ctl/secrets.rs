@@ -19,6 +19,7 @@ fn hex(bytes: &[u8]) -> String {
     digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }
 
+/// Returns 32 random bytes in hex.
 fn random() -> Result<String, String> {
     let bytes = generate::<[u8; 32]>(&SystemRandom::new());
     Ok(hex(&bytes.map_err(|_| "the system's random number generator failed")?.expose()))

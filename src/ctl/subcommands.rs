@@ -8,6 +8,7 @@ pub(super) enum Action {
     /// Queries the health endpoint at this path.
     Health(&'static str),
     Metrics,
+    /// Pushes a test group and reads it back.
     Check,
     Members,
     /// Removes all members except the named ones.
@@ -16,9 +17,11 @@ pub(super) enum Action {
     Remove,
     /// Requests a membership or leadership change.
     Change(ClusterChange),
-    /// Ends the downgrade window.
+    /// Ends the time in which a rollback is possible (`--storage.downgrade-window`).
     FinishUpgrade,
+    /// Lets replicas run Raft again that were stopped (fenced) to prevent a split brain.
     Unfence,
+    /// Compares the state hashes of all replicas.
     Digest,
     /// Pushes the groups that another gateway has stored.
     Import,

@@ -151,6 +151,7 @@ fn finished_name(name: &OsStr) -> Option<&OsStr> {
     process.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
 }
 
+/// The directory that contains `path`; `.` for a bare file name.
 pub(super) fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }

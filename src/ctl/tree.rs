@@ -14,6 +14,7 @@ pub(crate) fn tree() -> Command {
     })
 }
 
+/// Adds `subcommand` below `parent`, with one level of nesting for each of `words`.
 fn with_subcommand(parent: Command, words: &'static str, subcommand: &Subcommand) -> Command {
     match words.split_once(' ') {
         None => parent.subcommand(leaf(words, subcommand)),

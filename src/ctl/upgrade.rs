@@ -10,7 +10,7 @@ use super::table::{self, cell};
 use super::{DRY_RUN, Failure, Output};
 use crate::api::cluster::UpgradeState;
 
-/// Ends the downgrade window now.
+/// Ends `--storage.downgrade-window` now, after which the previous version cannot open the data.
 pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
     let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };

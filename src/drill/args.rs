@@ -88,7 +88,7 @@ impl Settings {
             return Err("use either --local or --endpoint, not both".to_owned());
         }
         if self.local.is_some() && self.credentials != Credentials::default() {
-            return Err("credentials are for a live cluster, not for --local".to_owned());
+            return Err("--local takes no TLS or authentication flags".to_owned());
         }
         if self.local.is_none() && self.endpoints.is_empty() {
             self.endpoints.push(Endpoint::parse(DEFAULT_ENDPOINT)?);

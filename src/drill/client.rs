@@ -31,7 +31,8 @@ impl Client {
         }
     }
 
-    /// Scrapes all groups. The read is linearizable, so it must include every acknowledged push.
+    /// Scrapes all groups with the server's `--read.consistency`. The drill expects the default,
+    /// `linearizable`, which includes every acknowledged push.
     pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Response, String> {
         let response = self.exchange(Method::GET, "/metrics", &[], "", deadline).await;
         let response = response.map_err(|err| err.to_string())?;
@@ -63,6 +64,7 @@ pub(super) fn parse_group_values(body: &[u8], run: &str) -> GroupValues {
     ours.filter(|line| line.contains(&run_label)).filter_map(parse_sample).collect()
 }
 
+/// Parses a sample line into its group number and value.
 fn parse_sample(line: &str) -> Option<(u64, u64)> {
     let (_, rest) = line.split_once(",push=\"")?;
     let (group, rest) = rest.split_once('"')?;

@@ -3,7 +3,7 @@
 //! Guarantees: after each round, every endpoint is checked for every acknowledged push. A push with
 //! an unknown outcome never counts as failed. Groups, processes, mounts and partitions are cleaned
 //! up at the end, also after Ctrl-C. The drill never touches other groups, and acts on a live
-//! cluster only through its API.
+//! cluster only through its HTTP API, its peer port and the operator's commands.
 
 mod args;
 mod client;
@@ -70,6 +70,7 @@ pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> A
     }
 }
 
+/// The result for bad usage or a drill that could not be run: exit code 2.
 fn setup_error(text: &str) -> Answer {
     Answer::error(2, &one_line(text))
 }

@@ -120,6 +120,7 @@ impl Ledger {
         moment.saturating_duration_since(self.start)
     }
 
+    /// The time since the start of the round.
     pub(super) fn now(&self) -> Duration {
         self.elapsed_at(Instant::now())
     }

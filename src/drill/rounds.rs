@@ -135,7 +135,8 @@ pub(super) struct DrillRecord {
 }
 
 /// Runs all rounds. Updates `record` as it proceeds, so an interrupted drill keeps its finished
-/// rounds. An error means that the drill could not be run.
+/// rounds. An error means that the drill could not be run. `run` is the run id. Unless `passed`
+/// returns true, the logs and data of a `--local` cluster are kept.
 pub(super) async fn run(
     settings: &Settings,
     run: &str,

@@ -24,7 +24,7 @@ const SCRAPE_INTERVAL_FACTOR: u32 = 10;
 /// Names are not escaped, so that distinct groups have distinct series.
 const TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };
 
-/// The groups to import that the cluster lacked at the last scrape.
+/// The groups to import that no scrape of the cluster has found so far, by label set.
 pub(super) struct MissingGroups {
     series: BTreeSet<Arc<str>>,
     /// The time and duration of the last scrape.

@@ -181,11 +181,13 @@ fn result_and_reason<'a>(outcome: &'a Outcome, imported: &'a str) -> (&'a str, &
     }
 }
 
+/// The table row of a group; `None` if it was not processed.
 fn row(item: &Item<'_>, imported: &str) -> Option<Vec<String>> {
     let (result, why) = result_and_reason(item.outcome.as_ref()?, imported);
     Some(vec![result.to_owned(), item.series.to_string(), why.to_owned()])
 }
 
+/// The JSON entry of a group; `None` if it was not processed.
 fn document(item: &Item<'_>) -> Option<Value> {
     let (result, why) = result_and_reason(item.outcome.as_ref()?, "taken");
     let why = Some(why).filter(|why| !why.is_empty());

@@ -269,5 +269,5 @@ fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, String> {
             return Ok(addresses);
         }
     }
-    Err("no free loopback addresses (127.2.0.0/16)".to_owned())
+    Err("cannot listen on any loopback address in 127.2.0.0/16, which --local needs".to_owned())
 }

@@ -57,6 +57,7 @@ impl Net {
         run("ip", &["-n", netns, "link", "set", "lo", "up"])
     }
 
+    /// The IP address of the replica with this `index`.
     fn host(&self, index: usize) -> String {
         format!("198.18.{}.{}", self.subnet, index + 1)
     }

@@ -58,6 +58,7 @@ impl Volume {
         Ok(volume)
     }
 
+    /// The path of the image file.
     fn image(&self) -> String {
         self.dir.join("image").display().to_string()
     }

@@ -16,7 +16,7 @@ struct Detection {
     fault: Fault,
     signal: String,
     rounds: usize,
-    /// The longest gap in these rounds.
+    /// The longest time without an acknowledged push in these rounds.
     gap: Duration,
     /// The longest time from the fault to the signal; `None` if no signal fired.
     within: Option<Duration>,

@@ -77,6 +77,7 @@ impl Report {
         time.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
     }
 
+    /// The name and value of each fact about the run, such as its cluster and load.
     fn about(&self) -> Vec<(&'static str, String)> {
         let settings = &self.settings;
         let LoadSettings { rate, scrapes, timeout, .. } = settings.load;

@@ -1,4 +1,7 @@
 //! The report of a drill: statistics and verdict, rendered as text, JSON or HTML.
+//!
+//! A survivor is an endpoint whose replica stayed up in a round. The gap of a round is the longest
+//! interval in which no survivor acknowledged a push.
 
 mod detection;
 mod html;

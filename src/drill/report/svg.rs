@@ -1,4 +1,4 @@
-//! SVG charts: the timeline of one round, and the gaps of all rounds.
+//! SVG charts: the timeline of one round, and the gaps (times without a successful push) of all.
 //!
 //! Colours and fonts come from the page's CSS classes, so they follow its light or dark scheme.
 
