@@ -100,6 +100,15 @@ fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
 }
 
 #[test]
+fn a_rejected_unchecked_push_is_logged_although_its_audit_line_fails() {
+    let flags = ["--audit.required", "--push.disable-consistency-check"];
+    let (gate, _) = audited(&flags, link_to_dev_full);
+    let response = gate.send("PUT", "/metrics/job/1", "a 1 123\n");
+    assert_eq!(response.header("X-Quorumgate-Error"), Some("audit_failed; applied=no"));
+    gate.wait_for_log("push rejected");
+}
+
+#[test]
 fn a_required_log_on_a_full_disk_blocks_writes() {
     let (gate, log) = audited(&["--audit.required"], link_to_dev_full);
     for (method, text, header) in [
