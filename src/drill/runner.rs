@@ -25,6 +25,7 @@ pub(super) struct Runner {
     pub(super) settings: Settings,
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) local: Option<LocalCluster>,
+    /// The unique id of this drill run, which labels the groups that it pushes.
     pub(super) run: Arc<str>,
     pub(super) progress: Progress,
     pub(super) commands: FaultCommands,
@@ -40,7 +41,7 @@ pub(super) struct RoundContext<'a> {
 }
 
 impl Runner {
-    /// The endpoint index of the replica that `--target` selects; `None` unless the fault is local.
+    /// The endpoint index of the replica that `--target` selects; only for faults of `--local`.
     pub(super) fn victim(&self, fault: Fault, before: &HealthyCluster) -> Option<usize> {
         if !fault.needs_local() {
             return None;
@@ -68,7 +69,10 @@ impl Runner {
                 None => Ok(()),
             },
             (fault, Some(victim), Some(local)) => block_in_place(|| local.inject(fault, victim)),
-            (fault, ..) => Err(format!("no target replica for --fault {}", fault.name())),
+            (fault, ..) => Err(format!(
+                "no target replica for --fault {}: no replica of --local has the role in --target",
+                fault.name()
+            )),
         }
     }
 
@@ -84,9 +88,12 @@ impl Runner {
         }
     }
 
+    /// Asks the cluster to transfer leadership (`--fault transfer`).
     async fn transfer(&self, before: &HealthyCluster) -> Result<(), String> {
         if before.voters < 2 {
-            return Err("cannot transfer leadership: the cluster has only one voter".to_owned());
+            return Err("cannot transfer leadership: the cluster has only one voter; add \
+                        replicas, or try --local 3"
+                .to_owned());
         }
         let transferred = members::transfer_leadership(&self.endpoints, self.settings.wait).await;
         transferred.map_err(|why| {
@@ -108,6 +115,7 @@ impl Runner {
         })
     }
 
+    /// Prompts the operator to cause a fault (`--fault manual`), and waits until it is detected.
     async fn wait_for_operator(
         &self,
         context: &RoundContext<'_>,
@@ -124,6 +132,7 @@ impl Runner {
         Ok(())
     }
 
+    /// Builds `sh -c command` with the `QUORUMGATE_DRILL_*` variables, without running it.
     fn shell(&self, context: &RoundContext<'_>, command: &str) -> Command {
         let leader = &context.before.leader;
         let at = context.before.names.iter().position(|name| name == leader);

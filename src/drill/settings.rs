@@ -50,7 +50,7 @@ pub(super) struct LoadSettings {
     pub(super) timeout: Duration,
 }
 
-/// Limits above which a drill fails.
+/// Limits above which a drill fails (`--max-*`). A survivor is a replica that stayed up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Thresholds {
     /// The longest interval in which no survivor acknowledged a push.

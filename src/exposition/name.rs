@@ -44,7 +44,7 @@ pub enum Escaping {
     Underscores,
     /// Dots become `_dot_`, underscores are doubled, other invalid characters become `__`.
     Dots,
-    /// Prefix `U__`; each invalid character becomes its hex code point between underscores.
+    /// Prefix `U__`; `_` is doubled; an invalid character becomes its hex code point, as in `_2e_`.
     Values,
 }
 

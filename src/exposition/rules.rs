@@ -3,7 +3,8 @@
 use crate::exposition::goquote::quote;
 use crate::limits::Limits;
 
-/// A push may have this many buckets, quantiles, spans and exemplars per series of its limit.
+/// A push may have this many times `--limits.series-per-push` parts: buckets, quantiles, spans
+/// and exemplars.
 ///
 /// Like series, they cost memory for only a few bytes of body each, so they need a bound. No
 /// realistic body of the default maximum size reaches it.
@@ -106,7 +107,7 @@ impl ParseRules {
     }
 }
 
-/// Why a body is rejected. The message is the response body.
+/// Why a body is rejected. Except for `NoRoom`, the message is the response body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     /// The body is malformed, or exceeds a limit on names or labels: 400.

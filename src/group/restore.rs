@@ -205,6 +205,7 @@ impl StoreBuilder {
         }
     }
 
+    /// Adds the outcomes of one log entry to the deduplication window.
     pub(crate) fn add_recent(&mut self, recent: RecentEntry) {
         self.totals.digest = self.totals.digest.plus(recent.digest);
         self.recent.add(&self.hashes, recent);
@@ -240,6 +241,7 @@ impl StoreBuilder {
         Ok(())
     }
 
+    /// Validates a loaded family and converts it to its in-memory form.
     fn stored_family(
         &self,
         hasher: &GroupHasher,

@@ -72,6 +72,7 @@ fn head(bytes: &[u8]) -> &[u8] {
     bytes.get(..HEAD_BYTES).unwrap_or(bytes)
 }
 
+/// Diagnoses a body that is still compressed, by its magic bytes.
 fn compression(body: &[u8]) -> Option<String> {
     let (_, name) = COMPRESSIONS.iter().find(|(start, _)| body.starts_with(start))?;
     Some(format!("the body is compressed with {name}; {DECODED}"))

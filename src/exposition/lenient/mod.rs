@@ -1,7 +1,7 @@
 //! Lenient parsing: accepts unambiguous deviations such as CRLF, and explains other parse errors.
 //!
 //! The parsers are as strict as the Pushgateway's. A body is normalized or diagnosed only after
-//! strict parsing has failed, so a valid body pays nothing for this.
+//! strict parsing has failed or left a CR in a help text, so a valid body pays nothing for this.
 
 mod cause;
 mod normalize;

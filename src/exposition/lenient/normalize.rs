@@ -45,6 +45,7 @@ fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32, out: &mut Vec<u8>) -> Result<()
     write("UTF-32", characters.chain(rest.first().map(|_| None)), out)
 }
 
+/// Appends decoded characters as UTF-8. Fails at the first `None`, which marks invalid input.
 fn write(
     encoding: &str,
     characters: impl Iterator<Item = Option<char>>,

@@ -181,6 +181,7 @@ fn count_parts(metric: &[u8]) -> usize {
         .sum()
 }
 
+/// Counts the parts (see `count_parts`) in one field of an encoded histogram.
 fn count_in_histogram((number, value): (u32, Wire<'_>)) -> usize {
     match (number, value) {
         (3, Wire::Bytes(part)) => 1 + fields_in(part) + inner_fields_in(part),

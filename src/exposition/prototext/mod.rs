@@ -87,6 +87,7 @@ impl<'a> Writer<'a> {
         self.bytes_max.saturating_sub(self.out.len())
     }
 
+    /// Calls `write` for each part, until `bytes_max` is reached.
     fn each<T>(&mut self, parts: &[T], mut write: impl FnMut(&mut Writer<'a>, &T)) {
         for part in parts {
             if self.remaining() == 0 {
@@ -96,6 +97,7 @@ impl<'a> Writer<'a> {
         }
     }
 
+    /// Starts a field: writes the indentation or separator, the name and the colon.
     fn begin(&mut self, field: &str) {
         let separator: &[u8] = match self.layout {
             Layout::Multiline => {
@@ -143,6 +145,7 @@ impl<'a> Writer<'a> {
         self.end();
     }
 
+    /// Writes a field with an unquoted value, such as an enum variant.
     fn word(&mut self, field: &str, word: &str) {
         self.begin(field);
         self.out.extend_from_slice(word.as_bytes());

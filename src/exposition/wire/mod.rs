@@ -83,7 +83,7 @@ pub struct MetricRef<'a> {
 }
 
 impl<'a> MetricRef<'a> {
-    /// A metric from its encoded message, without key and length.
+    /// A metric from its encoded message, without key and length. Its `encoded` is empty.
     pub fn from_body(body: &'a [u8]) -> Self {
         MetricRef { body, encoded: &[] }
     }

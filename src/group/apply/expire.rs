@@ -20,6 +20,7 @@ impl GroupStore {
         std::mem::take(&mut self.removed)
     }
 
+    /// Removes or marks as overdue up to `most` groups whose deadline is at or before `until`.
     pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
         let due = self.deadline_queue.iter().take_while(|(at, _)| *at <= until).take(most as usize);
         let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();

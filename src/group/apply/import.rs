@@ -63,6 +63,7 @@ impl GroupStore {
         Ok((header, delete.into_iter().chain([push]).collect()))
     }
 
+    /// Checks an import without changing the state; `Err` is its outcome if it is rejected.
     fn plan_import<'a>(
         &self,
         header: BatchHeader,

@@ -13,6 +13,7 @@ pub const PUSH_OVERDUE: &str = "push_overdue";
 /// Part of the digest: changing it requires a new log format.
 const HELP: &str = "Whether the next successful push to this group is overdue (1) or not (0).";
 
+/// Builds the `push_overdue` family of a group, with the value 1 or 0.
 pub(crate) fn family(key: &GroupingKey, overdue: bool) -> PushedFamily {
     let gauge = Some(Gauge { value: Some(overdue.into()) });
     PushedFamily {

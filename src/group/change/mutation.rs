@@ -75,7 +75,8 @@ pub enum Change {
     Import(Box<Import>),
     /// Removes the groups that match at apply time, except for exempt ones.
     DeleteGroups(Box<Deletion>),
-    /// Changes no group but requires the newest format, which ends the downgrade window.
+    /// Changes no group but requires the newest format, which ends the time in which a rollback
+    /// to the previous version is possible (`--storage.downgrade-window`).
     Upgrade,
     /// Changes nothing. Announces the hash key of a later entry, so that replicas can rehash ahead.
     AnnounceHashKey(HashKey),

@@ -118,6 +118,7 @@ impl Checker<'_> {
         (entry.members.len() > displaced).then_some(entry.kind)
     }
 
+    /// Adds a reason for each series that another group already has.
     fn check_series(
         &self,
         plan: &Plan<'_>,

@@ -2,7 +2,7 @@
 //!
 //! * A clone shares everything and costs one reference count increment.
 //! * A change copies only the affected chunk, its page and the page list, and only if they are shared.
-//!   It clears the caches of that chunk and page, and no others.
+//!   It clears the caches of that chunk and page, and of neighbours only if it moves a boundary.
 //! * Chunk boundaries depend only on the entries, never on insertion order, so replicas with different
 //!   histories have the same chunks and therefore the same compressed bytes.
 //!
@@ -143,6 +143,7 @@ fn is_boundary<E: Entry>(before: &E, entry: &E) -> bool {
     entry.opens_chunk() || entry.fills_chunk() || before.fills_chunk()
 }
 
+/// Splits sorted entries into chunks at their boundaries.
 fn split<E: Entry>(run: Vec<E>) -> Vec<Arc<Chunk<E>>> {
     let mut chunks = Vec::new();
     let mut entries: Vec<E> = Vec::new();
@@ -257,6 +258,7 @@ impl<E: Entry> Chunked<E> {
         Some(removed)
     }
 
+    /// Changes entry `index` of a chunk, and recomputes the chunk boundaries if that moves them.
     fn change_at<R>(
         &mut self,
         at: Position,

@@ -11,7 +11,8 @@ use crate::time::clock::UnixNanos;
 pub struct Schedule {
     /// The TTL that the client sets for this and later pushes; `None` keeps the previous one.
     pub ttl: Option<Duration>,
-    /// The TTL from the operator's rules, for this push only. Applies if no client has set a TTL.
+    /// The TTL from `--ttl.config.file` or `--ttl.default`, for this push only. Applies if no
+    /// client has set a TTL.
     pub ttl_by_rule: Duration,
     /// The expected interval between successful pushes; `None` keeps the previous one.
     pub expect_every: Option<Duration>,
@@ -75,6 +76,7 @@ impl Deadlines {
         Deadlines { ttl, expires_at: lifetime.map(|lifetime| from.plus(lifetime)), ..self }
     }
 
+    /// The deadlines after a successful push: the TTL and the expected interval restart.
     pub(crate) fn after_success(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let every = schedule.expect_every.or_else(|| Some(self.expected?.every));
         let expected = |every| Expected { every, by: now.plus(every), overdue: false };

@@ -1,7 +1,7 @@
 //! The push time families: `push_time_seconds` and `push_failure_time_seconds`.
 //!
-//! They are stored like pushed families, so scrapes, the API and the consistency check need no special
-//! case. Their values derive from the group's times, so they are never persisted.
+//! They are stored like pushed families, so scrapes and the API need no special case. Their values
+//! derive from the group's times, so they are never persisted.
 
 use std::sync::Arc;
 

@@ -184,6 +184,7 @@ impl<'r> Body<'r> {
         }
     }
 
+    /// Appends final bytes: a large piece becomes a frame, a small one is copied to the open frame.
     fn push(&mut self, piece: &Bytes, ownership: Ownership) {
         let is_small = piece.len() < SHARED_FRAME_MIN;
         self.unshared_bytes +=

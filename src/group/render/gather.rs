@@ -145,7 +145,7 @@ impl Gatherer<'_> {
         }
     }
 
-    /// The encoding to cache a chunk under; `None` if its output depends on the escaping scheme.
+    /// Like `cached_encoding`, but also `None` if a chunk's output depends on the escaping scheme.
     fn cacheable_encoding(&self, info: &ChunkInfo) -> Option<CachedEncoding> {
         let encoding = self.cached_encoding()?;
         let as_stored =

@@ -56,7 +56,7 @@ impl JoinedCache {
         }
     }
 
-    /// The cached bytes.
+    /// The size of the cached output in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let joined = [&self.text, &self.delimited].into_iter().filter_map(OnceLock::get);
         joined.map(|joined| joined.bytes.len()).sum()
@@ -75,7 +75,7 @@ impl RenderCache {
         }
     }
 
-    /// The cached bytes.
+    /// The size of the cached output in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let delimited = self.delimited.get().map_or(0, |cache| cache.bytes());
         self.text.bytes() + delimited

@@ -83,6 +83,7 @@ pub fn is_valid_key(key: &GroupingKey) -> bool {
     key.is_exposable() && names::labels_error(&key.labels().map(|(name, _)| name)).is_none()
 }
 
+/// A stand-in for a push time family, so that the labels of an invalid key are reported.
 fn time_family(name: &str, key: &GroupingKey) -> MetricFamily {
     MetricFamily {
         name: Some(name.to_owned()),

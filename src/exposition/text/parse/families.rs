@@ -256,6 +256,7 @@ fn hash_labels<'l>(
     labels.fold(0, |hash: u64, label| hash.wrapping_add(hasher.hash_one(label)))
 }
 
+/// Whether both have the same labels in the same order.
 fn same_order(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
     existing.len() == labels.len()
         && existing.iter().zip(labels).all(|(existing, label)| is_same(existing, label))

@@ -16,11 +16,12 @@ pub(super) enum LineError {
     UnexpectedEnd,
     /// A syntax error, without the line number.
     Message(String),
-    /// The push as a whole exceeds a limit.
+    /// The push exceeds a limit on series or buckets, or memory for it cannot be reserved.
     Limit(ParseError),
 }
 
 impl LineError {
+    /// Converts to a `ParseError`, adding the line number to a syntax error.
     pub(super) fn in_line(self, line: usize) -> ParseError {
         let message = match self {
             LineError::UnexpectedEnd => "unexpected end of input stream".to_owned(),
@@ -53,6 +54,7 @@ pub(super) enum NameKind {
 }
 
 impl NameKind {
+    /// The name of this kind in error messages.
     fn word(self) -> &'static str {
         match self {
             NameKind::Metric => "metric",
