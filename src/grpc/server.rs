@@ -72,7 +72,7 @@ async fn serve_all<C, I>(
     };
     tokio::select! {
         served = serving => if let Err(err) = served {
-            tracing::error!(err = %err, "the gRPC server for peers has failed");
+            tracing::error!(err = %err, "the gRPC server for peers has failed; restart to recover");
         },
         () = stopped => {}
     }

@@ -33,7 +33,7 @@ pub(super) struct SharedExchange(pub(super) Arc<Exchange>);
 
 impl SharedExchange {
     pub(super) fn from_head(head: &Parts) -> ApiResult<SharedExchange> {
-        let missing = || ApiError::Internal("the request has no exchange".to_owned());
+        let missing = || ApiError::Internal("the request lacks its state (a bug)".to_owned());
         head.extensions.get().cloned().ok_or_else(missing)
     }
 }

@@ -1,4 +1,4 @@
-//! The internal listener: probes and self-metrics, without TLS or authentication.
+//! `--web.internal-listen-address`: probes and self-metrics, without TLS or authentication.
 //!
 //! It has its own routes and connection limit, so it exposes no pushed data and keeps responding
 //! when clients use every connection of the client port.

@@ -126,7 +126,7 @@ fn states(hir: &Hir) -> usize {
     }
 }
 
-/// Prints the expression anchored and without captures, which cost format 3 replicas much memory.
+/// Prints the expression anchored and without captures, which use much memory on older versions.
 fn expand(hir: &Hir) -> String {
     let anchored =
         Hir::concat(vec![Hir::look(Look::Start), strip_captures(hir), Hir::look(Look::End)]);

@@ -68,6 +68,7 @@ impl Parser<'_> {
         Expression::new(text, &mut self.budget).map(Value::Regex).map_err(with_context)
     }
 
+    /// Consumes an unquoted label name, which may be empty.
     fn word(&mut self) -> String {
         let end = self.rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
@@ -75,6 +76,7 @@ impl Parser<'_> {
         word.to_owned()
     }
 
+    /// Consumes a quoted string, and returns it unescaped.
     fn text(&mut self) -> Result<String, String> {
         let mut chars = self.rest.chars();
         let delimiter = chars.next().filter(|c| QUOTES.contains(c));

@@ -1,4 +1,4 @@
-//! Orders groups by their next deadline, so that expiry needs no scan.
+//! Orders groups by their next deadline (expiry or an expected push), so that no scan is needed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

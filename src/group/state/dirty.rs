@@ -28,6 +28,7 @@ impl DirtyKeys {
         self.removed.extend(groups);
     }
 
+    /// Marks the deduplication window's entry for this log index as changed.
     pub(crate) fn mark_recent(&mut self, index: u64) {
         self.recent.insert(index);
     }

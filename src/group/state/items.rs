@@ -143,6 +143,7 @@ pub(crate) fn group_key(key: &GroupingKey) -> Vec<u8> {
     out
 }
 
+/// The key of the deduplication window's entry for this log index.
 pub(crate) fn recent_key(index: u64) -> Vec<u8> {
     let mut out = vec![RECENT];
     out.extend_from_slice(&index.to_be_bytes());

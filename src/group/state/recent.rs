@@ -20,7 +20,7 @@ const REASON_BYTES_MAX: usize = 256;
 /// The most entries that one new entry evicts by age: enough to shrink the window, but gradually.
 const EVICTIONS_PER_ENTRY: usize = 2;
 
-/// The format of a log entry, and the time at which it was applied.
+/// The format of a log entry, and its timestamp in log time (the same on all replicas).
 pub(crate) type Stamp = (BatchFormat, UnixNanos);
 
 /// The request ids and outcomes of one log entry.

@@ -49,6 +49,7 @@ pub(super) enum Credential {
     User(String),
     /// The SHA-256 of a bearer token, so that comparison time reveals nothing about the token.
     Token(Vec<u8>),
+    /// A subject alternative name in a verified client certificate.
     Certificate(String),
 }
 
@@ -84,7 +85,9 @@ impl AuthFile {
                 ));
             }
             if granted.insert(name, Vec::new()).is_some() {
-                return Err(format!("principal {name:?}: the name is duplicate or reserved"));
+                return Err(format!(
+                    "principal {name:?}: the name is duplicate or reserved ({ANONYMOUS})"
+                ));
             }
         }
         let mut rule_item_count = 0;
@@ -154,7 +157,7 @@ fn parse_token_hash(hex: &str) -> Result<Credential, &'static str> {
         None => Err("tokens_sha256 takes 64 hexadecimal digits: printf %s TOKEN | sha256sum"),
         // The hash of the empty string, which usually comes from an unset shell variable.
         Some(credential) if credential == Credential::from_token(b"") => {
-            Err("tokens_sha256 contains the hash of an empty token")
+            Err("tokens_sha256 contains the hash of an empty token; was a shell variable unset?")
         }
         Some(credential) => Ok(credential),
     }

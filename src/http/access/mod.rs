@@ -108,7 +108,7 @@ fn open<T: Send + Sync + 'static>(
         .map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
-/// Logs a newly loaded web configuration, and exports when its certificates expire.
+/// Logs a newly loaded web configuration, and exports its certificates' expiry times as metrics.
 fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
     let (tls, users) = (file.tls.is_some(), file.users.len());
     tracing::info!(tls, users, rate_limit = rate.is_some(), "loaded the web configuration");
@@ -129,10 +129,19 @@ fn warn_of_unusable_credentials(file: &AuthFile, web: &WebFile) {
     for (credential, Caller { principal, .. }) in &file.callers {
         match credential {
             Credential::User(user) if !web.users.contains_key(user) => {
-                tracing::warn!(%principal, user, "a principal's user is not in --web.config.file");
+                tracing::warn!(
+                    %principal,
+                    user,
+                    "a principal's user is not in --web.config.file; add it to basic_auth_users"
+                );
             }
             Credential::Certificate(name) if !verifies => {
-                tracing::warn!(%principal, name, "a principal has a certificate, but --web.config.file verifies no client certificate");
+                tracing::warn!(
+                    %principal,
+                    name,
+                    "a principal has a certificate, but --web.config.file verifies no client \
+                     certificate; set client_ca_file and client_auth_type: VerifyClientCertIfGiven"
+                );
             }
             _ => {}
         }

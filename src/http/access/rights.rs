@@ -29,6 +29,7 @@ pub(crate) struct RequiredAccess {
 }
 
 impl Grant {
+    /// Whether this grant allows `verb` on `job`. Without a job, only the verb is checked.
     pub(super) fn covers(&self, verb: Verb, job: Option<&str>) -> bool {
         self.verbs.contains(&verb)
             && job.is_none_or(|job| self.jobs.iter().any(|pattern| pattern.matches(job)))

@@ -48,7 +48,7 @@ pub(crate) async fn transfer(
     submit(&state, &ctx, target.map(MemberChange::TransferLeader)).await
 }
 
-/// Ends the downgrade window.
+/// `ctl upgrade finish`: ends the period after an upgrade in which a rollback still works.
 pub(crate) async fn finish_upgrade(
     State(state): SharedState,
     ctx: RequestContext,
@@ -56,7 +56,7 @@ pub(crate) async fn finish_upgrade(
     submit(&state, &ctx, Ok(MemberChange::FinishUpgrade)).await
 }
 
-/// Lifts the split-brain fence of this replica.
+/// `ctl unfence`: lets this replica run Raft again after it was stopped to prevent a split brain.
 pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     submit(&state, &ctx, Ok(MemberChange::Unfence)).await
 }

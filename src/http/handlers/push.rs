@@ -155,7 +155,7 @@ impl PendingPush {
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(
                 "a scrape would repeat {exposed} bytes of labels for this push, {max} are allowed \
-                 (--limits.decoded-body-bytes)"
+                 (--limits.decoded-body-bytes); use shorter labels or fewer series"
             )));
         }
         if !reserve(parsed_bytes(&key, &families)) {
@@ -190,7 +190,8 @@ fn check_entry_size(change: &Change) -> ApiResult<()> {
         return Ok(());
     }
     Err(ApiError::BodyTooLarge(format!(
-        "this push would be a Raft log entry of {bytes} bytes; the maximum is {ENTRY_BYTES_MAX}"
+        "this push would be a Raft log entry of {bytes} bytes; the maximum is {ENTRY_BYTES_MAX}; \
+         split it into smaller pushes"
     )))
 }
 

@@ -37,6 +37,7 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
     }
 }
 
+/// Whether the request looks like a push or a delete of a group.
 fn changes_group(method: &Method, path: &str) -> bool {
     [Method::PUT, Method::POST, Method::DELETE].contains(method) && path.contains("/metrics/job")
 }

@@ -18,6 +18,7 @@ impl AcceptedFormat {
         AcceptedFormat { format: negotiate(&formats), gzip: accepts_gzip(&encodings) }
     }
 
+    /// Whether the encoding is delimited protobuf, not one of protobuf's text forms.
     pub(crate) fn is_protobuf(self) -> bool {
         self.format.encoding == Encoding::ProtoDelimited
     }

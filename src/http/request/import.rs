@@ -1,4 +1,4 @@
-//! The header that makes a PUT an import.
+//! The header that makes a PUT an import: `ctl group import` copies the groups of a stopped gateway.
 
 use http::HeaderMap;
 use http::header::HeaderName;

@@ -23,6 +23,7 @@ pub(crate) fn for_wipe(head: &Parts, principal: &Principal) -> RequestId {
     assign_id(head, principal, &[b"wipe"])
 }
 
+/// The id of a `DELETE /api/v1/groups`, which also depends on its query.
 pub(crate) fn for_selection(head: &Parts, principal: &Principal) -> RequestId {
     assign_id(head, principal, &[b"selection", head.uri.query().unwrap_or_default().as_bytes()])
 }

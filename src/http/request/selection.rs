@@ -34,6 +34,7 @@ pub(crate) struct QueryScope<'a> {
     /// The cluster's agreed time; used only with `older_than`.
     pub(crate) now: UnixNanos,
     pub(crate) rules: &'a TtlRules,
+    /// The cluster's current log format, which limits what a deletion can express.
     pub(crate) format: BatchFormat,
 }
 
@@ -43,9 +44,9 @@ pub(crate) struct MatchedGroups<'a> {
     pub(crate) groups: Vec<&'a Group>,
     /// How many groups `keep_scheduled` excludes; `None` if it is not set.
     pub(crate) kept: Option<usize>,
-    /// How many of `kept` have no schedule, but log format 3 can only exclude their entire job.
+    /// How many of `kept` are kept only because log format 3 must exclude their entire job.
     pub(crate) postponed: usize,
-    /// The change that deletes them.
+    /// The change that deletes `groups`.
     pub(crate) deletion: Deletion,
 }
 
@@ -132,7 +133,8 @@ impl GroupQuery {
     }
 }
 
-/// Whether `keep_scheduled` keeps this group.
+/// Whether `keep_scheduled` keeps this group: a client has set its TTL or expected push interval,
+/// or a rule gives its job the TTL `never`.
 pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
     group.is_scheduled() || rules.never_expires(group.key().job())
 }

@@ -53,6 +53,7 @@ pub(crate) enum ApiError {
     /// The body is not valid in its exposition format.
     #[error("{0}")]
     Parse(String),
+    /// The parsed push exceeds a size limit, such as that on its series or its total label bytes.
     #[error("{0}")]
     TooManySeries(String),
     /// A name, a value or the number of labels exceeds its limit.
@@ -62,7 +63,7 @@ pub(crate) enum ApiError {
     #[error("pushed metrics are invalid or inconsistent with existing metrics: {0}")]
     Rejected(String),
     /// An `if-absent` import found that the group exists.
-    #[error("not imported: the group exists")]
+    #[error("not imported: the group exists; to overwrite it, send X-Quorumgate-Import: replace")]
     GroupExists,
     /// The push would exceed a limit on the stored state.
     #[error("{0}")]

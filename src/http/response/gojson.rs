@@ -112,6 +112,7 @@ impl JsonWriter {
         }
     }
 
+    /// Writes a comma if an element precedes this one.
     fn separate(&mut self) {
         if self.needs_comma {
             self.current.push(b',');

@@ -30,6 +30,7 @@ pub(super) struct Row {
     pub(super) value: Vec<String>,
 }
 
+/// False for the two push time families, which the gateway generates.
 fn was_pushed(family: &StoredFamily) -> bool {
     ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&family.name())
 }

@@ -23,6 +23,7 @@ pub(super) struct GroupSummary {
     pub(super) reason: Option<String>,
     pub(super) failed: bool,
     pub(super) expires: Option<RelativeTime>,
+    /// When the next push is due, according to `X-Pushgateway-Expect-Every`.
     pub(super) expected: Option<RelativeTime>,
     pub(super) overdue: bool,
     pub(super) series: String,

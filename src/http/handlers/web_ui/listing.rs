@@ -33,6 +33,7 @@ impl<'a> Listing<'a> {
         Ok(Listing { parameters, filter, sort, reverse, from, found: 0, shown: 0 })
     }
 
+    /// Whether the query turns on this checkbox, such as `deep` or `failed`.
     pub(super) fn has(&self, switch: &str) -> bool {
         self.parameters.text(switch).is_some()
     }
@@ -55,12 +56,14 @@ impl<'a> Listing<'a> {
         rows
     }
 
+    /// The position of this page as text: first row, last row and total.
     pub(super) fn range(&self) -> String {
         let [first, last, all] =
             [self.from + 1, self.from + self.shown, self.found].map(|n| count(n as u64));
         format!("{first}\u{2013}{last} of {all}")
     }
 
+    /// The link to the previous page, if any. `next` is its counterpart.
     pub(super) fn previous(&self) -> Option<String> {
         let from = self.from.saturating_sub(PAGE_ROWS_MAX);
         (self.from > 0).then(|| self.link(self.sort, self.reverse, from))

@@ -20,6 +20,7 @@ impl PageBudget {
         PageBudget { series: PAGE_SERIES_MAX, bytes: PAGE_BYTES_MAX }
     }
 
+    /// Whether any bytes are left. Ignores the number of series.
     pub(super) fn has_remaining(&self) -> bool {
         self.bytes > 0
     }
