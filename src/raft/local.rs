@@ -74,17 +74,21 @@ impl LocalState {
         self.change_state(|state| state.irreplaceable = count);
     }
 
-    /// Records, before a client's change is proposed, that the cluster has served: from then on it
-    /// does not yield to another cluster. If the write fails, the next change retries it.
+    /// Records, before a client's change is proposed, that the cluster has accepted one: from then
+    /// on it does not yield to another cluster. If the write fails, the next change retries it.
     pub(super) fn mark_served(&self) {
         if self.state().metadata.unserved_after().is_some()
             && let Err(err) = self.update_metadata(NodeMetadata::mark_served)
         {
-            tracing::warn!(err = %err, "cannot record that this cluster has accepted a change");
+            tracing::warn!(
+                err = %err,
+                "cannot record that this cluster has accepted a change; retrying at the next one"
+            );
         }
     }
 
-    /// Lifts the fence. The cluster that caused it can never fence this replica again.
+    /// Lifts the fence that keeps Raft from running (`ctl unfence`). The cluster that caused it can
+    /// never fence this replica again, unless the cause was a running copy of this disk.
     pub(super) fn unfence(&self) -> Result<(), MembershipError> {
         let state = self.state();
         let Some(cluster) = state.fenced_by() else {

@@ -1,6 +1,7 @@
 //! Selects one page of a sorted list without sorting the entire list.
 
 /// Returns `count` items from position `from`, highest rank first. Ties keep their input order.
+/// `reverse` inverts the entire order, ties included.
 pub(in crate::http) fn ranked<T, R: Ord>(
     items: impl Iterator<Item = T>,
     rank: impl Fn(&T) -> R,

@@ -94,7 +94,7 @@ impl Paths {
         Some(miss(allowed.join(", ")))
     }
 
-    /// The decoded path, if it is clean.
+    /// The decoded path if cleaning leaves it unchanged; otherwise a redirect or `BadRequest`.
     fn clean(&self, raw_path: &str, query: Option<&str>) -> Result<Vec<u8>, Miss> {
         let path = url::decode_path(raw_path).ok().filter(|path| path.starts_with(b"/"));
         let path = path.ok_or(Miss::BadRequest)?;

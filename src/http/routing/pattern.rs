@@ -13,6 +13,7 @@ pub(in crate::http) enum Pattern {
 }
 
 impl Pattern {
+    /// The fixed path with which every matching path starts.
     pub(in crate::http) fn root(&self) -> &str {
         let (Pattern::Exact(root) | Pattern::Below(root) | Pattern::Group(root)) = self;
         root

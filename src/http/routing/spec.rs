@@ -1,4 +1,4 @@
-//! What the layers need to know about a route.
+//! What the middleware in `http::layers` needs to know about a route.
 
 use crate::telemetry::Handler;
 

@@ -75,6 +75,7 @@ impl HealthLogger {
         (findings, resolved)
     }
 
+    /// Tracks a current issue, and returns whether to log it now. If so, it counts as logged.
     fn is_due(&mut self, issue: HealthIssue, inputs: &HealthInputs, now: Instant) -> bool {
         let new = || TrackedIssue { since: now, logged_at: None, reporters: BTreeSet::new() };
         let tracked = self.issues.entry(issue).or_insert_with(new);

@@ -14,7 +14,7 @@ use crate::telemetry::HealthIssue;
 use super::current_issues;
 use super::ready::{Health, check};
 
-/// The checks that a stale read does not depend on.
+/// The `/-/ready` checks that a stale read does not depend on.
 const WAIVED: [&str; 4] = ["leader", "caught-up", "disk", "audit"];
 
 /// Relaxes `health` so that a replica without a quorum stays ready while its state is at most `max` old.

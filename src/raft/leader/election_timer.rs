@@ -29,7 +29,7 @@ pub(in crate::raft) struct ElectionTimer {
 
 #[derive(Debug, Clone, Copy)]
 struct TimerState {
-    /// The randomized pause before the next election starts at this time.
+    /// The start of the randomized pause that precedes the next election.
     until: Instant,
     /// Elections started since the last contact with a leader.
     attempts: u32,
@@ -53,7 +53,7 @@ impl ElectionTimer {
         state.until = state.until.max(Instant::now());
     }
 
-    /// Cancels the timeout during a leadership transfer, because the successor may fail.
+    /// Skips the timeout and starts the pause now, because the leader's successor may fail.
     pub(in crate::raft) fn on_leader_transfer(&self) {
         self.state.lock().until = Instant::now();
     }

@@ -2,7 +2,7 @@
 //!
 //! Every member, learners included, must be able to read what is written, and after an upgrade the
 //! operator must be able to roll back for a while. So a cluster stays with the format that it has until
-//! all members support the newest one and the downgrade window has ended.
+//! all members support the newest one and `--storage.downgrade-window` has ended.
 
 use std::sync::Arc;
 use std::time::Duration;

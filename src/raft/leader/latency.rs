@@ -45,6 +45,7 @@ impl Latency {
         self.slow_in_a_row >= IN_A_ROW && self.is_recent(now)
     }
 
+    /// Whether the last commit was slow, and less than `REPORT_FOR` before `now`.
     fn is_recent(&self, now: Instant) -> bool {
         self.last_slow.is_some_and(|at| now - at < REPORT_FOR)
     }

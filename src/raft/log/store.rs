@@ -147,6 +147,7 @@ fn completion() -> (OnDurable, oneshot::Receiver<io::Result<()>>) {
     (done, receiver)
 }
 
+/// Waits for the log thread to report that a write is durable, or has failed.
 async fn durable(receiver: oneshot::Receiver<io::Result<()>>) -> io::Result<()> {
     receiver.await.unwrap_or_else(|_| Err(io::Error::other("the log thread has stopped")))
 }

@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a learner has to keep up before it becomes a voter.
 pub(in crate::raft) const STABLE_FOR: Duration = Duration::from_millis(500);
 
-/// When dead members are removed automatically.
+/// When dead members are removed (`--cluster.dead-member-timeout`, `--cluster.voters-min`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CleanUp {
     /// How long a member must have been down.

@@ -1,4 +1,4 @@
-//! Learners that an operator has added. A voter slot is reserved for each.
+//! Learners that an operator has added with `ctl member add`. A voter slot is reserved for each.
 
 use std::collections::BTreeSet;
 

@@ -19,7 +19,7 @@ use super::target::{members_with_target, raise_target, stored_target};
 const INVITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Members {
-    /// Identifies the replica at `address`, which must not belong to a cluster yet.
+    /// Asks the replica at `address` who it is, for `ctl member add`. Fails if it has a cluster.
     pub(in crate::raft) async fn invite(
         &self,
         address: &str,
@@ -32,7 +32,10 @@ impl Members {
         let v1::IdentifyResponse { node_id, name, address: advertised, initialized, .. } =
             response.await.map_err(failed)?;
         if initialized {
-            return Err(Permanent(format!("{name} at {address} belongs to a cluster already")));
+            return Err(Permanent(format!(
+                "{name} at {address} belongs to a cluster already; only a replica with a new \
+                 data directory can be added"
+            )));
         }
         Ok(v1::Member { node_id, name, address: advertised, ..v1::Member::default() })
     }
@@ -123,7 +126,10 @@ impl Members {
         lost.sort_unstable();
         while membership.nodes().count() - replaced.len() >= MEMBERS_MAX {
             let Some((_, longest)) = lost.pop() else {
-                return Err(Permanent(format!("the cluster has {MEMBERS_MAX} members already")));
+                return Err(Permanent(format!(
+                    "the cluster has {MEMBERS_MAX} members already; remove one with \
+                     `quorumgate ctl member remove`"
+                )));
             };
             replaced.insert(longest);
         }

@@ -1,7 +1,7 @@
 //! Decides whether a caught-up learner is promoted, and which voter it replaces.
 //!
 //! Every voter raises the quorum size, including one that joined by mistake. So the number of voters is
-//! limited to the cluster's target.
+//! limited to a target: `--cluster.bootstrap-expect`, which `ctl member add` or `promote` raises.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::raft::types::Membership;
 pub(crate) struct Policy {
     /// The target voter count (`--cluster.bootstrap-expect`); 0: not set.
     pub(crate) expect: usize,
-    /// How long a voter must be down to be replaced by a learner of another name; `None`: never.
+    /// `--cluster.replace-after`: the downtime after which any learner may replace a voter.
     pub(crate) replace_after: Option<Duration>,
 }
 
@@ -53,7 +53,10 @@ pub(in crate::raft) enum VoterSlot {
 pub(in crate::raft) enum PromotionBlocker {
     #[error("it does not vote, since a voter has the same name")]
     DuplicateName,
-    #[error("it does not vote, since the cluster has reached its target voter count ({0})")]
+    #[error(
+        "it does not vote, since the cluster has reached its target voter count ({0}); \
+         `quorumgate ctl member promote` raises that"
+    )]
     Full(usize),
     #[error("it does not vote yet, since that would raise the quorum while {0} is down")]
     Quorum(String),

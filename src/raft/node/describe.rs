@@ -107,8 +107,9 @@ impl NodeState {
         .map_or(0, |index| *index)
     }
 
-    /// Whether this replica's cluster may still yield to another: it has never served, or it is a single
-    /// gateway that starts with a new peer list. Replicas that formed a cluster together never yield.
+    /// Whether this replica's cluster may still yield to another: no client has changed it, or it
+    /// ran standalone, or its only voter has a new `--cluster.join`. Being unchanged does not count
+    /// for replicas that formed a cluster together.
     pub(in crate::raft) fn is_provisional(&self, membership: &Membership) -> bool {
         let lineage = self.lineage();
         let is_founded_together = lineage.sources.is_empty() && membership.nodes().count() != 1;

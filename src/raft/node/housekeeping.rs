@@ -118,7 +118,7 @@ impl Housekeeper {
                 }
             }
             Err(err) if !was_unknown => {
-                tracing::warn!(err = %err, "cannot determine free disk space");
+                tracing::warn!(err = %err, "cannot determine free disk space; retrying");
             }
             Err(_) => {}
         }

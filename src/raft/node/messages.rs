@@ -98,6 +98,7 @@ impl NodeState {
         }
     }
 
+    /// The message for a peer that runs a restored copy of this cluster and has accepted pushes.
     fn served_copy(&self, by: &ReplicaRef) -> String {
         format!(
             "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
@@ -108,6 +109,7 @@ impl NodeState {
         )
     }
 
+    /// The message for a peer that runs on a copy of this cluster's disks and has accepted pushes.
     fn served_clone(&self, by: &ReplicaRef) -> String {
         format!(
             "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
@@ -118,6 +120,7 @@ impl NodeState {
         )
     }
 
+    /// The message for a fence (a ban on running Raft) that is recorded in the data directory.
     fn stored_fence(&self, Fence { kind, by }: &Fence) -> String {
         let other = locate(by);
         match kind {
@@ -185,6 +188,7 @@ impl NodeState {
         format!("{removed}; to rejoin, {}", self.move_away())
     }
 
+    /// The advice to start again with an empty data directory.
     fn move_away(&self) -> String {
         format!("move {} away and start this replica again", self.path.display())
     }
@@ -226,6 +230,7 @@ fn leaderless(peer: &str) -> String {
     )
 }
 
+/// The message for a cluster that this replica is not configured for, and does not join.
 fn not_named(by: &ReplicaRef) -> String {
     format!(
         "{} belongs to a cluster that does not name this replica, and some --cluster.join addresses \

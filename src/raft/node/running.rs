@@ -76,7 +76,7 @@ pub(crate) struct Options {
     pub(crate) metrics: telemetry::Metrics,
 }
 
-/// One run of Raft, with its components and background tasks. Recreated after each fence.
+/// One run of Raft, with its components and background tasks. Recreated when Raft restarts.
 pub(in crate::raft) struct Running {
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) raft: Raft,
@@ -108,7 +108,7 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) data_dir: Arc<DataDir>,
 }
 
-/// Starts Raft on a recovered disk. Also returns the in-memory log tail and the follower tracker.
+/// Starts Raft on a loaded disk. Also returns the in-memory log tail and the follower tracker.
 async fn start_raft(
     recovered: &Recovered,
     timing: Timing,

@@ -25,7 +25,7 @@ pub(crate) struct ClusterOptions {
     pub(crate) expect: usize,
     /// Whether to become a member again after a removal.
     pub(crate) rejoin: bool,
-    /// A replica with another label belongs to another cluster.
+    /// `--cluster.label`: a replica with a different, non-empty one belongs to another cluster.
     pub(crate) label: String,
 }
 
@@ -101,6 +101,7 @@ pub(in crate::raft) struct NodeState {
 }
 
 impl NodeState {
+    /// What was read from an intact data directory; `None` in every other state of `Disk`.
     pub(in crate::raft) fn persisted(&self) -> Option<&PersistedMemberState> {
         match &self.disk {
             Disk::Intact(persisted) => Some(persisted),
@@ -119,7 +120,7 @@ impl NodeState {
         self.watchdog()?.problem.as_ref().map(|(problem, _)| problem)
     }
 
-    /// The incarnation of the running or starting Raft; otherwise 0.
+    /// The number of this start of Raft (see `peers::incarnations`); 0 unless it starts or runs.
     pub(in crate::raft) fn incarnation(&self) -> u64 {
         let runs = matches!(self.phase, Phase::Joining | Phase::Running(_));
         if runs { self.metadata.incarnation } else { 0 }
@@ -150,7 +151,8 @@ impl NodeState {
             && ![0, self.options.join_hash()].contains(&self.metadata.join_hash)
     }
 
-    /// The stored lineage, updated from the log if this gateway may be ranked against others.
+    /// The cluster's origin, which decides which of two clusters yields. Updated from the log if
+    /// this gateway ran standalone or has a new `--cluster.join`.
     pub(in crate::raft) fn lineage(&self) -> Lineage {
         let mut lineage = self.metadata.lineage.clone();
         let may_be_ranked = !lineage.settled || self.has_new_join_list();

@@ -22,6 +22,7 @@ pub(super) enum FileKind {
     Empty,
     Directory,
     Compressed,
+    /// Metrics in the text format, such as a saved scrape.
     Scrape,
 }
 

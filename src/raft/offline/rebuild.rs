@@ -120,7 +120,8 @@ fn create_log(new: &DataDir, identity: &Identity, applied: LogId, term: u64) -> 
     log.save_vote(convert::encode_vote(&vote), done());
     for _ in 0..2 {
         let result = results.recv().unwrap_or_else(|err| Err(std::io::Error::other(err)));
-        result.map_err(|source| ReplicaError::Decode { what: "the new log", source })?;
+        result
+            .map_err(|source| ReplicaError::Decode { what: "the state into a new log", source })?;
     }
     Ok(())
 }

@@ -110,6 +110,7 @@ fn vote_term(log: &RaftLog) -> Result<u64, Error> {
     Ok(vote.map_err(unreadable)?.map_or(0, |vote| vote.leader_id.term))
 }
 
+/// Applies the log entries that `machine` has not applied yet, committed or not.
 fn apply_rest(machine: &Machine, log: &RaftLog) -> Result<(), Error> {
     let Some(last) = log.last_index() else { return Ok(()) };
     let mut next = machine.last_applied().index().map_or(0, |index| index + 1);

@@ -71,7 +71,7 @@ impl Source {
         };
         let state = |detail: String| Error::State { path: file.path.clone(), detail };
         let Some(applied) = last_applied.log_id else {
-            return Err(state("it has no log position".to_owned()));
+            return Err(state("it has no log position; use another snapshot".to_owned()));
         };
         let store = read_items(&file, identity.cluster)?.finish_under_new_key();
         let store = store.map_err(|err| state(err.to_string()))?;
@@ -100,7 +100,7 @@ pub(crate) fn is_used(path: &Path) -> Result<bool, Error> {
 pub(crate) struct RestoreOptions {
     /// Move existing data to a set-aside directory instead of failing.
     pub(crate) force: bool,
-    /// The new cluster replaces the one that the file or the directory comes from.
+    /// `--replace-cluster`: after its first push, the new cluster stops the old members it lists.
     pub(crate) replace_cluster: bool,
 }
 

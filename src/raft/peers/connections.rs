@@ -21,7 +21,7 @@ const MIN_LIFETIME: Duration = Duration::from_secs(1);
 const NO_RESPONSE_TIMEOUT: Duration =
     PEER_LOOKUP_TIMEOUT.saturating_add(PEER_CONNECT_TIMEOUT).saturating_add(MIN_LIFETIME);
 
-/// One cached connection per peer address and lane. Calls carry this replica's cluster and node id.
+/// One connection per peer address and kind of traffic. Calls carry the local cluster and node id.
 pub(in crate::raft) struct PeerPool {
     transport: Arc<dyn Transport>,
     route: Route,

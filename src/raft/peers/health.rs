@@ -18,6 +18,7 @@ use super::table::PeerTable;
 /// Clocks that differ by at most this much agree, and a smaller clock step is ignored.
 pub(super) const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 
+/// The absolute difference between two times.
 pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
     a.since(b).max(b.since(a))
 }

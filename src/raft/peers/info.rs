@@ -51,7 +51,9 @@ pub(in crate::raft) struct PeerInfo {
     pub(in crate::raft) expect: usize,
 
     pub(in crate::raft) cluster: [u8; 16],
+    /// Its cluster's origin, such as the clusters that it was recovered or restored from.
     pub(in crate::raft) lineage: Lineage,
+    /// Its last committed memberships.
     pub(in crate::raft) history: History,
     /// Hashes of its latest new addresses. Its own log may lack these address changes.
     pub(in crate::raft) moves: Vec<u64>,
@@ -233,7 +235,7 @@ impl PeerInfo {
     }
 }
 
-/// An unset label matches every label, so that one can be added by a rolling restart.
+/// Compares `--cluster.label` values. An unset one matches all, so a rolling restart can add one.
 pub(in crate::raft) fn labels_differ(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && one != other
 }
@@ -242,7 +244,7 @@ pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Optio
     id.map(|id| Sample { id: convert::log_id_from_pb(id), crc })
 }
 
-/// Older versions fence themselves if `replaces` has their cluster, so a copy uses `copy_of`.
+/// Encodes a cluster's origin. A copy uses `copy_of`: older versions stop if `replaces` names them.
 pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
     let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
     let (sources, none) = (bytes(&lineage.sources), Vec::new());

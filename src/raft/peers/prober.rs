@@ -270,7 +270,10 @@ async fn probe_member(
             if peer.node == id && peer.mismatch(&me).is_none() {
                 return Ok(response);
             }
-            Err(CallError::Refused(format!("another replica, {}, has this address", response.name)))
+            Err(CallError::Refused(format!(
+                "another replica, {}, has this address; check DNS and --cluster.advertise-address",
+                response.name
+            )))
         };
         checked.boxed()
     });
