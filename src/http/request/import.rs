@@ -1,4 +1,4 @@
-//! The header that makes a PUT an import: `ctl group import` copies the groups of a stopped gateway.
+//! The header that makes a PUT an import, as `ctl group import` sends for a stopped gateway's data.
 
 use http::HeaderMap;
 use http::header::HeaderName;
