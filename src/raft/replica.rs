@@ -55,9 +55,9 @@ pub(crate) enum MemberChange {
     Promote(u64),
     /// Transfer leadership to this voter; `None`: to any other.
     TransferLeader(Option<u64>),
-    /// End the downgrade window.
+    /// End the time in which a downgrade is possible (`ctl upgrade finish`).
     FinishUpgrade,
-    /// Lift the fence of this replica.
+    /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
     Unfence,
 }
 
@@ -134,6 +134,7 @@ impl Replica {
         self.local().update_metadata(change)
     }
 
+    /// Runs `write`, which stores `identity` on disk, and then uses that identity.
     pub(super) fn replace_identity<T>(
         &self,
         identity: Identity,
@@ -142,6 +143,7 @@ impl Replica {
         self.local().replace_identity(identity, write)
     }
 
+    /// Recounts the `set-aside-N` directories that may hold the only copy of some pushes.
     pub(super) fn refresh_set_aside_count(&self) {
         self.local().refresh_set_aside_count();
     }
@@ -314,6 +316,7 @@ impl Replica {
         self.is_stopping() || self.is_leaving()
     }
 
+    /// Whether a removal announced with `announce_removal` is still pending.
     fn is_leaving(&self) -> bool {
         let until = *self.inner.leaving_until.lock();
         until.is_some_and(|until| Instant::now() < until)
@@ -331,7 +334,7 @@ impl Replica {
         self.transfer_leadership(Cause::Removal).await;
     }
 
-    /// Transfers leadership if this replica has it. Returns whether there are other replicas.
+    /// Transfers leadership if this replica has it. Returns whether there are other voters.
     async fn transfer_leadership(&self, cause: Cause) -> bool {
         let Some(running) = self.maybe_running().filter(|running| !running.is_only_voter()) else {
             return false;
@@ -342,7 +345,7 @@ impl Replica {
         true
     }
 
-    /// The progress of the log format upgrade; `None`: this replica has no cluster.
+    /// The progress of the log format upgrade; `None`: Raft is not running.
     pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
         Some(self.maybe_running()?.formats.status())
     }
@@ -424,7 +427,7 @@ impl Replica {
     }
 
     /// Reports not ready and transfers leadership, ahead of a shutdown. Returns whether there are
-    /// other replicas.
+    /// other voters.
     pub(crate) async fn drain(&self) -> bool {
         self.inner.stopping.store(true, Ordering::Relaxed);
         self.transfer_leadership(Cause::Shutdown).await

@@ -350,7 +350,10 @@ fn accept_append(
     let quorum_age_ms = request.quorum_age_ms;
     let quorum_age = Duration::from_millis(quorum_age_ms.into());
     let request = convert::append_from_pb(request).inspect_err(|err| {
-        tracing::error!(err = %err, "cannot decode the log entries that a peer sent");
+        tracing::error!(
+            err = %err,
+            "cannot decode the log entries that a peer sent; if this repeats, compare the versions"
+        );
     });
     let request = request.ok()?;
     // A leader that no quorum has acknowledged yet neither proves freshness nor revokes it.

@@ -40,17 +40,17 @@ pub(crate) struct ClusterStatus {
     pub(crate) digest: u128,
     /// A recent index and the digest at that index. All replicas use the same indexes.
     pub(crate) checkpoint: Option<(u64, u128)>,
-    /// `None`: this replica has no cluster yet.
+    /// `None`: Raft is not running.
     pub(crate) log: Option<LogStatus>,
-    /// Whether a quorum follows a leader.
+    /// Whether a quorum follows a leader, and no health issue is critical.
     pub(crate) healthy: bool,
-    /// The target voter count; 0: unlimited, or this replica has no cluster yet.
+    /// How many voters the cluster aims for; 0: unlimited, or Raft is not running.
     pub(crate) voters_wanted: u64,
     /// How many more voters can fail before the quorum is lost.
     pub(crate) failure_tolerance: u64,
-    /// What this replica waits for, if it has no cluster.
+    /// What this replica waits for, if Raft is not running.
     pub(crate) waits_for: Option<String>,
-    /// Its node id and peer address, if it has a fence that an operator can lift.
+    /// Its node id and peer address, if it has a fence that `ctl unfence` can lift.
     pub(crate) fenced_at: Option<(u64, String)>,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,

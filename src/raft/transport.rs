@@ -31,7 +31,7 @@ pub(crate) struct Route {
     pub(crate) to: u64,
     /// The sender's incarnation, which orders the processes that have used its disk; 0: not given.
     pub(crate) incarnation: u64,
-    /// The sender's process id, as in its `Identify` response; 0: a tool, or an older version.
+    /// The random id of the sender's process, as in `Identify`; 0: a tool, or an older version.
     pub(crate) process: u64,
 }
 

@@ -34,6 +34,7 @@ struct Stamp {
 }
 
 impl Stamp {
+    /// `None` if `path` is missing, inaccessible or not a regular file.
     fn read(path: &Path) -> Option<Stamp> {
         let file = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
@@ -63,7 +64,7 @@ impl Sources {
         let stamp = Stamp::read(path);
         // A pipe can be read only once; a second read would block.
         let read = if self.is_reload && stamp.is_none() && path.exists() {
-            Err(io::Error::other("not a regular file"))
+            Err(io::Error::other("not a regular file, so it is read only at start-up"))
         } else {
             read_bounded(path)
         };

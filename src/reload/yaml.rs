@@ -41,6 +41,7 @@ pub(super) fn first_document(text: &str) -> &str {
     text.split_at(length).0
 }
 
+/// The key of a `key: value` line, if it is safe to quote in an error.
 fn key_in_line(line: &str) -> Option<&str> {
     let (key, _) = line.trim_start_matches([' ', '-']).split_once(':')?;
     is_plain_key(key).then_some(key)

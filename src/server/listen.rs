@@ -13,6 +13,7 @@ use crate::limits::ACCEPT_QUEUE_LEN;
 /// The HTTP listeners.
 pub(super) struct Listeners {
     pub(super) clients: Vec<Listener>,
+    /// The listener of `--web.internal-listen-address`.
     pub(super) internal: Option<Listener>,
 }
 

@@ -84,7 +84,7 @@ impl From<raft::Error> for Error {
     }
 }
 
-/// A gateway whose listeners are bound and whose state is recovered.
+/// A gateway whose listeners are bound and whose replica has started or is starting.
 pub struct Server {
     listeners: Listeners,
     replica: Replica,
@@ -145,7 +145,7 @@ impl PeerServer {
 }
 
 impl Server {
-    /// Binds every listener and recovers the state from disk. A standalone replica is ready when
+    /// Binds every listener and starts the replica from disk. A standalone replica is ready when
     /// this returns; a clustered one reports not ready until it has reached its peers.
     pub async fn bind(config: Config) -> Result<Server, Error> {
         Server::bind_boxed(config).await

@@ -243,7 +243,7 @@ impl DataDir {
         self.path.join("raft-log")
     }
 
-    /// Path of the high-water mark.
+    /// Path of the high-water mark, which records how far the Raft log was durable.
     pub(crate) fn high_water(&self) -> PathBuf {
         self.path.join("high-water")
     }

@@ -50,7 +50,7 @@ pub(crate) enum Action {
     Sync,
 }
 
-/// A storage failure. It ends the current operation; the storage layer does not retry.
+/// A storage failure. It ends the current operation.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", self.message())]
 pub(crate) struct Error {

@@ -58,7 +58,7 @@ pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
         return Err(invalid("the node id is 0"));
     }
     if identity.name.len() > NAME_BYTES_MAX {
-        return Err(invalid("the replica's name is longer than 1024 bytes"));
+        return Err(invalid("the replica's name is longer than 1024 bytes (--cluster.name)"));
     }
     let mut out = MAGIC.to_vec();
     out.extend_from_slice(&FORMAT.to_le_bytes());

@@ -24,13 +24,13 @@ const FENCED: &str = "a newer version has fenced this disk: start that version t
 pub(crate) struct Lineage {
     /// The clusters that it was recovered or restored from, the newest first.
     pub(crate) sources: Vec<[u8; 16]>,
-    /// Whether an operator created it to replace its sources; otherwise it is a copy.
+    /// Whether it replaces its sources (`recover`, `--replace-cluster`); otherwise it is a copy.
     pub(crate) replaces_sources: bool,
     /// Whether no client has changed it since it was created.
     pub(crate) unserved: bool,
-    /// The clusters whose fence an operator has lifted.
+    /// The clusters whose fence an operator has lifted with `ctl unfence`.
     pub(crate) overridden: Vec<[u8; 16]>,
-    /// Number of groups that it held when it became settled.
+    /// Number of groups that it held when it first ran with a peer port (see `settled`).
     pub(crate) groups: u64,
     /// Name of the replica that it was created on.
     pub(crate) name: String,
@@ -60,6 +60,7 @@ pub(crate) struct ReplicaRef {
     pub(crate) cluster: [u8; 16],
     pub(crate) name: String,
     pub(crate) address: String,
+    /// Its `--cluster.label`; empty if it has none.
     pub(crate) label: String,
 }
 
@@ -104,7 +105,7 @@ pub(crate) struct UpgradeRecord {
 /// Per-node state that is persisted outside the Raft log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct NodeMetadata {
-    /// How many times Raft was started on this disk, or a copy of it.
+    /// Increases with each start of Raft on this disk or a copy of it. The low bits are random.
     pub(crate) incarnation: u64,
     /// The `--cluster.bootstrap-expect` value that this node last reported to the cluster.
     pub(crate) bootstrap_expect: u64,
@@ -129,6 +130,7 @@ impl NodeMetadata {
         if self.lineage.unserved { Some(0) } else { self.unserved_since }
     }
 
+    /// Records that a client has changed the cluster.
     pub(crate) fn mark_served(&mut self) {
         (self.lineage.unserved, self.unserved_since) = (false, None);
     }

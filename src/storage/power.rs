@@ -249,6 +249,7 @@ impl Unsynced {
     }
 }
 
+/// Maps a path under `root` to the same place under `to`.
 fn rebase(path: &Path, root: &Path, to: &Path) -> PathBuf {
     to.join(path.strip_prefix(root).unwrap())
 }

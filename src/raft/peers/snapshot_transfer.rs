@@ -32,7 +32,11 @@ pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::Snaps
     // The task ends at the end of the file, on an error, or when the receiver is dropped.
     tokio::spawn(async move {
         if let Err(err) = read_chunks(&file, header, &sender).await {
-            tracing::warn!(path = %file.path.display(), err = %err, "cannot send a snapshot");
+            tracing::warn!(
+                path = %file.path.display(),
+                err = %err,
+                "cannot send a snapshot: reading it failed; check the disk if this repeats"
+            );
         }
     });
     stream::poll_fn(move |cx| receiver.poll_recv(cx)).boxed()

@@ -49,7 +49,7 @@ pub(in crate::raft) fn new_identity(name: &str) -> Identity {
     Identity { cluster: NO_CLUSTER, node: node_id(name).max(1), name: name.to_owned() }
 }
 
-/// A random node id. With the injected bug, the id is derived from the name instead.
+/// A random node id. Tests can inject `Bug::WipedNodeVotes`, which derives it from the name.
 fn node_id(name: &str) -> u64 {
     if fault_injection::bug(Bug::WipedNodeVotes) {
         return name.bytes().fold(1, |node, byte| node.rotate_left(8) ^ u64::from(byte));

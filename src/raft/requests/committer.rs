@@ -320,6 +320,7 @@ impl Committer {
         (failed, None)
     }
 
+    /// Proposes `command` to Raft. With `after`, only under the leader that wrote that entry.
     async fn client_write(
         &self,
         command: Command,

@@ -34,6 +34,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
     tokio::spawn(run).abort_handle()
 }
 
+/// Whether any group has expired by `now`.
 fn is_due(committer: &Committer, now: UnixNanos) -> bool {
     committer.machine.next_deadline().is_some_and(|at| at <= now)
 }

@@ -108,7 +108,7 @@ impl Proposer {
             }),
             // The task normally replies at the deadline; this covers one that hangs.
             () = sleep_until(deadline + GRACE) => {
-                Err(Unavailable::Timeout("the proposal hangs".to_owned()))
+                Err(Unavailable::Timeout("the proposal got no result in time".to_owned()))
             }
         }
     }

@@ -217,7 +217,7 @@ impl Fetcher {
         }
     }
 
-    /// Confirms leadership with a quorum, unless the injected bug of trusting a lease is on.
+    /// Confirms leadership with a quorum, unless a test injects `Bug::LeaseRead`.
     async fn confirm_leadership(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
         if fault_injection::bug(Bug::LeaseRead)
             && let Some(id) = self.raft.metrics().borrow_watched().local_committed

@@ -43,7 +43,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
     tokio::spawn(run).abort_handle()
 }
 
-/// The entry that ends the downgrade window, once it is due.
+/// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
 async fn upgrade(committer: &Committer) -> Option<Change> {
     let formats = &committer.formats;
     formats.window.store().await;

@@ -99,6 +99,7 @@ fn describe_voters(persisted: &PersistedMemberState) -> String {
     format!("{} ({})", names.len(), names.join(", "))
 }
 
+/// Waits until the standalone replica leads and has applied its entire log.
 async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
     // No overall timeout: replaying a long log can be slow. A signal interrupts the wait.
     loop {

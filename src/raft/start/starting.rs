@@ -25,6 +25,7 @@ pub(super) enum FirstAction {
     Follow,
     /// Starts an election at once, as the only voter.
     LeadAlone,
+    /// Forms a new cluster of these members.
     Form(BTreeMap<u64, Member>),
 }
 

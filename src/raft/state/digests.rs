@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 /// How many digests are kept: more than the entries applied during one probe.
 const KEPT: usize = 4096;
-/// Every replica reports the digest at the last multiple of this index, for operators to compare.
+/// Every replica reports the digest at the last multiple of this number, for operators to compare.
 const CHECKPOINT_EVERY: u64 = 128;
 
 /// Log indexes in ascending order, each with the digest at that index.

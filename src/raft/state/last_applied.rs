@@ -52,7 +52,7 @@ impl LastApplied {
         self.log_id.map(|id| id.index)
     }
 
-    /// The index and term of the last log entry, or zeros.
+    /// The index and term of the last applied entry, or zeros.
     pub(in crate::raft) fn index_and_term(&self) -> (u64, u64) {
         self.log_id.map_or((0, 0), |id| (id.index, id.leader_id.term))
     }

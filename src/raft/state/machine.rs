@@ -143,6 +143,7 @@ impl Machine {
         machine
     }
 
+    /// Updates the `newest_format` and `has_hash_key` mirrors from `view`.
     fn record_format(&self, view: &View) {
         let format = view.newest_format().map_or(0, BatchFormat::number);
         self.newest_format.store(format, Ordering::Relaxed);
@@ -292,7 +293,7 @@ impl Machine {
         self.lock().deletions.get(id)
     }
 
-    /// The newest format of a log entry in the state; `None`: there is none.
+    /// The newest log format among the applied entries; `None`: no batch has been applied.
     pub(in crate::raft) fn newest_format(&self) -> Option<BatchFormat> {
         BatchFormat::of_number(self.newest_format.load(Ordering::Relaxed))
     }
@@ -367,6 +368,7 @@ impl Machine {
     }
 }
 
+/// The earliest expiry time in Unix nanoseconds, or `i64::MAX` if no group expires.
 fn next_deadline(store: &GroupStore) -> i64 {
     store.next_deadline().map_or(i64::MAX, |at| at.0)
 }

@@ -29,6 +29,7 @@ struct Progress {
 }
 
 impl Rehash {
+    /// Records the key of an `AnnounceHashKey` entry. A new key restarts the preparation.
     pub(super) fn announce(&self, key: HashKey) {
         let mut progress = self.progress.lock();
         if progress.key != Some(key) {

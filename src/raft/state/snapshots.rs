@@ -37,7 +37,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(30);
 /// How many intact snapshots are kept.
 const KEPT: usize = 2;
 
-/// How many of the newest snapshots log compaction ignores, in case they are corrupt: 1 (injected bug: 0).
+/// How many of the newest snapshots log compaction ignores, in case they are corrupt: 1, or 0 if a
+/// test injects a bug.
 fn spare() -> usize {
     usize::from(!fault_injection::bug(Bug::PurgeBeforeSnapshot))
 }
@@ -121,7 +122,7 @@ impl Snapshots {
         let oldest = intact.first().filter(|_| intact.len() == KEPT).cloned();
         drop(intact);
         if let Some(Err(err)) = oldest.map(|oldest| self.directory.remove_older_than(&oldest)) {
-            tracing::warn!(err = %err, "cannot remove obsolete snapshots");
+            tracing::warn!(err = %err, "cannot remove obsolete snapshots; will retry");
         }
     }
 }

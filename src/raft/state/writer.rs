@@ -99,7 +99,7 @@ impl StateWriter {
         self.up.load(Ordering::Relaxed)
     }
 
-    /// Makes everything applied so far durable in the database, unless the injected bug is on.
+    /// Makes everything applied so far durable in the database, unless a test injects a bug.
     pub(super) async fn checkpoint(&self) {
         if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return;
@@ -167,6 +167,7 @@ impl Thread {
         }
     }
 
+    /// Writes the newly applied changes, or tries to rebuild the database if there is none.
     fn write(&mut self) {
         let Some(db) = &mut self.db else {
             // Discard the changes: a rebuild starts from the entire state.

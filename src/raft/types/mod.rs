@@ -1,7 +1,7 @@
 //! The types that openraft is instantiated with, and their encodings on disk and on the wire.
 //!
-//! Promises: data written or sent by any version keeps its meaning. Never: openraft's own encoding, which
-//! is not stable, leaves the process.
+//! Data written or sent by any version keeps its meaning. openraft's own encoding is not stable, so
+//! it never leaves the process.
 
 pub(super) mod convert;
 pub(super) mod traces;

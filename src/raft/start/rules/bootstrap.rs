@@ -79,10 +79,12 @@ fn wait_for_calls(input: &Input<'_>) -> Option<Action> {
     (input.elapsed() < CALL_WAIT).then_some(Action::Wait(Reason::AwaitingCalls))
 }
 
+/// The peers whose disk holds part of a cluster's log.
 fn initialized_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.peers.values().filter(|peer| peer.initialized)
 }
 
+/// The initialized peers whose cluster this replica belongs in, according to its flags.
 fn configured_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     initialized_peers(input).filter(|peer| is_configured_for(input, peer.cluster))
 }

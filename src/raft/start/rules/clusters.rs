@@ -2,6 +2,7 @@
 //!
 //! A cluster "has served" once it has accepted a client's change. Only a successor that an operator
 //! created stops such a cluster. Otherwise the provisional side yields (`NodeState::is_provisional`).
+//! A fenced replica does not run Raft. A peer "lists" a replica that its `--cluster.join` leads to.
 
 use std::cmp::Reverse;
 
@@ -117,7 +118,7 @@ pub(super) fn store_fence(kind: FenceKind, by: &PeerInfo) -> Action {
     Action::Fence(Reason::Stored(Fence { kind, by: by.to_ref() }))
 }
 
-/// The peers in other clusters, except clusters that an operator has overridden with `unfence`.
+/// The peers in other clusters, except clusters whose fence was lifted with `ctl unfence`.
 fn foreign_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.peers.values().filter(|peer| {
         ![NO_CLUSTER, input.me.cluster].contains(&peer.cluster)

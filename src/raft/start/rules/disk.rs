@@ -83,7 +83,7 @@ fn is_redundant(input: &Input<'_>) -> bool {
         && !input.round.responding_members().any(conflicts)
 }
 
-/// Detects an old copy of a disk: a peer knows of later entries or a later incarnation.
+/// Detects an old copy of a disk: a peer knows of later entries or a later start (incarnation).
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
     let (me, mut members) = (input.me, input.round.responding_members());
     let knows_most = members.clone().max_by_key(|peer| peer.known_index);

@@ -1,4 +1,7 @@
 //! Rules for copied disks and cloned clusters. Two copies of a disk would give one voter two votes.
+//!
+//! A cluster "moves" when its members commit new addresses, as those of a clone do. It "has served"
+//! once it has accepted a client's change.
 
 use crate::raft::node::reason::Reason;
 use crate::raft::peers::info::PeerInfo;
@@ -77,7 +80,7 @@ fn is_unserved(peer: &PeerInfo, moved: u64) -> bool {
     peer.unserved_since.is_some_and(|index| index < moved)
 }
 
-/// Stores a fence with the label that both sides share, so that setting another label lifts it.
+/// Stores a fence with the `--cluster.label` that both sides share, so that another label lifts it.
 fn fence_as_clone(input: &Input<'_>, source: &PeerInfo) -> Action {
     let label = source.label.clone().max(input.me.label.clone());
     store_fence(FenceKind::Duplicate, &PeerInfo { label, ..source.clone() })

@@ -34,6 +34,7 @@ pub(super) fn is_linked_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     input.round.in_cluster(cluster).any(names_me) || all_addresses_lead_to(input, cluster)
 }
 
+/// Whether the peer's membership has a member with the name of `me`.
 pub(super) fn has_member_named(peer: &PeerInfo, me: &PeerInfo) -> bool {
     peer.membership.nodes().any(|(_, member)| member.name == me.member.name)
 }

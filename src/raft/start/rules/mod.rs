@@ -1,7 +1,8 @@
 //! Decides what a replica does after each round of probes, as a pure function of state, peers and time.
 //!
 //! The first rule that applies wins. ARCHITECTURE.md has the same list, under "Start-up and fencing".
-//! Peers with another label never reach the rules, and only `cloned_cluster` sees those of a clone.
+//! Peers with another `--cluster.label` never reach the rules. Only `cloned_cluster` sees the
+//! members of a clone: a cluster that runs on copies of this one's disks.
 
 mod bootstrap;
 mod clusters;
@@ -112,7 +113,7 @@ impl Input<'_> {
         !self.is_running() && !self.round.in_cluster(self.me.cluster).any(PeerInfo::has_live_leader)
     }
 
-    /// Whether an operator has lifted the fence caused by `cluster`.
+    /// Whether an operator has lifted the fence caused by `cluster`, with `ctl unfence`.
     fn is_overridden(&self, cluster: [u8; 16]) -> bool {
         self.me.lineage.overridden.contains(&cluster)
     }

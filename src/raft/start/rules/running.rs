@@ -77,6 +77,7 @@ fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     leader.filter(|_| conflicting.len() > matching.len())
 }
 
+/// Why the replica cannot serve, if it was removed, has the wrong address or needs `recover`.
 fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let me = input.me;
     let with_leader = input.round.responding_members().filter(|peer| peer.has_live_leader());
