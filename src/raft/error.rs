@@ -69,6 +69,7 @@ impl Error {
             Error::Untrusted(_) => true,
             Error::Storage(err) => err.kind == storage::Kind::Corrupt,
             Error::Decode { .. }
+            | Error::Write { .. }
             | Error::Thread { .. }
             | Error::Raft(_)
             | Error::Failed(_)
@@ -88,8 +89,11 @@ pub(crate) enum Error {
     #[error("{0}")]
     Untrusted(String),
     /// Stored Raft metadata cannot be decoded.
-    #[error("cannot convert {what}: {source}")]
+    #[error("cannot decode {what}: {source}; run the version that wrote it, or restore a backup")]
     Decode { what: &'static str, source: std::io::Error },
+    /// A snapshot or a new log could not be encoded or written.
+    #[error("cannot write {what}: {source}; check the disk and its free space")]
+    Write { what: &'static str, source: std::io::Error },
     /// A thread cannot be started.
     #[error("cannot start a thread: {source}")]
     Thread { source: std::io::Error },

@@ -89,8 +89,7 @@ fn write(new: &DataDir, identity: &Identity, start: InitialState) -> Result<Stat
     let snapshots = Snapshots::new(SnapshotDir::open(&new.snapshots())?, identity.cluster, None);
     let view = store.view();
     let written = snapshots.write(&view, &last_applied);
-    let written = written
-        .map_err(|source| ReplicaError::Decode { what: "the state into a snapshot", source })?;
+    let written = written.map_err(|source| ReplicaError::Write { what: "a snapshot", source })?;
     let lineage = Lineage {
         settled: sources.is_some(),
         unserved: sources.is_some(),
@@ -120,8 +119,7 @@ fn create_log(new: &DataDir, identity: &Identity, applied: LogId, term: u64) -> 
     log.save_vote(convert::encode_vote(&vote), done());
     for _ in 0..2 {
         let result = results.recv().unwrap_or_else(|err| Err(std::io::Error::other(err)));
-        result
-            .map_err(|source| ReplicaError::Decode { what: "the state into a new log", source })?;
+        result.map_err(|source| ReplicaError::Write { what: "a new log", source })?;
     }
     Ok(())
 }

@@ -232,5 +232,5 @@ fn advance_log(log: &RaftLog, checkpoint: &Checkpoint, snapshots: &Snapshots) ->
 
 fn write_snapshot(checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
     let written = snapshots.write(&checkpoint.store.view(), &checkpoint.last_applied);
-    written.map(drop).map_err(|source| Error::Decode { what: "the state into a snapshot", source })
+    written.map(drop).map_err(|source| Error::Write { what: "a snapshot", source })
 }

@@ -376,7 +376,8 @@ fn next_deadline(store: &GroupStore) -> i64 {
 /// Decodes the batch of the log entry at `index`.
 pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
     let mut batch = Batch::decode(bytes.clone()).map_err(|err| {
-        let message = format!("cannot apply log entry {index}: {err}");
+        let message =
+            format!("cannot apply log entry {index}: {err}; a newer version may be needed");
         io::Error::new(io::ErrorKind::InvalidData, message)
     })?;
     // Injected bug: apply the batch with the local clock.
