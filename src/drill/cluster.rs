@@ -67,7 +67,9 @@ pub(super) fn check_healthy(
         };
         let first = found.get_or_insert_with(|| current.clone());
         if first.cluster_id != current.cluster_id {
-            return Err("the endpoints belong to different clusters".to_owned());
+            return Err(format!(
+                "the endpoints belong to different clusters; check the URL of {name}"
+            ));
         }
         if (&first.leader, &first.term) != (&current.leader, &current.term) {
             let (leader, other) = (&current.leader, &first.leader);

@@ -79,7 +79,8 @@ impl FromRequestParts<Arc<AppState>> for GroupPath {
 
     async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> ApiResult<Self> {
         let group = GroupPath::split(&state.options.route_prefix, head.uri.path());
-        group.ok_or_else(|| ApiError::Internal("the path of this route has no group".to_owned()))
+        let bug = "the path of this route has no group; report this as a bug";
+        group.ok_or_else(|| ApiError::Internal(bug.to_owned()))
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) enum Unavailable {
         "timed out, and it is unknown whether it will take effect; retry with the same Idempotency-Key ({0:.110})"
     )]
     Timeout(String),
-    /// No leader with a quorum was found before the request's deadline; nothing was proposed.
+    /// The replica did not find a leader, or catch up with it, in time; nothing was proposed.
     #[error("no quorum: {0:.190}")]
     NoQuorum(String),
     /// The replica does not belong to a cluster yet; nothing was proposed.
@@ -97,10 +97,10 @@ pub(crate) enum Error {
     /// A thread cannot be started.
     #[error("cannot start a thread: {source}")]
     Thread { source: std::io::Error },
-    /// Raft stopped by itself.
+    /// Raft stopped by itself, or could not start.
     #[error("raft has stopped: {0}")]
     Raft(String),
-    /// The replica was running and failed for this reason.
+    /// The replica failed for this reason, or was stopped during start-up.
     #[error("{0}")]
     Failed(String),
     /// A member of a multi-node cluster was started standalone, where it could never reach a quorum.

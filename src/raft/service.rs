@@ -44,7 +44,9 @@ impl Service {
     /// Returns the running replica if the call is addressed to its node id.
     fn admit(&self, route: Route) -> Result<Arc<Running>, CallError> {
         match route.to {
-            0 => Err(CallError::Refused("this call needs a target node id".to_owned())),
+            0 => {
+                Err(CallError::Refused("this call needs a target node id; report this bug".into()))
+            }
             _ => self.admit_any(route),
         }
     }

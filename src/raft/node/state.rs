@@ -30,7 +30,7 @@ pub(crate) struct ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// Whether a removed replica joins again.
+    /// Whether a removed replica joins again: it needs both `rejoin` and peers in `join`.
     pub(in crate::raft) fn rejoins(&self) -> bool {
         self.rejoin && !self.join.is_empty()
     }
@@ -140,6 +140,7 @@ impl NodeState {
     }
 
     /// The last log index at this or an earlier address change, if no client has written since.
+    /// `start::rules::duplicates` uses it to recognize a cloned disk that has no pushes of its own.
     pub(in crate::raft) fn unserved_since(&self) -> Option<u64> {
         let moving = self.persisted().filter(|_| self.has_moved());
         self.metadata.unserved_since.or_else(|| moving.map(|persisted| persisted.last_index))

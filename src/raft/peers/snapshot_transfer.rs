@@ -96,7 +96,8 @@ pub(in crate::raft) async fn receive(
         next = chunks.next().await;
     }
     if bytes != header.bytes {
-        return Err(failed(&format!("only {bytes} of {} bytes arrived", header.bytes)));
+        let total = header.bytes;
+        return Err(failed(&format!("only {bytes} of {total} bytes arrived; the leader retries")));
     }
     let file = blocking::in_place(|| incoming.finish()).map_err(|err| failed(&err))?;
     Ok((vote, SnapshotData::new(file)))

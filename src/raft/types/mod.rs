@@ -75,7 +75,8 @@ pub(crate) struct Member {
     /// The cluster's target voter count, the same for all members of a membership; 0: not set, as when a
     /// replica describes itself.
     pub(crate) voters_wanted: usize,
-    /// The names last given to `ctl member keep`, carried like `voters_wanted`.
+    /// The names last given to `ctl member keep`, which removes all other members. The list is the
+    /// same for all members of a membership.
     pub(crate) kept_names: Vec<String>,
 }
 
