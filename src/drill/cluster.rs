@@ -73,7 +73,10 @@ pub(super) fn check_healthy(
         }
         if (&first.leader, &first.term) != (&current.leader, &current.term) {
             let (leader, other) = (&current.leader, &first.leader);
-            return Err(format!("{name} ({leader}) and others ({other}) differ in leader or term"));
+            return Err(format!(
+                "{name} follows leader {leader}, but others follow {other} (terms {} and {})",
+                current.term, first.term
+            ));
         }
         first.names.push(name);
     }

@@ -203,6 +203,7 @@ impl Cluster for ClusterService {
         span.end(reply).map(Response::new).map_err(to_status)
     }
 
+    /// Drains this replica before its removal: it reports not ready, but stays a member.
     async fn leave(&self, request: Request<v1::LeaveRequest>) -> RpcResult<v1::LeaveResponse> {
         let route = route::read(request.metadata())?;
         let record = audit::begin("member-leave", route, &request);

@@ -95,7 +95,7 @@ pub(crate) enum Error {
     #[error("cannot write {what}: {source}; check the disk and its free space")]
     Write { what: &'static str, source: std::io::Error },
     /// A thread cannot be started.
-    #[error("cannot start a thread: {source}")]
+    #[error("cannot start a thread: {source}; check the limits on processes and memory")]
     Thread { source: std::io::Error },
     /// Raft stopped by itself, or could not start.
     #[error("raft has stopped: {0}")]

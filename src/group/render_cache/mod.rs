@@ -1,4 +1,4 @@
-//! Caches of rendered and compressed scrape output, per chunk and per page.
+//! Caches of rendered and compressed scrape output, per chunk and page of a `Chunked` list.
 
 pub(super) mod deflate;
 

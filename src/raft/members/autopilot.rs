@@ -72,6 +72,7 @@ enum Action {
     StoreTarget,
     /// Promote a learner into this slot.
     Promote(u64, VoterSlot),
+    /// Remove a dead member.
     Change(Change),
 }
 

@@ -100,7 +100,8 @@ impl Members {
                     match peer.change_members(CHANGE_TIMEOUT, message, by_operator).await {
                         Ok(response) => error_from_pb(response),
                         Err(err) => Some(Retryable(format!(
-                            "the leader {}: {err}; if this persists, start its other members, with their disks",
+                            "a call to the cluster's leader {} failed ({err}); if this persists, \
+                             start its other members, with their disks",
                             peer.name()
                         ))),
                     }

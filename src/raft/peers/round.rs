@@ -15,7 +15,7 @@ pub(in crate::raft) enum Cause {
     /// The DNS lookup failed.
     Lookup(String),
     Call(CallError),
-    /// A replica responded, but has another label or belongs to a clone.
+    /// A replica responded, but has another `--cluster.label` or belongs to a clone.
     Foreign(ReplicaRef, Mismatch),
 }
 

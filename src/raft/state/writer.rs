@@ -229,7 +229,7 @@ impl Thread {
         self.pending.clear();
         // A database that failed on a full disk must free the space for its successor.
         if let Err(err) = StateDb::discard(&self.data_dir) {
-            tracing::warn!(err = %err, "cannot remove the failed state database");
+            tracing::warn!(err = %err, "cannot remove the failed state database; retrying");
         }
         self.retry_at = Instant::now() + RECREATE_PAUSE;
         self.up.store(false, Ordering::Relaxed);
