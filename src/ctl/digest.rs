@@ -46,7 +46,9 @@ impl Samples {
         let id = or_dash(&cluster.cluster_id);
         let first = self.cluster.get_or_insert_with(|| id.clone());
         if *first != id {
-            return Err(format!("the endpoints belong to different clusters: {first} and {id}"));
+            return Err(format!(
+                "the endpoints belong to different clusters: {first} and {id}; check --endpoint"
+            ));
         }
         let mut reporters = cluster.members.iter().filter(|member| member.name == cluster.replica);
         if let (Some(reporter), None) = (reporters.next(), reporters.next()) {

@@ -208,7 +208,8 @@ impl Replica {
             match child.try_wait() {
                 Ok(Some(status)) if status.success() => return Ok(()),
                 Ok(Some(status)) => {
-                    return Err(format!("{} exited with {status} after SIGTERM", self.name));
+                    let name = &self.name;
+                    return Err(format!("{name} exited with {status} after SIGTERM; see its log"));
                 }
                 Ok(None) if Instant::now() < deadline => {
                     std::thread::sleep(Duration::from_millis(20));

@@ -92,6 +92,7 @@ pub(in crate::raft) fn from_running(
     Health { healthy, ready }
 }
 
+/// Fails on a membership `issue`, or while this replica is a learner that awaits promotion.
 fn member(running: &Running, issue: Option<String>) -> CheckResult {
     if let Some(issue) = issue {
         return Err(issue);

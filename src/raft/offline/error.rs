@@ -19,7 +19,7 @@ pub(crate) enum Error {
         "{} already holds data{owner}; use another directory, or --force to set it aside", path.display()
     )]
     Occupied { path: PathBuf, owner: String },
-    /// A running replica has locked the data directory.
+    /// A running replica has locked the data directory. `From` never produces this variant.
     #[error("{} is in use by a running replica: stop the replica first", path.display())]
     InUse { path: PathBuf },
     /// There is nothing to recover.

@@ -99,7 +99,8 @@ impl StateWriter {
         self.up.load(Ordering::Relaxed)
     }
 
-    /// Makes everything applied so far durable in the database, unless a test injects a bug.
+    /// Makes everything applied so far durable in the database. Reports no failure, and is skipped
+    /// if the command queue is full or a test injects a bug.
     pub(super) async fn checkpoint(&self) {
         if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return;

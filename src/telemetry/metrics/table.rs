@@ -175,8 +175,10 @@ static TABLE: &[Family] = &[
         .help("Upper bound on the age of the applied state in seconds; absent if unknown."),
     gauge("quorumgate_state_bytes", |s| int(s.state.state_bytes))
         .help("Size of the stored groups in bytes, as counted by --limits.state-bytes."),
-    gauge("quorumgate_state_db_up", |s| flag(s.state.state_db_up))
-        .help("Whether the state database accepts writes (1) or is disabled until restart (0)."),
+    gauge("quorumgate_state_db_up", |s| flag(s.state.state_db_up)).help(
+        "Whether the state database accepts writes (1) or is disabled until restart (0). \
+         An automatic rebuild also enables it again.",
+    ),
     gauge("quorumgate_term", |s| int(s.state.term)).help("Current Raft term."),
     counter("quorumgate_trace_spans_dropped_total", spans_dropped)
         .help("Spans that did not reach the collector, by reason."),
