@@ -176,8 +176,7 @@ static TABLE: &[Family] = &[
     gauge("quorumgate_state_bytes", |s| int(s.state.state_bytes))
         .help("Size of the stored groups in bytes, as counted by --limits.state-bytes."),
     gauge("quorumgate_state_db_up", |s| flag(s.state.state_db_up)).help(
-        "Whether the state database accepts writes (1) or is disabled until restart (0). \
-         An automatic rebuild also enables it again.",
+        "Whether the state database accepts writes (1) or is disabled until it is rebuilt (0).",
     ),
     gauge("quorumgate_term", |s| int(s.state.term)).help("Current Raft term."),
     counter("quorumgate_trace_spans_dropped_total", spans_dropped)
