@@ -48,6 +48,7 @@ struct Pending {
 #[derive(Debug)]
 pub(super) struct Mark {
     pub(super) state: HardState,
+    /// Whether the file's other slot is corrupt, so that `state` may not be the newest.
     pub(super) slot_corrupt: bool,
 }
 

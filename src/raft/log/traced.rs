@@ -1,5 +1,5 @@
-//! Keeps the trace contexts of recent entries. They are not stored on disk, and the entries that are slow
-//! to replicate or apply, which matter most in a trace, are read from there.
+//! Keeps the trace contexts of recent entries. The log on disk lacks them, and the entries that are
+//! slow to replicate or apply, which matter most in a trace, are read from disk.
 
 use std::collections::BTreeMap;
 

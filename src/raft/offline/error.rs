@@ -9,7 +9,7 @@ use crate::storage;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// The snapshot file is unreadable or corrupt.
-    #[error("{} cannot be used: {}", .0.path.display(), .0.detail)]
+    #[error("{} cannot be used: {}; check the file, or use another", .0.path.display(), .0.detail)]
     Snapshot(storage::Error),
     /// The file does not contain a valid state.
     #[error("{} cannot be used: {detail}", path.display())]

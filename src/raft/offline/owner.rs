@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Path, PathBuf};
 
-/// On drop, changes the files that this process created in a directory to the directory's owner.
+/// On drop, gives all files in a directory that this process's user owns to the directory's owner.
 /// Create it first, so that it drops last. A missing directory takes the owner of its parent.
 pub(super) struct ChownGuard {
     dir: PathBuf,

@@ -28,7 +28,7 @@ impl ReadOnlyDataDir {
         Ok(ReadOnlyDataDir { replica, _lock: lock })
     }
 
-    /// Like [`Self::open`], but returns [`Error::InUse`] if the replica is running.
+    /// Like [`Self::open`], but a running replica gives [`Error::InUse`], not a storage error.
     pub(crate) fn open_stopped(path: &Path) -> Result<ReadOnlyDataDir, Error> {
         ReadOnlyDataDir::open(path).map_err(|err| match err {
             Error::Replica(ReplicaError::Storage(err)) if err.kind == Kind::InUse => {

@@ -178,7 +178,7 @@ impl PeerInfo {
     }
 
     /// If this replica's cluster has moved away from `source`, the log index where that began. Moved
-    /// means: most voters have other addresses, and `source` has one that it never announced itself.
+    /// means: most voters have other addresses here, `source` too, and it never announced that one.
     pub(in crate::raft) fn moved_from(&self, source: &PeerInfo) -> Option<u64> {
         let voters: Vec<u64> = source.membership.voter_ids().collect();
         let moved = voters.iter().filter(|id| self.address_of(**id) != source.address_of(**id));
@@ -215,6 +215,7 @@ impl PeerInfo {
         self.has_leader && self.quorum_age < time
     }
 
+    /// Whether the replica knows a leader that a quorum has acknowledged within `LEADER_WITHIN`.
     pub(in crate::raft) fn has_live_leader(&self) -> bool {
         self.has_leader_within(LEADER_WITHIN)
     }

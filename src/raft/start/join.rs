@@ -156,7 +156,11 @@ async fn update_target_voters(replica: &Replica, running: &Running) {
             running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
     {
         if let MembershipError::Permanent(err) = err {
-            tracing::warn!(err, "cannot change the target voter count");
+            tracing::warn!(
+                err,
+                "cannot change the target voter count to --cluster.bootstrap-expect; not retrying: \
+                 see `quorumgate ctl member keep --help`"
+            );
             break;
         }
         tokio::time::sleep(PROBE_INTERVAL).await;
