@@ -166,7 +166,7 @@ fn run(config: Config) -> Result<(), Error> {
 fn notify_manager(message: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(err) = service_manager::notify(&socket, message) {
-        tracing::warn!(err = %err, state = message, "cannot notify the service manager");
+        tracing::warn!(err = %err, state = message, "cannot notify the service manager; continuing, check NOTIFY_SOCKET");
     }
 }
 

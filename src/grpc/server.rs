@@ -87,7 +87,7 @@ fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpS
                 }
                 Err(err) => {
                     if throttle.is_due(&err.to_string()) {
-                        tracing::warn!(err = %err, "cannot accept a connection on the peer port");
+                        tracing::warn!(err = %err, "cannot accept a connection on the peer port; retrying");
                     }
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }

@@ -62,7 +62,10 @@ pub(crate) async fn serve(
     drop(listener);
     let connections = graceful.count();
     if tokio::time::timeout(limits.shutdown_timeout, graceful.shutdown()).await.is_err() {
-        tracing::warn!(connections, "some requests were not finished before the shutdown timeout");
+        tracing::warn!(
+            connections,
+            "some requests were not finished before the shutdown timeout; stopping anyway (--limits.shutdown-timeout)"
+        );
     }
 }
 

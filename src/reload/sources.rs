@@ -64,7 +64,9 @@ impl Sources {
         let stamp = Stamp::read(path);
         // A pipe can be read only once; a second read would block.
         let read = if self.is_reload && stamp.is_none() && path.exists() {
-            Err(io::Error::other("not a regular file, so it is read only at start-up"))
+            Err(io::Error::other(
+                "not a regular file, so it is read only at start-up; restart to apply changes",
+            ))
         } else {
             read_bounded(path)
         };

@@ -55,7 +55,7 @@ pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
     let io = Error::wrap(Subject::Identity, Action::Write, path);
     let invalid = |text: &str| io(io::Error::new(io::ErrorKind::InvalidInput, text));
     if identity.node == 0 {
-        return Err(invalid("the node id is 0"));
+        return Err(invalid("the node id is 0 (this is a bug)"));
     }
     if identity.name.len() > NAME_BYTES_MAX {
         return Err(invalid("the replica's name is longer than 1024 bytes (--cluster.name)"));

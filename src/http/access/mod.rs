@@ -119,7 +119,10 @@ fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
     metrics.set_certificate_expiry("web", tls.certificate_expiry);
     metrics.set_certificate_expiry("web_client_ca", tls.client_ca_expiry);
     for warning in &tls.warnings {
-        tracing::warn!(err = warning, "tls_server_config has an ineffective setting");
+        tracing::warn!(
+            err = warning,
+            "tls_server_config has an ineffective setting; continuing, check --web.config.file"
+        );
     }
 }
 

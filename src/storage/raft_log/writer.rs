@@ -182,7 +182,7 @@ impl Writer {
                 }
                 if records.first().is_some_and(|record| record.index != self.state.next) {
                     return Err(io::Error::other(
-                        "internal error: the appended entries do not follow the log's last index",
+                        "internal error: the appended entries do not follow the log's last index (a bug)",
                     ));
                 }
                 for record in records {
