@@ -98,7 +98,7 @@ pub(crate) enum Error {
     #[error("cannot start a thread: {source}; check the limits on processes and memory")]
     Thread { source: std::io::Error },
     /// Raft stopped by itself, or could not start.
-    #[error("raft has stopped: {0}")]
+    #[error("raft has stopped: {0}; fix the cause and restart, or report this if none is named")]
     Raft(String),
     /// The replica failed for this reason, or was stopped during start-up.
     #[error("{0}")]

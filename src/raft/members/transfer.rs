@@ -95,7 +95,9 @@ impl LeaderTransfer {
             self.successor_with_space().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
         match best.or_else(|| self.successor(|_| true)) {
             Some(id) => self.transfer_to(id, cause).await,
-            None => Err(Permanent("no other voter is alive".to_owned())),
+            None => {
+                Err(Permanent("no other voter is alive; see `quorumgate ctl status`".to_owned()))
+            }
         }
     }
 
@@ -144,7 +146,7 @@ impl LeaderTransfer {
             return Ok(());
         }
         if !metrics.membership_config.membership().voter_ids().any(|id| id == to) {
-            return Err(Permanent(format!("{name} is not a voter")));
+            return Err(Permanent(format!("{name} is not a voter; see `quorumgate ctl status`")));
         }
         match time_since_ack(&metrics, to) {
             Some(silence) if silence < ALIVE_FOR => {}

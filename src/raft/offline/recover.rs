@@ -84,7 +84,7 @@ impl OfflineReplica {
         let identity = new_identity(&identity.name);
         let mut items = Restore::new(identity.cluster);
         let inconsistent = |err: crate::group::RestoreError| {
-            ReplicaError::Untrusted(format!("the state is inconsistent: {err}"))
+            ReplicaError::Untrusted(format!("the state is inconsistent: {err}; this is a bug"))
         };
         for item in machine.view().items() {
             items.push(&item.key, &item.value).map_err(inconsistent)?;

@@ -52,7 +52,7 @@ impl DiskContent {
         let snapshots = SnapshotDir::open(&data_dir.snapshots())?;
         let NewestSnapshot { file: newest, skipped: unusable } = snapshots.newest()?;
         for err in &unusable {
-            tracing::warn!(err = %err, "skipping an unusable snapshot");
+            tracing::warn!(err = %err, "skipping an unusable snapshot; trying the other data on this disk");
         }
         #[cfg(test)]
         let without_state = log_options.manual_writer.is_some();

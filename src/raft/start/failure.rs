@@ -75,7 +75,7 @@ fn record_leader_change(
         previous_term.map(|_| cause.map_or("no heartbeat from the previous leader", Cause::text));
     match leader {
         None if cause.is_some() => tracing::info!(term, reason, "no leader is known"),
-        None => tracing::warn!(term, reason, "no leader is known"),
+        None => tracing::warn!(term, reason, "no leader is known; waiting for an election"),
         Some(id) => {
             running.leader_changes.fetch_add(1, Ordering::Relaxed);
             let leader = name_of(&running.metrics(), id);

@@ -144,7 +144,7 @@ impl Supervisor {
             NO_CLUSTER => Disk::Empty,
             _ => match starting.recover(&identity).await {
                 Err(err) if err.is_untrusted_disk() => {
-                    tracing::error!(err = %err, "this replica's disk cannot be trusted");
+                    tracing::error!(err = %err, "this replica's disk cannot be trusted; it rejoins empty if that is safe, or else logs what to do");
                     Disk::Corrupt(err.to_string())
                 }
                 Err(err) => return Err(err),

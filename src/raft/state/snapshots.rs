@@ -136,7 +136,7 @@ fn no_file() -> SnapshotData {
 /// Removes a corrupt snapshot that nothing depends on any more.
 pub(in crate::raft) fn discard(path: &Path) {
     if let Err(err) = std::fs::remove_file(path) {
-        tracing::warn!(path = %path.display(), err = %err, "cannot remove a corrupt snapshot");
+        tracing::warn!(path = %path.display(), err = %err, "cannot remove a corrupt snapshot; continuing, since it is not needed");
     }
 }
 
