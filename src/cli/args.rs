@@ -93,7 +93,9 @@ impl Tokens {
     fn expand(&mut self, path: &str) -> Result<(), String> {
         self.files_expanded += 1;
         if self.files_expanded > FILES_MAX {
-            return Err(format!("more than {FILES_MAX} @file arguments"));
+            return Err(format!(
+                "more than {FILES_MAX} @file arguments; check whether a file includes itself"
+            ));
         }
         let text = std::fs::read_to_string(path)
             .map_err(|why| format!("failed to open arguments file {path:?}: {why}"))?;

@@ -163,7 +163,7 @@ fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Conf
 fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
     if let Some(address) = settings.listen_addresses.iter().find(|a| a.starts_with("vsock:")) {
         return Err(format!(
-            "this version does not support vsock, as in --web.listen-address={address}"
+            "this version does not support vsock, as in --web.listen-address={address}; use host:port"
         ));
     }
     let clients = settings.listen_addresses.iter().map(|address| ("listen-address", address));

@@ -112,12 +112,16 @@ pub(super) fn read_line(source: impl Read, name: &str) -> Result<String, String>
     let mut source = source.take(SECRET_BYTES_MAX + 1);
     source.read_to_end(&mut bytes).map_err(|err| format!("{name}: {err}"))?;
     if source.limit() == 0 {
-        return Err(format!("{name} has more than {SECRET_BYTES_MAX} bytes"));
+        return Err(format!(
+            "{name} has more than {SECRET_BYTES_MAX} bytes; it must hold only the secret"
+        ));
     }
     let text = decode_text(&bytes).map_err(|why| format!("{name}: {why}"))?;
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(format!("{name} is empty")),
-        lines if lines.contains('\n') => Err(format!("{name} has more than one line")),
+        lines if lines.contains('\n') => {
+            Err(format!("{name} has more than one line; it must hold only the secret"))
+        }
         line => Ok(line.to_owned()),
     }
 }

@@ -91,7 +91,7 @@ impl Endpoint {
         // The value is not shown: it may contain a password.
         match Endpoint::parse_list(urls) {
             Ok(endpoints) if endpoints.is_empty() => {
-                Err(format!("{ENDPOINT_VARIABLE} contains no URL"))
+                Err(format!("{ENDPOINT_VARIABLE} contains no URL; set one, or unset it"))
             }
             parsed => parsed.map_err(|why| format!("invalid value for {ENDPOINT_VARIABLE}: {why}")),
         }

@@ -25,7 +25,7 @@ const DRAIN_MARGIN: Duration = Duration::from_secs(30);
 pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
     let mut cluster = match find_with_retry(args).await {
         Err(Failure::NoResponse(why) | Failure::NoCluster(why)) if args.allow_absent => {
-            let text = format!("no cluster found ({why})\n");
+            let text = format!("no cluster found ({why}); nothing was removed\n");
             let document = json!({ "removed": [] });
             return Ok(Output::ok(if args.json { table::json(&document) } else { text }));
         }

@@ -227,7 +227,10 @@ fn reads_arguments_from_files() {
     assert_eq!((config.log.level, config.log.format), (LogLevel::Warn, LogFormat::Json));
     assert!(config.web.enable_lifecycle);
 
-    assert_eq!(error(&[&format!("@{}", path("loop"))]), "more than 16 @file arguments");
+    assert_eq!(
+        error(&[&format!("@{}", path("loop"))]),
+        "more than 16 @file arguments; check whether a file includes itself"
+    );
     let missing = error(&[&format!("@{}", path("none"))]);
     assert!(missing.starts_with("failed to open arguments file"), "{missing}");
     assert_eq!(error(&["--", "@x"]), "unexpected @x");

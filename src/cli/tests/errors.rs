@@ -56,7 +56,7 @@ fn our_own_errors_name_flag_and_reason() {
     let table: &[(&[&str], &str)] = &[
         (
             &["--web.listen-address=vsock://:9091"],
-            "this version does not support vsock, as in --web.listen-address=vsock://:9091",
+            "this version does not support vsock, as in --web.listen-address=vsock://:9091; use host:port",
         ),
         (
             &["--web.listen-address=9091"],
