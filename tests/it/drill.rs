@@ -435,7 +435,7 @@ fn a_manual_fault_is_requested_and_detected() {
     let drill = RunningDrill::new(&[&flags[..], &["--json=-"]].concat());
     drill.wait_for_log("kill, pause or isolate a replica now");
     cluster.kill(leader);
-    drill.wait_for_log("fault detected");
+    drill.wait_for_log("fault noticed");
     cluster.start(leader);
     let output = drill.wait();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();

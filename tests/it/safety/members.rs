@@ -61,7 +61,7 @@ fn member_remove_rejects_a_reachable_voter_while_another_is_down() {
     cluster.until_voters(&["g1"], &["g1", "g2", "g4"]);
     assert_shows(
         &fails_with_error(&format!("member remove g2 --dry-run --force {at}")),
-        &["1 of the 2 voters"],
+        &["1 of the 2 remaining voters"],
     );
 }
 
