@@ -53,7 +53,7 @@ pub(super) fn check_healthy(
             return Err(format!("{name} reports an unhealthy status{why}"));
         }
         if let Some(down) = info.members.iter().find(|member| !member.reachable) {
-            return Err(format!("{} is unreachable from {name}", down.name));
+            return Err(format!("{} is unreachable from {name}; start or reconnect it", down.name));
         }
         let leader = info.members.iter().find(|member| member.name == info.leader);
         let current = HealthyCluster {

@@ -131,6 +131,7 @@ impl Report {
     }
 
     /// Whether the replicas were identical after every round: by digest, and by scrape bytes.
+    /// Each is `yes`, `no` or `not compared`.
     fn identical(&self) -> [&'static str; 2] {
         let worst = |words: Vec<&'static str>| {
             ["no", "not compared"].into_iter().find(|word| words.contains(word)).unwrap_or("yes")

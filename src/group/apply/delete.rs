@@ -11,7 +11,8 @@ use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::time::clock::UnixNanos;
 
 impl Deletion {
-    /// Creates a deletion without exemptions. `tried_on` is the view used for the selection's dry run.
+    /// Creates a deletion that keeps none of the selected groups. `tried_on` is the view used for
+    /// the selection's dry run.
     pub fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,

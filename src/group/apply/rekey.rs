@@ -44,6 +44,7 @@ impl View {
 }
 
 impl Rekeyed {
+    /// The new hash key; never `None`.
     pub(crate) fn key(&self) -> Option<HashKey> {
         self.store.totals.hash_key
     }

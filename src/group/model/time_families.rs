@@ -45,7 +45,8 @@ pub(crate) fn label_pair(name: &str, value: &str) -> LabelPair {
     LabelPair { name: Some(name.to_owned()), value: Some(value.to_owned()) }
 }
 
-/// Builds one push time family from the group's times.
+/// Builds one push time family from the group's times. `mark` is the hash of `key` that decides
+/// chunk boundaries.
 pub(crate) fn time_family(
     key: &GroupingKey,
     mark: u32,

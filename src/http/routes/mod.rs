@@ -57,6 +57,7 @@ fn metrics_routes(prefix: &str, telemetry_path: &str) -> Routes {
     routes
 }
 
+/// The routes below `/-/`: health probes, quit, and the replica's own metrics.
 fn lifecycle_routes(prefix: &str) -> Routes {
     let at = exact(prefix);
     let probe = |label| RouteSpec::new(Public).counted(label).slot(Slot::None);

@@ -100,7 +100,8 @@ impl Members {
         raise_target(target, voters.len() + invited.len())
     }
 
-    /// The learners to remove when a replica of this name joins. Fails if the name is in use.
+    /// The dead learners to remove when a replica joins: those of its name, and others if the
+    /// cluster is full. Fails if a live member has the name, or if the cluster stays full.
     fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, MembershipError> {
         let membership = metrics.membership_config.membership();
         let is_alive = |id: u64| id == self.inner.me || is_member_alive(metrics, id);

@@ -152,7 +152,7 @@ impl LeaderTransfer {
             Some(silence) if silence < ALIVE_FOR => {}
             Some(_) => return Err(Permanent(format!("{name} does not respond"))),
             // This replica has only just become the leader.
-            None => return Err(Retryable(format!("{name} has not responded yet"))),
+            None => return Err(Retryable(format!("{name} has not responded yet; retry shortly"))),
         }
         // A leader that must step down accepts any successor.
         if cause == Cause::Requested && self.is_low_on_disk(to) {
