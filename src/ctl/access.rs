@@ -67,7 +67,9 @@ fn authorization(
     let value = match (basic, bearer) {
         (false, false) => return Ok(None),
         (true, true) => {
-            return Err("use either a user with a password or a token, not both".to_owned());
+            return Err("use either a user with a password or a token, not both \
+                (check the flags and the QUORUMGATE_* environment variables)"
+                .to_owned());
         }
         (false, true) => format!(
             "Bearer {}",

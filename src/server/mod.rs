@@ -336,7 +336,7 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
     Ok(())
 }
 
-/// Transfers leadership, and waits `delay` for the load balancer to stop sending requests.
+/// Transfers leadership. If other voters exist, waits `delay` for the load balancer to notice.
 async fn drain(replica: &Replica, delay: Duration) {
     if replica.drain().await && !delay.is_zero() {
         tracing::info!(

@@ -179,7 +179,8 @@ impl DataDir {
         let Some(target) = target else { return Ok(()) };
         let target = PathBuf::from(OsString::from_vec(target));
         // Use only the name: the data directory itself may have been moved since.
-        let corrupt = || Error::corrupt(Subject::DataDir, &marker, "it names no target directory");
+        let detail = "it names no target directory for an interrupted move to set-aside-N";
+        let corrupt = || Error::corrupt(Subject::DataDir, &marker, detail);
         let name = target.file_name().ok_or_else(corrupt)?;
         self.finish_moving(&self.path.join(name))
     }

@@ -120,6 +120,7 @@ impl LeaderPeer {
         self.request(Lane::Control, timeout, |peer, call| peer.read_index(call, request)).await
     }
 
+    /// Forwards a membership change. With `by_operator`, the leader treats it as sent by `ctl`.
     pub(in crate::raft) async fn change_members(
         &self,
         timeout: Duration,

@@ -25,7 +25,8 @@ pub(super) fn read(path: &Path) -> Result<FileContents, Error> {
     let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
     // The Pushgateway accepted these groups, so the configured limits do not apply.
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
-    let contents = persistence::read(&file, &rules).map_err(|err| unusable(err.to_string()))?;
+    let contents = persistence::read(&file, &rules)
+        .map_err(|err| unusable(format!("{err}; provide an intact copy")))?;
     for what in &contents.left_out {
         tracing::warn!(file = %path.display(), detail = what, "skipped data that cannot be imported");
     }

@@ -41,6 +41,7 @@ pub(super) struct InitialState {
 pub(super) enum ExistingData {
     /// The directory holds no data.
     None,
+    /// The data is moved to a `set-aside-N` subdirectory.
     SetAside,
 }
 
@@ -67,6 +68,7 @@ pub(super) fn rebuild(
     Ok(NewReplica { cluster, node, name, summary, set_aside })
 }
 
+/// Appends to the error where the old data was moved, if it was.
 fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf>) -> Error {
     if let Some(set_aside) = set_aside {
         err.detail = format!("{} (the old data is in {})", err.detail, set_aside.display());

@@ -189,7 +189,8 @@ fn for_each_record(
     Ok(())
 }
 
-/// Cuts off a corrupt or truncated log, if the checkpoint covers all affected entries.
+/// Cuts off a corrupt or truncated log, if the checkpoint covers all affected entries. Fails if the
+/// cluster has several voters, because the last vote may be lost too.
 fn repair_log(
     log: &RaftLog,
     report: &storage::Recovered,

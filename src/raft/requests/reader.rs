@@ -199,7 +199,7 @@ struct Fetcher {
 }
 
 impl Fetcher {
-    /// Makes one attempt, which ends by `deadline`.
+    /// Makes one attempt, which ends by `deadline`, plus a round-trip margin for a remote leader.
     async fn fetch(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
