@@ -62,7 +62,7 @@ fn dispatch() -> ExitCode {
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
     match quorumgate::instrument::fault_injection::begin() {
         Ok(None) => {}
-        Ok(Some(warning)) => tracing::warn!("{warning}"),
+        Ok(Some(warning)) => tracing::warn!(detail = warning, "fault injection is compiled in"),
         Err(err) => {
             tracing::error!(err, "quorumgate cannot start");
             return ExitCode::FAILURE;

@@ -172,7 +172,7 @@ impl Server {
             notes,
         } = config;
         for note in notes {
-            tracing::info!("{note}");
+            tracing::info!(detail = note, "note on the persistence flags");
         }
         limits.connections = cap_connections(raise_open_file_limit(), limits.connections);
         let metrics = Metrics::new();
