@@ -11,7 +11,7 @@ use tower::ServiceExt as _;
 
 use super::concurrency::{ConnectionCounts, CountedConnection};
 use super::connection::InProgress;
-use super::exchange::{Exchange, SharedExchange};
+use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
 use super::layers::Layers;
 use super::listener::Peer;
@@ -87,7 +87,7 @@ impl App {
             admission_start: OnceLock::new(),
             _in_progress: guard,
         });
-        request.extensions_mut().insert(SharedExchange(Arc::clone(&exchange)));
+        request.extensions_mut().insert(Arc::clone(&exchange));
         let Ok(mut reply) = router.clone().oneshot(request).await;
 
         let mut body = exchange.body.lock().await;

@@ -2,9 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use axum::extract::FromRequestParts;
-use http::Uri;
-use http::request::Parts;
+use http::{Extensions, Uri};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -27,21 +25,10 @@ pub(super) struct Exchange {
     pub(super) _in_progress: InProgress,
 }
 
-/// The request extension, and extractor, that holds the [`Exchange`].
-#[derive(Clone)]
-pub(super) struct SharedExchange(pub(super) Arc<Exchange>);
-
-impl SharedExchange {
-    pub(super) fn from_head(head: &Parts) -> ApiResult<SharedExchange> {
+impl Exchange {
+    /// The exchange of a request, which travels in its extensions.
+    pub(super) fn find(extensions: &Extensions) -> ApiResult<Arc<Exchange>> {
         let missing = || ApiError::Internal("the request lacks its state (a bug)".to_owned());
-        head.extensions.get().cloned().ok_or_else(missing)
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for SharedExchange {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(head: &mut Parts, _: &S) -> ApiResult<SharedExchange> {
-        SharedExchange::from_head(head)
+        extensions.get().cloned().ok_or_else(missing)
     }
 }

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::access::Caller;
 use super::budget::{Lease, MemoryBudget};
-use super::exchange::{Exchange, SharedExchange};
+use super::exchange::Exchange;
 use super::options::Options;
 use super::parsers::ParserPool;
 use super::request::consistency::read_timeout;
@@ -67,7 +67,7 @@ impl<S: Sync> FromRequest<S> for RequestContext {
 
     async fn from_request(request: Request, _: &S) -> ApiResult<RequestContext> {
         let (mut head, _) = request.into_parts();
-        let SharedExchange(exchange) = SharedExchange::from_head(&head)?;
+        let exchange = Exchange::find(&head.extensions)?;
         let caller = head.extensions.remove().unwrap_or_default();
         let QueueTime(waited) = head.extensions.remove().unwrap_or_default();
         Ok(RequestContext { head, exchange, caller, waited })

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::Method;
 use http::header::CONTENT_ENCODING;
 use tokio::time::Instant;
 
 use super::context::RouteContext;
+use super::from_fn::Next;
 use super::head;
 use crate::api::error::Effect;
-use crate::http::exchange::SharedExchange;
+use crate::http::exchange::Exchange;
 use crate::http::response::document;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};
@@ -22,10 +22,10 @@ use crate::telemetry::audit;
 use crate::telemetry::trace::Span;
 
 pub(super) async fn admit(
-    State(route): State<Arc<RouteContext>>,
-    SharedExchange(exchange): SharedExchange,
+    route: Arc<RouteContext>,
+    exchange: Arc<Exchange>,
     mut request: Request,
-    next: Next,
+    next: impl Next,
 ) -> Reply {
     let (start, span, spec) = (Instant::now(), Span::child_of_current("admission"), &route.spec);
     let fail = |reply: Reply| {

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::{HeaderValue, StatusCode};
 use tokio::time::timeout;
 
+use super::from_fn::Next;
 use super::{context::RouteContext, observe};
 use crate::api::error::Effect;
 use crate::http::access::{Principal, has_certificate};
-use crate::http::exchange::SharedExchange;
+use crate::http::exchange::Exchange;
 use crate::http::listener::Peer;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::path::PathLabels;
@@ -26,10 +26,10 @@ const PARAMETERS: &[&str] =
     &[selection::KEEP_SCHEDULED, "member", "address", "older_than", "dry_run"];
 
 pub(super) async fn audit(
-    State(route): State<Arc<RouteContext>>,
-    SharedExchange(exchange): SharedExchange,
+    route: Arc<RouteContext>,
+    exchange: Arc<Exchange>,
     request: Request,
-    next: Next,
+    next: impl Next,
 ) -> Reply {
     let Some(mut line) = start_line(&route, &request, exchange.peer) else {
         return next.run(request).await;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::Uri;
 
 use super::context::RouteContext;
-use crate::http::access::{AccessGuard, RequiredAccess, Verb, has_certificate};
-use crate::http::exchange::SharedExchange;
+use super::from_fn::Next;
+use crate::http::access::{RequiredAccess, Verb, has_certificate};
+use crate::http::exchange::Exchange;
 use crate::http::request::path::decoded_job;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
@@ -17,11 +17,12 @@ use crate::http::routing::Permission;
 use crate::telemetry::audit;
 
 pub(super) async fn authorize(
-    State((route, guard)): State<(Arc<RouteContext>, Arc<AccessGuard>)>,
-    SharedExchange(exchange): SharedExchange,
+    route: Arc<RouteContext>,
+    exchange: Arc<Exchange>,
     request: Request,
-    next: Next,
+    next: impl Next,
 ) -> Reply {
+    let Some(guard) = &route.state.options.guard else { return next.run(request).await };
     let ((mut head, body), options) = (request.into_parts(), &route.state.options);
     let (timeout, external_url) = (options.limits.request_timeout, options.external_url.as_deref());
     let required_access = || required_access(&route, &head.uri);

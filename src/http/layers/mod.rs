@@ -5,19 +5,18 @@ mod admission;
 mod audit;
 mod auth;
 mod context;
+mod from_fn;
 mod head;
 mod observe;
 
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use axum::extract::Request;
-use axum::middleware::from_fn_with_state;
-use axum::response::Response;
 use futures_util::FutureExt as _;
-use tower::{Service, ServiceBuilder};
+use tower::ServiceBuilder;
 
 use self::context::RouteContext;
+use self::from_fn::{Next, from_fn};
 use super::concurrency::ConcurrencyLimit;
 use super::routing::{ErasedHandler, Paths, RouteSpec};
 use super::state::AppState;
@@ -40,20 +39,18 @@ impl Layers {
         &self,
         handler: &ErasedHandler<Arc<AppState>>,
         spec: RouteSpec,
-    ) -> impl Service<Request, Response = Response, Error = Infallible, Future: Send> + Clone + use<>
-    {
+    ) -> impl Next + use<> {
         let Layers { state, paths, slots } = self;
         let (paths, slots) = (Arc::clone(paths), Arc::clone(slots));
         let route = Arc::new(RouteContext { state: Arc::clone(state), spec, paths, slots });
-        let route = || Arc::clone(&route);
         let audited = crate::telemetry::audit::is_enabled();
-        let guard = state.options.guard.clone();
+        let guarded = state.options.guard.is_some();
         let (handler, state) = (Arc::clone(handler), Arc::clone(state));
         ServiceBuilder::new()
-            .layer(from_fn_with_state(route(), observe::observe))
-            .option_layer(audited.then(|| from_fn_with_state(route(), audit::audit)))
-            .option_layer(guard.map(|guard| from_fn_with_state((route(), guard), auth::authorize)))
-            .layer(from_fn_with_state(route(), admission::admit))
+            .layer(from_fn(&route, observe::observe))
+            .option_layer(audited.then(|| from_fn(&route, audit::audit)))
+            .option_layer(guarded.then(|| from_fn(&route, auth::authorize)))
+            .layer(from_fn(&route, admission::admit))
             .service_fn(move |request| {
                 handler(request, Arc::clone(&state)).map(Ok::<_, Infallible>)
             })

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use http::{Method, StatusCode};
 use tokio::time::Instant;
 
 use super::context::RouteContext;
+use super::from_fn::Next;
 use super::head::head_bytes;
 use crate::api::error::ErrorHeader;
 use crate::group::shorten;
-use crate::http::exchange::SharedExchange;
+use crate::http::exchange::Exchange;
 use crate::http::listener::Peer;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
@@ -20,10 +20,10 @@ use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::telemetry::{Handler, Metrics};
 
 pub(super) async fn observe(
-    State(route): State<Arc<RouteContext>>,
-    SharedExchange(exchange): SharedExchange,
+    route: Arc<RouteContext>,
+    exchange: Arc<Exchange>,
     mut request: Request,
-    next: Next,
+    next: impl Next,
 ) -> Reply {
     // Routing is done. From here on, the URI is the client's again.
     if let Some(uri) = &exchange.original_uri {

@@ -22,12 +22,15 @@ pub(super) use self::paths::{GroupPath, Miss, Paths, normalized};
 pub(super) use self::pattern::Pattern;
 pub(super) use self::spec::{Permission, RouteSpec, Slot};
 
-/// An axum handler with its type erased. `S` is the state that it extracts.
-pub(super) type ErasedHandler<S> =
-    Arc<dyn Fn(Request, S) -> BoxFuture<'static, Response> + Send + Sync>;
+type ResponseFuture = BoxFuture<'static, Response>;
 
-pub(super) fn erase<T, S>(handler: impl Handler<T, S>) -> ErasedHandler<S> {
-    Arc::new(move |request, state| Box::pin(handler.clone().call(request, state)))
+/// An axum handler with its type erased. `S` is the state that it extracts.
+pub(super) type ErasedHandler<S> = Arc<dyn Fn(Request, S) -> ResponseFuture + Send + Sync>;
+
+pub(super) fn erase<T, S>(
+    handler: impl Handler<T, S, Future = ResponseFuture>,
+) -> ErasedHandler<S> {
+    Arc::new(move |request, state| handler.clone().call(request, state))
 }
 
 /// One line of the route table.
@@ -43,7 +46,7 @@ impl<S> Route<S> {
     pub(super) fn new<T>(
         method: Method,
         pattern: Pattern,
-        handler: impl Handler<T, S>,
+        handler: impl Handler<T, S, Future = ResponseFuture>,
         spec: RouteSpec,
     ) -> Route<S> {
         Route { method, pattern, spec, handler: erase(handler) }

@@ -9,6 +9,9 @@ pub(crate) struct Malformed;
 
 /// Decodes the percent encoding of a path. A plus sign stays a plus sign.
 pub(crate) fn decode_path(raw: &str) -> Result<Vec<u8>, Malformed> {
+    if !raw.contains('%') {
+        return Ok(raw.into());
+    }
     let mut decoded = Vec::with_capacity(raw.len());
     let mut bytes = raw.bytes();
     while let Some(byte) = bytes.next() {
