@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use crate::support::sockets;
@@ -30,6 +30,7 @@ struct Inner {
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
+    connections: Mutex<Vec<Weak<Connection>>>,
     stopped: AtomicBool,
 }
 
@@ -57,6 +58,12 @@ impl Links {
 
     /// Discards everything that replica `from` sends to replica `to`.
     pub(crate) fn cut(&self, from: &str, to: &str) {
+        // If the proxies looked up the callers after the cut, the delay on intact links could
+        // start an election.
+        let connections = self.inner.connections.lock().unwrap().clone();
+        for connection in connections.iter().filter_map(Weak::upgrade) {
+            connection.caller();
+        }
         self.inner.cut.lock().unwrap().insert((from.to_owned(), to.to_owned()));
     }
 
@@ -80,6 +87,7 @@ impl Links {
             let links = self;
             let connection =
                 Arc::new(Connection { links, from, proxy_addr, to: name, caller: OnceLock::new() });
+            connection.links.inner.connections.lock().unwrap().push(Arc::downgrade(&connection));
             // The TCP handshake needs both directions.
             while connection.is_cut(Direction::ToServer) || connection.is_cut(Direction::ToClient) {
                 std::thread::sleep(POLL_INTERVAL);
@@ -136,13 +144,16 @@ struct Connection {
 }
 
 impl Connection {
+    fn caller(&self) -> Option<String> {
+        self.caller.get_or_init(|| self.links.owner(self.from, self.proxy_addr)).clone()
+    }
+
     fn is_cut(&self, direction: Direction) -> bool {
         if self.links.inner.cut.lock().unwrap().is_empty() {
             return false;
         }
-        let caller = self.caller.get_or_init(|| self.links.owner(self.from, self.proxy_addr));
         // The client is gone, so discarding its data is harmless.
-        let Some(caller) = caller.clone() else { return true };
+        let Some(caller) = self.caller() else { return true };
         let link = match direction {
             Direction::ToServer => (caller, self.to.clone()),
             Direction::ToClient => (self.to.clone(), caller),
