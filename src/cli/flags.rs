@@ -129,7 +129,7 @@ pub(super) static FLAGS: &[Flag] = &[
          host name at the first start.",
     ),
     flag("cluster.heartbeat-interval", |s| Slot::Timeout(&mut s.cluster_heartbeat_interval))
-        .help("How often the leader sends heartbeats."),
+        .help("How often the leader sends heartbeats. An idle leader may skip every second one."),
     flag("cluster.election-timeout", |s| Slot::Timeout(&mut s.cluster_election_timeout)).help(
         "A follower starts an election after a random 1.5 to 2 times this duration without a \
          heartbeat. At least three heartbeat intervals.",

@@ -23,7 +23,7 @@
 //!
 //! ```text
 //!  push ───► replica ─► requests/proposer ─► committer ─► log/store, peers/network ─► state/store
-//!  scrape ─► replica ─► requests/reader ─► leader/view, peers/followers ─► state/machine
+//!  scrape ─► replica ─► read ─► requests/reader ─► leader/view, peers/followers ─► state/machine
 //! ```
 
 mod error;
@@ -36,6 +36,7 @@ mod members;
 mod node;
 pub(crate) mod offline;
 mod peers;
+mod read;
 mod recovery;
 mod replica;
 mod requests;
@@ -63,8 +64,9 @@ pub(crate) use node::engine::Timing;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;
+pub(crate) use read::{Consistency, ReadResult};
 pub(crate) use recovery::data_dir::Options as StorageOptions;
-pub(crate) use replica::{Consistency, MemberChange, ReadResult, Replica};
+pub(crate) use replica::{MemberChange, Replica};
 pub(crate) use requests::attempt::Applied;
 pub(crate) use runtime::log_throttle::LogThrottle;
 pub(crate) use service::Service;

@@ -9,12 +9,10 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
-use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as PbChange;
 use crate::storage::{self, DataDir, Identity, NodeMetadata};
 use crate::telemetry::StateGauges;
-use crate::telemetry::trace::Span;
 
 use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
@@ -26,7 +24,8 @@ use super::local::LocalState;
 use super::members::{error::MembershipError, request::MembershipRequest, transfer::Cause};
 use super::node::{running::Running, state::NodeState};
 use super::peers::table::PeerTable;
-use super::requests::{attempt::Applied, reader::ReadIndex};
+use super::read::{self, Consistency, ReadResult};
+use super::requests::attempt::Applied;
 use super::runtime::{blocking, watch};
 use super::status::{self, ClusterStatus};
 
@@ -34,15 +33,6 @@ use super::status::{self, ClusterStatus};
 const START_WAIT: Duration = Duration::from_secs(5);
 /// How often health issues are evaluated for the log.
 const HEALTH_LOG_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How fresh a read has to be.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Consistency {
-    /// Not older than any change acknowledged before the read began.
-    Linearizable,
-    /// The local state, if it is at most this old.
-    Stale(Duration),
-}
 
 /// A membership or leadership change that an operator requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,17 +49,6 @@ pub(crate) enum MemberChange {
     FinishUpgrade,
     /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
     Unfence,
-}
-
-/// The result of a read: an immutable view of the state, and its position in the log.
-pub(crate) struct ReadResult {
-    pub(crate) view: View,
-    /// The last log index applied to the view.
-    pub(crate) index: u64,
-    /// The term of the leader that confirmed the read; for a stale read, the latest known term.
-    pub(crate) term: u64,
-    /// Upper bound on the age of a stale read; `None`: the read is linearizable.
-    pub(crate) age: Option<Duration>,
 }
 
 /// This process's replica. Cheap to clone.
@@ -269,20 +248,8 @@ impl Replica {
         deadline: Instant,
     ) -> Result<ReadResult, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
-        match consistency {
-            Consistency::Linearizable => {
-                let term = catch_up(&running, deadline).await;
-                let term = term.map_err(|err| self.with_diagnosis(&running, err))?;
-                Ok(read_local(&running, term, None))
-            }
-            Consistency::Stale(max) => {
-                let age = running.staleness();
-                match age.filter(|age| *age <= max) {
-                    Some(_) => Ok(read_local(&running, running.metrics().current_term, age)),
-                    None => Err(Unavailable::TooStale { age, max }),
-                }
-            }
-        }
+        let result = read::read(&running, consistency, deadline).await;
+        result.map_err(|err| self.with_diagnosis(&running, err))
     }
 
     /// The latest local state, without any guarantee of freshness.
@@ -469,22 +436,4 @@ impl Replica {
             }
         });
     }
-}
-
-/// Waits until this replica has applied every acknowledged change, and returns the leader's term.
-async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
-    // Injected bug: read the local state without asking the leader.
-    if fault_injection::bug(Bug::LocalRead) {
-        return Ok(running.metrics().current_term);
-    }
-    let ReadIndex { index, term } = running.reader.read_index(deadline).await?;
-    let span = Span::child_of_current("wait for apply");
-    span.set_log_id(index, term);
-    span.end(running.wait_for_applied(index, deadline).await)?;
-    Ok(term)
-}
-
-fn read_local(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
-    let (view, last_applied) = running.machine.view_at();
-    ReadResult { view, index: last_applied.index().unwrap_or(0), term, age }
 }

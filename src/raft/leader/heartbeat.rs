@@ -2,26 +2,87 @@
 //!
 //! openraft uses its heartbeat interval as the response timeout too, so a leader with distant followers
 //! would consider its quorum lost. openraft is therefore given the timeout, and the interval is kept here.
+//!
+//! Heartbeats are most of the CPU time of an idle cluster, so an idle leader sends only every second one.
 
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::task::AbortHandle;
+use tokio::time::Instant;
 
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::store::Raft;
 
+/// A replica is idle once its log has not grown for this long.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
+
 /// Spawns the task that sends heartbeats while this replica is the leader.
-pub(in crate::raft) fn start(raft: Raft, ticks: Ticks, interval: Duration) -> AbortHandle {
+pub(in crate::raft) fn start(
+    raft: Raft,
+    ticks: Ticks,
+    interval: Duration,
+    election_timeout: Duration,
+) -> AbortHandle {
     let task = async move {
-        let mut ticks = ticks.every(interval);
+        let mut pace = Pace::new(interval, election_timeout);
+        let mut timer = ticks.every(interval);
         loop {
-            ticks.tick().await;
-            let is_leader = raft.metrics().borrow_watched().state.is_leader();
+            timer.tick().await;
+            let (is_leader, last_index) = {
+                let metrics = raft.metrics();
+                let metrics = metrics.borrow_watched();
+                (metrics.state.is_leader(), metrics.last_log_index)
+            };
             if is_leader && raft.trigger().heartbeat().await.is_err() {
                 return;
+            }
+            let period = pace.period(last_index, Instant::now());
+            if period != timer.period() {
+                timer = ticks.every(period);
             }
         }
     };
     tokio::spawn(task).abort_handle()
+}
+
+/// Chooses the time between heartbeats.
+struct Pace {
+    busy: Duration,
+    idle: Duration,
+    last_index: Option<u64>,
+    changed_at: Instant,
+}
+
+impl Pace {
+    fn new(interval: Duration, election_timeout: Duration) -> Pace {
+        // Even when idle, one lost heartbeat must not start an election.
+        let idle = if election_timeout >= 4 * interval { 2 * interval } else { interval };
+        Pace { busy: interval, idle, last_index: None, changed_at: Instant::now() }
+    }
+
+    fn period(&mut self, last_index: Option<u64>, now: Instant) -> Duration {
+        if std::mem::replace(&mut self.last_index, last_index) != last_index {
+            self.changed_at = now;
+        }
+        if now < self.changed_at + IDLE_AFTER { self.busy } else { self.idle }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_interval_doubles_while_idle_if_the_election_timeout_allows_it() {
+        let (ms, start) = (Duration::from_millis, Instant::now());
+        for (election, idle) in [(250, 100), (200, 100), (199, 50)] {
+            let mut pace = Pace::new(ms(50), ms(election));
+            for (at, index, period) in
+                [(0, 7, 50), (999, 7, 50), (1000, 7, idle), (5000, 8, 50), (6000, 8, idle)]
+            {
+                assert_eq!(pace.period(Some(index), start + ms(at)), ms(period), "{election} {at}");
+            }
+        }
+    }
 }

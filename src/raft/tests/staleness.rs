@@ -6,7 +6,8 @@ use super::cluster::{Cluster, THREE, address, eventually};
 use super::{id, push, soon};
 use crate::group::GroupStore;
 use crate::raft::error::Unavailable;
-use crate::raft::replica::Consistency;
+use crate::raft::node::engine::Timing;
+use crate::raft::read::{Consistency};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::transport::Lane;
 
@@ -48,6 +49,21 @@ async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
     eventually("the leader to be fresh", || running.staleness()).await;
     running.machine.replace(GroupStore::new([0; 16]), LastApplied::default());
     assert_eq!(running.staleness(), None);
+}
+
+/// Heartbeats are too rare for this limit, so only the leader's confirmation can meet it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limit_below_the_heartbeat_interval_is_met_by_asking_the_leader() {
+    let timing = Timing { heartbeat: Duration::from_millis(300), election: Duration::from_secs(2) };
+    let cluster = Cluster::with_timing(THREE, 20_000, timing).await;
+    let leader = cluster.leader_among(THREE).await;
+    cluster.push(leader, 1, "job", 1.0).await;
+    cluster.assert_converged(THREE).await;
+    for name in THREE {
+        let reading = cluster.replica(name).read(Consistency::Stale(Duration::ZERO), soon()).await;
+        let reading = reading.unwrap();
+        assert_eq!((reading.age, reading.view.group_count()), (Some(Duration::ZERO), 1));
+    }
 }
 
 /// Two followers acknowledge an entry, but follow a new leader when their responses arrive. The
