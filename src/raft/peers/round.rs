@@ -68,6 +68,15 @@ impl ProbeRound {
         }
     }
 
+    /// Updates this replica's state. Its membership may have changed while the probes were under way,
+    /// and then a process that looked like a peer or a duplicate may belong to a clone.
+    pub(in crate::raft) fn set_me(&mut self, me: PeerInfo) {
+        let is_clone = |peer: &PeerInfo| peer.mismatch(&me) == Some(Mismatch::Cloned);
+        self.clones.extend(self.duplicates.extract_if(.., |peer| is_clone(peer)));
+        self.clones.extend(self.peers.extract_if(.., |_, peer| is_clone(peer)).map(|(_, it)| it));
+        self.me = me;
+    }
+
     /// Adds a peer or a duplicate. Of two peers with one node id, prefers the one that responded, then
     /// the unfenced one, then the higher incarnation.
     pub(in crate::raft) fn add(&mut self, peer: PeerInfo) {

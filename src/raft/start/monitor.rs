@@ -92,7 +92,7 @@ impl Monitor {
         }
         self.adopt_lineage(&round);
         // Read again, so that the log is at least as new as what the leader reported about it.
-        round.me = PeerInfo { committed, ..decode_description(&self.replica.describe())? };
+        round.set_me(PeerInfo { committed, ..decode_description(&self.replica.describe())? });
         if let Some(recovered) = recovered {
             mark_contradictions(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }

@@ -63,6 +63,18 @@ fn a_clone_has_new_addresses_for_most_voters_and_for_an_unmoved_replica() {
 }
 
 #[test]
+fn a_clone_that_moves_during_a_probe_does_not_take_its_source_for_a_duplicate() {
+    let mut before = source(1);
+    (before.process, before.options.address) = (1, "clone-1:1".to_owned());
+    let mut round = ProbeRound::new(info(&before), Instant::now());
+    round.add(info(&source(1)));
+    round.add(info(&source(2)));
+    assert_eq!((round.duplicates.len(), round.peers.len(), round.clones.len()), (1, 1, 0));
+    round.set_me(info(&clone(1, THREE, SERVED)));
+    assert_eq!((round.duplicates.len(), round.peers.len(), round.clones.len()), (0, 0, 2));
+}
+
+#[test]
 fn a_running_source_continues_whatever_its_clone_knows() {
     for since in [UNSERVED, SERVED] {
         let knowing = |node| PeerInfo {
