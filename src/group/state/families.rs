@@ -15,7 +15,7 @@ use crate::pb::client::MetricType;
 /// The average weight of a chunk: the bytes of its packed values, about 12 per sample line. A chunk is
 /// the unit of rendering and compression: smaller chunks mean less work after a change, larger ones
 /// compress better.
-const CHUNK_WEIGHT: u16 = 48 * 12;
+const CHUNK_WEIGHT: u16 = 24 * 12;
 /// The average number of groups in a chunk, at least: most repetition is between groups.
 const CHUNK_MEMBERS_MIN: u16 = 8;
 /// The bytes of packed values from which one group's family is a chunk of its own.
