@@ -27,10 +27,8 @@ pub(super) fn start_request(
     exchange: &Exchange,
 ) -> Span {
     let path = head.uri().path();
-    let parent = Context::from_headers(|name| head.headers().get(name)?.to_str().ok());
-    if !parent.should_sample() {
-        return parent.unsampled().into();
-    }
+    let parent = Context::from_client(|name| head.headers().get(name)?.to_str().ok());
+    let Some(sampled) = parent.sample() else { return parent.unsampled().into() };
     let route = if spec.has_group() {
         Some(format!("{}/metrics/{{group}}", options.route_prefix))
     } else if spec.traced {
@@ -43,7 +41,7 @@ pub(super) fn start_request(
     };
     let method = METHODS.into_iter().find(|method| head.method() == *method);
     let name = format!("{} {}", method.unwrap_or("HTTP"), route.as_deref().unwrap_or_default());
-    let span = Span::request(&parent, name.trim_end());
+    let span = Span::request(sampled, &parent, name.trim_end());
     let version = match head.version() {
         Version::HTTP_10 => "1.0",
         Version::HTTP_2 => "2",

@@ -122,6 +122,12 @@ pub const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 pub const SPANS_QUEUED_MAX: usize = 1 << 20;
 /// How long the process waits at exit for spans to be exported.
 pub const SPANS_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// Retries of one batch of spans after transient failures.
+pub const SPAN_EXPORT_RETRIES_MAX: u32 = 4;
+/// The longest pause between exports that a collector can ask for.
+pub const COLLECTOR_THROTTLE_MAX: Duration = Duration::from_mins(5);
+/// Bytes of a collector's response, before and after decompression.
+pub const COLLECTOR_RESPONSE_BYTES_MAX: usize = 4 * MIB;
 /// Bytes of one string in a span; the rest is truncated.
 pub const SPAN_TEXT_BYTES_MAX: usize = KIB;
 /// Bytes of a client's `tracestate`, which each span of its trace repeats; a longer one is dropped.

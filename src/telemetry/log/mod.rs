@@ -146,16 +146,20 @@ pub fn init(config: &LogConfig) {
 /// Initializes logging, and trace export if `OTEL_*` variables enable it. Invalid variables do not
 /// prevent startup, because platforms set them for every workload.
 pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
-    match trace::start(read_tls) {
+    let mut variables = trace::Variables::from_environment();
+    match trace::start(&mut variables, read_tls) {
         Ok(None) => init(config),
         Ok(Some((layer, endpoint))) => {
             install(config, subscriber(config, || LineSink).with(layer));
-            tracing::info!(to = endpoint, "exporting traces (uncompressed)");
+            tracing::info!(to = endpoint, "exporting traces");
         }
         Err(err) => {
             init(config);
             tracing::error!(err, "tracing disabled: cannot start the exporter");
         }
+    }
+    for trace::Ignored { variable, reason } in variables.ignored {
+        tracing::warn!(variable, reason, "ignoring an OpenTelemetry setting");
     }
 }
 

@@ -180,7 +180,7 @@ static TABLE: &[Family] = &[
     ),
     gauge("quorumgate_term", |s| int(s.state.term)).help("Current Raft term."),
     counter("quorumgate_trace_spans_dropped_total", spans_dropped)
-        .help("Spans that did not reach the collector, by reason."),
+        .help("Spans that the collector did not receive or accept, by reason."),
     counter("quorumgate_trace_spans_exported_total", |_| int(trace::counts().exported))
         .help("Spans that the collector accepted."),
     gauge("quorumgate_trouble", health_issues)
@@ -308,8 +308,9 @@ fn rejections(source: &Source<'_>) -> Vec<Series> {
 }
 
 fn spans_dropped(_: &Source<'_>) -> Vec<Series> {
-    let trace::SpanCounts { export_failed, queue_full, .. } = trace::counts();
-    let counts = [("export_failed", export_failed), ("queue_full", queue_full)];
+    let trace::SpanCounts { export_failed, queue_full, rejected, .. } = trace::counts();
+    let counts =
+        [("export_failed", export_failed), ("queue_full", queue_full), ("rejected", rejected)];
     counts.map(|(reason, count)| series(&[("reason", reason)], count)).into()
 }
 

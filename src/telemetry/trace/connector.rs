@@ -2,21 +2,18 @@
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
-use opentelemetry_otlp::Protocol;
-use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tower::{BoxError, Service, ServiceExt as _};
 
-use super::settings::{Settings, TlsFiles};
+use super::settings::{Protocol, Settings, TlsFiles};
 
 /// Builds a TLS configuration from files. Injected, because the `tls` module depends on this one.
 pub(crate) type ReadTls = fn(&TlsFiles) -> Result<ClientConfig, String>;
@@ -31,14 +28,12 @@ impl Connection for Box<dyn Stream> {
     }
 }
 
-/// Opens connections to the collector, and remembers the last connection error.
+/// Opens connections to the collector.
 #[derive(Debug, Clone)]
 pub(super) struct Connector {
     tls: Option<TlsFiles>,
     read_tls: ReadTls,
     alpn: &'static str,
-    timeout: Duration,
-    last_error: Arc<Mutex<Option<String>>>,
 }
 
 impl Connector {
@@ -47,14 +42,7 @@ impl Connector {
             tls: settings.tls.clone(),
             read_tls,
             alpn: if settings.protocol == Protocol::Grpc { "h2" } else { "http/1.1" },
-            timeout: settings.timeout,
-            last_error: Arc::default(),
         }
-    }
-
-    /// The error of the last connection attempt, if it failed. The exporter's errors omit it.
-    pub(super) fn last_error(&self) -> Option<String> {
-        self.last_error.lock().clone()
     }
 
     async fn connect(&self, uri: Uri) -> Result<Box<dyn Stream>, BoxError> {
@@ -83,13 +71,6 @@ impl Service<Uri> for Connector {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         let connector = self.clone();
-        Box::pin(async move {
-            // Without a timeout, a stalled handshake would block a gRPC channel for all later batches.
-            let result = tokio::time::timeout(connector.timeout, connector.connect(uri)).await;
-            let result = result.unwrap_or_else(|_| Err("timed out connecting".into()));
-            *connector.last_error.lock() =
-                result.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
-            result.map(TokioIo::new)
-        })
+        Box::pin(async move { connector.connect(uri).await.map(TokioIo::new) })
     }
 }

@@ -7,6 +7,7 @@ use opentelemetry::trace::{SpanContext, TraceContextExt as _};
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 
 use super::TRACES;
+use super::sampling::Sampled;
 use crate::limits::TRACESTATE_BYTES_MAX;
 use crate::pb::v1;
 
@@ -25,6 +26,12 @@ impl Context {
         let parent = super::is_enabled().then(|| header(TRACEPARENT)).flatten();
         let parse = |parent| Context::parse(parent, header(TRACESTATE).unwrap_or_default());
         parent.map(parse).unwrap_or_default()
+    }
+
+    /// Like [`Context::from_headers`], but empty if `OTEL_PROPAGATORS` excludes clients' contexts.
+    pub(crate) fn from_client<'a>(header: impl Fn(&'static str) -> Option<&'a str>) -> Context {
+        let is_read = TRACES.get().is_some_and(|traces| traces.reads_traceparent);
+        if is_read { Context::from_headers(header) } else { Context::default() }
     }
 
     pub(super) fn parse(parent: &str, state: &str) -> Context {
@@ -78,8 +85,8 @@ impl Context {
     }
 
     /// Asks the sampler whether to trace an incoming request that carries this context.
-    pub(crate) fn should_sample(&self) -> bool {
-        TRACES.get().is_some_and(|traces| traces.sampling.should_sample(self.0.as_deref()))
+    pub(crate) fn sample(&self) -> Option<Sampled> {
+        TRACES.get()?.sampling.sample(self.0.as_deref())
     }
 
     /// Clears the sampled flag and keeps the ids, so that no child span is recorded.

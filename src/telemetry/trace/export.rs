@@ -2,29 +2,33 @@
 //! lookups do not occupy the threads that serve requests.
 
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use opentelemetry::KeyValue;
-use opentelemetry_http::hyper::HyperClient;
-use opentelemetry_otlp::{
-    Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _, WithTonicConfig as _,
+use opentelemetry::{KeyValue, Value};
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTracePartialSuccess, ExportTraceServiceRequest,
 };
+use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_scope;
 use opentelemetry_sdk::Resource;
-use opentelemetry_sdk::error::OTelSdkError;
-use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
-use opentelemetry_sdk::trace::SpanExporter as _;
-use tonic::transport::Endpoint;
+use opentelemetry_sdk::resource::TelemetryResourceDetector;
+use opentelemetry_sdk::trace::SpanData;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::client::{Client, Failure};
 use super::connector::Connector;
 use super::queue::Queue;
-use super::settings::Settings;
+use super::settings::{Settings, SpanLimits};
+use super::span::format_truncated;
+use crate::limits::{COLLECTOR_THROTTLE_MAX, SPAN_EXPORT_RETRIES_MAX};
 use crate::telemetry::BuildInfo;
 
 /// The name of this replica, once it is known.
 pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
 
-/// Minimum interval between warnings about a failing collector.
+/// Minimum interval between warnings of one kind about the collector.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
+/// The mean delay before the first retry. It doubles for each further one.
+const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 
 pub(super) fn start(
     settings: &Settings,
@@ -33,65 +37,130 @@ pub(super) fn start(
 ) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|err| err.to_string())?;
-    let exporter = {
-        let _entered = runtime.enter();
-        exporter(settings, connector.clone())?
-    };
-    let work = run(exporter, settings.clone(), connector, queue);
+    let client = Client::new(settings, connector);
+    let exporter = Exporter { client, settings: settings.clone(), throttled_until: Instant::now() };
     let thread = std::thread::Builder::new().name("traces".to_owned());
-    thread.spawn(move || runtime.block_on(work)).map(drop).map_err(|err| err.to_string())
+    let spawned = thread.spawn(move || runtime.block_on(exporter.run(&queue)));
+    spawned.map(drop).map_err(|err| err.to_string())
 }
 
-/// Builds the OTLP exporter, which reads the `OTEL_EXPORTER_OTLP_*HEADERS` variables itself.
-fn exporter(settings: &Settings, connector: Connector) -> Result<SpanExporter, String> {
-    let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.clone());
-    let built = if settings.protocol == Protocol::Grpc {
-        let channel = Endpoint::from(endpoint).connect_with_connector_lazy(connector);
-        builder.with_tonic().with_channel(channel).with_timeout(settings.timeout).build()
-    } else {
-        let client = HyperClient::new(connector, settings.timeout, None);
-        let builder = builder.with_http().with_http_client(client).with_protocol(settings.protocol);
-        builder.with_endpoint(endpoint.to_string()).with_timeout(settings.timeout).build()
-    };
-    built.map_err(|err| err.to_string())
-}
-
-async fn run(
-    mut exporter: SpanExporter,
+struct Exporter {
+    client: Client,
     settings: Settings,
-    connector: Connector,
-    queue: Arc<Queue>,
-) {
-    let (mut has_replica_name, mut last_warning) = (false, None::<Instant>);
-    loop {
-        let batch = queue.take(settings.delay).await;
-        if !has_replica_name {
-            has_replica_name = REPLICA.get().is_some();
-            exporter.set_resource(&resource(settings.service.clone()));
+    /// The collector has asked for no request before this time, also for later batches.
+    throttled_until: Instant,
+}
+
+impl Exporter {
+    async fn run(mut self, queue: &Queue) {
+        let to = self.settings.to_string();
+        let (mut last_failure, mut last_partial_success) = (None, None);
+        loop {
+            sleep_until(self.throttled_until).await;
+            let request = self.request(queue.take().await);
+            match self.export(request).await {
+                Ok(ExportTracePartialSuccess { rejected_spans, error_message }) => {
+                    let rejected = u64::try_from(rejected_spans).unwrap_or(0);
+                    let is_partial = rejected > 0 || !error_message.is_empty();
+                    if is_partial && is_warning_due(&mut last_partial_success) {
+                        let err = format_truncated(&error_message);
+                        tracing::warn!(
+                            to,
+                            rejected,
+                            err,
+                            "the collector reported a partial success"
+                        );
+                    }
+                    queue.finish_batch(Some(rejected));
+                }
+                Err(failure) => {
+                    if is_warning_due(&mut last_failure) {
+                        let err = format_truncated(&failure.message);
+                        tracing::warn!(
+                            to,
+                            err,
+                            "cannot export spans to the collector; dropping them"
+                        );
+                    }
+                    queue.finish_batch(None);
+                }
+            }
         }
-        // The exporter's own timeout does not cover connecting.
-        let sent = tokio::time::timeout(settings.timeout, exporter.export(batch)).await;
-        let sent = sent.unwrap_or(Err(OTelSdkError::Timeout(settings.timeout)));
-        if let Err(err) = &sent
-            && last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
+    }
+
+    fn request(&self, mut batch: Vec<SpanData>) -> ExportTraceServiceRequest {
+        for span in &mut batch {
+            apply_limits(span, self.settings.limits);
+        }
+        let resource = (&resource(&self.settings)).into();
+        ExportTraceServiceRequest {
+            resource_spans: group_spans_by_resource_and_scope(batch, &resource),
+        }
+    }
+
+    /// Sends a batch, and retries transient failures with exponential backoff until the timeout.
+    async fn export(
+        &mut self,
+        request: ExportTraceServiceRequest,
+    ) -> Result<ExportTracePartialSuccess, Failure> {
+        let body =
+            self.client.encode(&request).map_err(|err| Failure::permanent(err.to_string()))?;
+        drop(request);
+        let deadline = Instant::now() + self.settings.timeout;
+        let mut backoffs = (0..SPAN_EXPORT_RETRIES_MAX).map(|retry| FIRST_BACKOFF * (1 << retry));
+        loop {
+            let failure = match timeout_at(deadline, self.client.send(body.clone())).await {
+                Ok(Ok(accepted)) => return Ok(accepted),
+                Ok(Err(failure)) => failure,
+                Err(_) => {
+                    Failure::permanent(format!("timed out after {:?}", self.settings.timeout))
+                }
+            };
+            let Some(delay) = failure.retry_after else { return Err(failure) };
+            self.throttled_until = Instant::now() + delay.min(COLLECTOR_THROTTLE_MAX);
+            let jittered = backoffs.next().map(|mean| mean.mul_f64(rand::random_range(0.5..1.5)));
+            match jittered.map(|backoff| self.throttled_until + backoff) {
+                Some(retry_at) if retry_at < deadline => sleep_until(retry_at).await,
+                _ => return Err(failure),
+            }
+        }
+    }
+}
+
+/// Whether a warning that was `last` logged then may be logged now. If so, updates `last`.
+fn is_warning_due(last: &mut Option<Instant>) -> bool {
+    let is_due = last.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
+}
+
+/// Applies the attribute limits. The SDK has none for values, and its limit for their number could
+/// drop the attribute that discards a span.
+fn apply_limits(span: &mut SpanData, limits: SpanLimits) {
+    let excess = span.attributes.len().saturating_sub(limits.attributes);
+    span.dropped_attributes_count += u32::try_from(excess).unwrap_or(0);
+    span.attributes.truncate(limits.attributes);
+    for attribute in &mut span.attributes {
+        if let Value::String(text) = &attribute.value
+            && text.as_str().len() > limits.value_chars
         {
-            last_warning = Some(Instant::now());
-            let err = connector.last_error().unwrap_or_else(|| err.to_string());
-            tracing::warn!(to = %settings, %err, "cannot export spans to the collector; dropping them");
+            let kept: String = text.as_str().chars().take(limits.value_chars).collect();
+            attribute.value = kept.into();
         }
-        queue.finish_batch(sent.is_ok());
     }
 }
 
 /// The resource attributes of this process. The operator's settings are applied last and win.
-fn resource(service: Option<String>) -> Resource {
+fn resource(settings: &Settings) -> Resource {
     let instance = REPLICA.get().map(|name| KeyValue::new("service.instance.id", name.as_str()));
+    let configured = settings.resource.iter().cloned();
     Resource::builder_empty()
         .with_service_name(env!("CARGO_PKG_NAME"))
         .with_attribute(KeyValue::new("service.version", BuildInfo::current().version))
         .with_attributes(instance)
         .with_detector(Box::new(TelemetryResourceDetector))
-        .with_detector(Box::new(EnvResourceDetector::new()))
-        .with_attributes(service.map(|name| KeyValue::new("service.name", name)))
+        .with_attributes(configured.map(|(name, value)| KeyValue::new(name, value)))
         .build()
 }

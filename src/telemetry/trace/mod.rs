@@ -4,15 +4,18 @@
 //! replica. Requests never wait for the collector. Trace data is never stored on disk and never
 //! affects behaviour. While tracing is off, no clock or random number is read.
 
+mod client;
 mod connector;
 mod context;
 mod export;
 pub(crate) mod key;
 mod queue;
+mod sampling;
 mod settings;
 mod span;
 #[cfg(test)]
 mod tests;
+mod variables;
 
 use std::sync::{Arc, OnceLock};
 
@@ -27,8 +30,10 @@ pub(super) use connector::ReadTls;
 pub(crate) use context::Context;
 pub(super) use queue::SpanCounts;
 use queue::{Queue, QueueProcessor};
-use settings::{Sampling, Settings};
+use sampling::{Ids, Sampling};
+use settings::Settings;
 pub(crate) use span::{CancelGuard, Span};
+pub(super) use variables::{Ignored, Variables};
 
 use crate::limits::SPANS_FLUSH_TIMEOUT;
 
@@ -37,22 +42,28 @@ static TRACES: OnceLock<Traces> = OnceLock::new();
 
 struct Traces {
     sampling: Sampling,
+    reads_traceparent: bool,
     queue: Arc<Queue>,
 }
 
-/// Starts the exporter if the environment enables it. Returns its layer and the endpoint to log.
-pub(super) fn start<S>(read_tls: ReadTls) -> Result<Option<(impl Layer<S>, String)>, String>
+/// Starts the exporter if the variables enable it. Returns its layer and the endpoint to log.
+pub(super) fn start<S>(
+    variables: &mut Variables,
+    read_tls: ReadTls,
+) -> Result<Option<(impl Layer<S> + use<S>, String)>, String>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {
-    let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
-    let Some(settings) = Settings::read(&variable)? else { return Ok(None) };
-    let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len));
+    let Some(settings) = Settings::read(variables)? else { return Ok(None) };
+    let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len, settings.delay));
     export::start(&settings, Connector::new(&settings, read_tls), Arc::clone(&queue))?;
     let provider = SdkTracerProvider::builder()
         // The configured sampler runs earlier, to avoid the cost of creating unsampled spans.
         .with_sampler(Sampler::AlwaysOn)
-        .with_max_links_per_span(settings.links_max)
+        .with_id_generator(Ids::default())
+        .with_max_links_per_span(settings.limits.links)
+        // The exporter applies the configured limit.
+        .with_max_attributes_per_span(u32::MAX)
         .with_span_processor(QueueProcessor(Arc::clone(&queue)))
         .build();
     let layer = tracing_opentelemetry::layer()
@@ -62,7 +73,8 @@ where
         .with_target(false)
         .with_tracked_inactivity(false)
         .with_filter(Targets::new().with_target(span::TARGET, tracing::Level::ERROR));
-    TRACES.get_or_init(|| Traces { sampling: settings.sampling, queue });
+    let Settings { sampling, reads_traceparent, .. } = settings;
+    TRACES.get_or_init(|| Traces { sampling, reads_traceparent, queue });
     Ok(Some((layer, settings.to_string())))
 }
 

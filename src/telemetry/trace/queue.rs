@@ -20,12 +20,15 @@ pub(in crate::telemetry) struct SpanCounts {
     pub(in crate::telemetry) exported: u64,
     pub(in crate::telemetry) export_failed: u64,
     pub(in crate::telemetry) queue_full: u64,
+    pub(in crate::telemetry) rejected: u64,
 }
 
 #[derive(Debug)]
 pub(super) struct Queue {
     len_max: usize,
     batch_len: usize,
+    /// How long spans wait for a batch to fill.
+    delay: Duration,
     state: Mutex<State>,
     /// Notified when a batch is ready for export.
     due: Notify,
@@ -41,9 +44,9 @@ struct State {
 }
 
 impl Queue {
-    pub(super) fn new(len_max: usize, batch_len: usize) -> Queue {
+    pub(super) fn new(len_max: usize, batch_len: usize, delay: Duration) -> Queue {
         let (due, batch_finished) = (Notify::new(), Condvar::new());
-        Queue { len_max, batch_len, state: Mutex::default(), due, batch_finished }
+        Queue { len_max, batch_len, delay, state: Mutex::default(), due, batch_finished }
     }
 
     fn push(&self, span: SpanData) {
@@ -57,14 +60,16 @@ impl Queue {
     }
 
     fn wake_if_due(&self, state: &State) {
-        let threshold = if state.flushing { 1 } else { self.batch_len };
+        let threshold = if state.flushing || self.delay.is_zero() { 1 } else { self.batch_len };
         if state.in_flight == 0 && state.waiting.len() >= threshold {
             self.due.notify_one();
         }
     }
 
-    /// Waits for a full batch, or returns a partial one after `delay`. Never returns an empty batch.
-    pub(super) async fn take(&self, delay: Duration) -> Vec<SpanData> {
+    /// Waits for a full batch, or returns a partial one after the delay. Never returns an empty batch.
+    pub(super) async fn take(&self) -> Vec<SpanData> {
+        // Without a delay every span notifies, and a timer would only spin.
+        let delay = if self.delay.is_zero() { Duration::MAX } else { self.delay };
         loop {
             let _elapsed = tokio::time::timeout(delay, self.due.notified()).await;
             let mut state = self.state.lock();
@@ -76,12 +81,14 @@ impl Queue {
         }
     }
 
-    /// Records whether the batch last returned by `take` was exported.
-    pub(super) fn finish_batch(&self, exported: bool) {
+    /// Records the outcome of the batch last returned by `take`: the number of spans that the
+    /// collector rejected, or `None` if the export failed.
+    pub(super) fn finish_batch(&self, rejected: Option<u64>) {
         let mut state = self.state.lock();
         let spans = std::mem::take(&mut state.in_flight);
-        if exported {
-            state.counts.exported += spans;
+        if let Some(rejected) = rejected {
+            state.counts.rejected += rejected.min(spans);
+            state.counts.exported += spans.saturating_sub(rejected);
         } else {
             state.counts.export_failed += spans;
         }

@@ -1,36 +1,62 @@
-//! Parses and validates the `OTEL_*` environment variables.
-//!
-//! The SDK ignores invalid values, so a misspelled sampler would trace every push.
+//! The tracing settings, from the `OTEL_*` environment variables.
 
 use std::fmt::{self, Display};
-use std::ops::RangeInclusive;
-use std::str::FromStr;
 use std::time::Duration;
 
-use http::Uri;
-use opentelemetry::trace::{SpanContext, SpanKind};
-use opentelemetry_otlp::Protocol;
-use opentelemetry_sdk::trace::{
-    IdGenerator as _, RandomIdGenerator, Sampler, SamplingDecision, ShouldSample as _,
-};
+use http::{HeaderMap, Uri};
 
+use super::sampling::Sampling;
+use super::variables::{INTEGER_MAX, Variables, otlp};
 use crate::limits::{BATCH_MUTATIONS_MAX, SPANS_QUEUED_MAX};
+
+/// The path of the gRPC method that receives spans.
+const GRPC_PATH: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
+
+/// Prefixes of the specification's variables that are reported if no setting reads them. Not all of
+/// `OTEL_`, because Kubernetes sets many such variables for a Service named `otel-collector`.
+const REPORTED_PREFIXES: [&str; 10] = [
+    "OTEL_BLRP_",
+    "OTEL_BSP_",
+    "OTEL_CONFIG_FILE",
+    "OTEL_ENTITIES",
+    "OTEL_EXPERIMENTAL_",
+    "OTEL_EXPORTER_",
+    "OTEL_LOG",
+    "OTEL_METRIC",
+    "OTEL_SEMCONV_",
+    "OTEL_TRACES_",
+];
+/// The variables that enable tracing in an SDK, but not here.
+const NEED_ENDPOINT: [&str; 3] =
+    ["OTEL_CONFIG_FILE", "OTEL_EXPERIMENTAL_CONFIG_FILE", "OTEL_TRACES_EXPORTER"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Http,
+    Grpc,
+}
 
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
+    /// The URL that spans are posted to.
     pub(super) endpoint: Uri,
     /// Set for an `https://` endpoint.
     pub(super) tls: Option<TlsFiles>,
     pub(super) protocol: Protocol,
-    pub(super) service: Option<String>,
+    pub(super) headers: HeaderMap,
+    pub(super) gzip: bool,
+    /// The operator's resource attributes. The last of a name wins.
+    pub(super) resource: Vec<(String, String)>,
     pub(super) sampling: Sampling,
+    /// Whether a client's `traceparent` is read.
+    pub(super) reads_traceparent: bool,
     /// The export timeout for one batch, including retries.
     pub(super) timeout: Duration,
     /// How long spans wait for a batch to fill.
     pub(super) delay: Duration,
     pub(super) queue_len: usize,
     pub(super) batch_len: usize,
-    pub(super) links_max: u32,
+    pub(super) limits: SpanLimits,
 }
 
 /// Paths of the CA, client certificate and key for the collector connection; empty if unset.
@@ -41,56 +67,55 @@ pub(crate) struct TlsFiles {
     pub(crate) key: String,
 }
 
-/// The sampling policy, which decides which requests are traced.
+/// The limits of one span.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Sampling {
-    /// Whether the sampled flag in a client's `traceparent` takes precedence over `ratio`.
-    parent_based: bool,
-    pub(super) ratio: f64,
-}
-
-impl Sampling {
-    pub(super) fn should_sample(self, parent: Option<&SpanContext>) -> bool {
-        let id = match parent {
-            Some(parent) if self.parent_based => return parent.is_sampled(),
-            Some(parent) => parent.trace_id(),
-            None => RandomIdGenerator::default().new_trace_id(),
-        };
-        let sampler = Sampler::TraceIdRatioBased(self.ratio);
-        let result = sampler.should_sample(None, id, "", &SpanKind::Server, &[], &[]);
-        result.decision == SamplingDecision::RecordAndSample
-    }
+pub(super) struct SpanLimits {
+    pub(super) links: u32,
+    pub(super) attributes: usize,
+    /// Characters in an attribute's value.
+    pub(super) value_chars: usize,
 }
 
 impl Settings {
-    /// Returns `None` if tracing is disabled. An error names the invalid variable.
-    pub(super) fn read(variable: Lookup<'_>) -> Result<Option<Settings>, String> {
-        let env = Variables(variable);
-        if env.get(&env.otlp("ENDPOINT")).is_none()
-            || env.is_true("OTEL_SDK_DISABLED")
-            || !env.one_of("OTEL_TRACES_EXPORTER", [("otlp", true), ("none", false)])?
-        {
+    /// Returns `None` if tracing is disabled. An error names a variable that has no safe default.
+    pub(super) fn read(env: &mut Variables) -> Result<Option<Settings>, String> {
+        if env.is_true(&["OTEL_SDK_DISABLED"]) {
             return Ok(None);
         }
-        let protocols = [("http/protobuf", Protocol::HttpBinary), ("grpc", Protocol::Grpc)];
-        let protocol = env.one_of(&env.otlp("PROTOCOL"), protocols)?;
-        let timeout = env.millis(&env.otlp("TIMEOUT"), 10_000)?;
-        let spans = |name, default| env.number(name, default, 1..=SPANS_QUEUED_MAX);
-        let queue_len = spans("OTEL_BSP_MAX_QUEUE_SIZE", 2048)?;
-        let links = u32::try_from(BATCH_MUTATIONS_MAX).unwrap_or(u32::MAX);
-        let endpoint = env.endpoint(protocol)?;
-        Ok(Some(Settings {
-            tls: (endpoint.scheme_str() == Some("https")).then(|| env.tls_files()).transpose()?,
+        let Some((name, url)) = env.entry(&otlp("ENDPOINT")) else {
+            env.ignore_unread(&NEED_ENDPOINT, "tracing needs OTEL_EXPORTER_OTLP_ENDPOINT");
+            return Ok(None);
+        };
+        if !env.enables("OTEL_TRACES_EXPORTER", "otlp") {
+            return Ok(None);
+        }
+        let protocols = [("http/protobuf", Protocol::Http), ("grpc", Protocol::Grpc)];
+        let protocol = env.one_of(&otlp("PROTOCOL"), &protocols).unwrap_or(Protocol::Http);
+        let endpoint = endpoint(&name, &url, protocol, env.is_true(&otlp("INSECURE")))?;
+        let mut resource = env.attributes("OTEL_RESOURCE_ATTRIBUTES");
+        resource.extend(env.text(&["OTEL_SERVICE_NAME"]).map(|name| ("service.name".into(), name)));
+        let timeout = env.timeout(&otlp("TIMEOUT"), 10_000);
+        let mut spans = |name: &str| env.number(&[name], 1..=SPANS_QUEUED_MAX);
+        let queue_len = spans("OTEL_BSP_MAX_QUEUE_SIZE").unwrap_or(2048);
+        let batch_len = spans("OTEL_BSP_MAX_EXPORT_BATCH_SIZE").unwrap_or(512).min(queue_len);
+        let compressions = [("gzip", true), ("none", false)];
+        let settings = Settings {
+            tls: (endpoint.scheme_str() == Some("https")).then(|| tls_files(env)).transpose()?,
             endpoint,
             protocol,
-            service: env.get("OTEL_SERVICE_NAME"),
-            sampling: env.sampling()?,
-            timeout: timeout.min(env.millis("OTEL_BSP_EXPORT_TIMEOUT", 30_000)?),
-            delay: env.millis("OTEL_BSP_SCHEDULE_DELAY", 5000)?,
+            headers: env.headers(&otlp("HEADERS")),
+            gzip: env.one_of(&otlp("COMPRESSION"), &compressions).unwrap_or(false),
+            resource,
+            sampling: sampling(env),
+            reads_traceparent: env.enables("OTEL_PROPAGATORS", "tracecontext"),
+            timeout: timeout.min(env.timeout(&["OTEL_BSP_EXPORT_TIMEOUT"], 30_000)),
+            delay: env.duration(&["OTEL_BSP_SCHEDULE_DELAY"], 5000),
             queue_len,
-            batch_len: spans("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512)?.min(queue_len),
-            links_max: env.number("OTEL_SPAN_LINK_COUNT_LIMIT", links, 0..=u32::MAX)?,
-        }))
+            batch_len,
+            limits: span_limits(env),
+        };
+        env.ignore_unread(&REPORTED_PREFIXES, "unsupported, or unused with the other settings");
+        Ok(Some(settings))
     }
 }
 
@@ -106,104 +131,73 @@ impl Display for Settings {
     }
 }
 
-type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+fn sampling(env: &mut Variables) -> Sampling {
+    let samplers = [
+        ("parentbased_always_on", (true, Some(1.0))),
+        ("parentbased_always_off", (true, Some(0.0))),
+        ("parentbased_traceidratio", (true, None)),
+        ("always_on", (false, Some(1.0))),
+        ("always_off", (false, Some(0.0))),
+        ("traceidratio", (false, None)),
+    ];
+    let sampler = env.one_of(&["OTEL_TRACES_SAMPLER"], &samplers);
+    let (parent_based, ratio) = sampler.unwrap_or((true, Some(1.0)));
+    let ratio = ratio.or_else(|| env.number(&["OTEL_TRACES_SAMPLER_ARG"], 0.0..=1.0));
+    Sampling { parent_based, ratio: ratio.unwrap_or(1.0) }
+}
 
-/// Typed access to environment variables.
-struct Variables<'a>(Lookup<'a>);
-
-impl Variables<'_> {
-    /// The trimmed value of a variable. An empty value counts as unset.
-    fn get(&self, name: &str) -> Option<String> {
-        (self.0)(name).map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+/// Spans have no events, and links no attributes, so the limits for those always hold.
+fn span_limits(env: &mut Variables) -> SpanLimits {
+    let links = env.number(&["OTEL_SPAN_LINK_COUNT_LIMIT"], 0..=u32::MAX);
+    let mut attribute_limit = |suffix: &str| {
+        let names = ["SPAN_", ""].map(|model| format!("OTEL_{model}ATTRIBUTE_{suffix}"));
+        env.number(&names, 0..=INTEGER_MAX as usize)
+    };
+    SpanLimits {
+        // By default, a batch can link to all of its pushes.
+        links: links.unwrap_or_else(|| u32::try_from(BATCH_MUTATIONS_MAX).unwrap_or(u32::MAX)),
+        attributes: attribute_limit("COUNT_LIMIT").unwrap_or(128),
+        value_chars: attribute_limit("VALUE_LENGTH_LIMIT").unwrap_or(usize::MAX),
     }
+}
 
-    fn is_true(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+fn tls_files(env: &mut Variables) -> Result<TlsFiles, String> {
+    let [ca, cert, key] = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"]
+        .map(|name| env.text(&otlp(name)).unwrap_or_default());
+    if cert.is_empty() != key.is_empty() {
+        let names = "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY";
+        return Err(format!("{names} must be set together"));
     }
+    Ok(TlsFiles { ca, cert, key })
+}
 
-    /// The name of the trace-specific OTLP variable if it is set, otherwise of the generic one.
-    fn otlp(&self, suffix: &str) -> String {
-        let name = format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}");
-        if self.get(&name).is_some() { name } else { format!("OTEL_EXPORTER_OTLP_{suffix}") }
+/// Builds the URL from the variable `name`. Errors do not quote it: it may contain a password.
+fn endpoint(name: &str, url: &str, protocol: Protocol, insecure: bool) -> Result<Uri, String> {
+    let malformed = || format!("{name} must have the form http://host:port or https://host:port");
+    let scheme = match protocol {
+        Protocol::Grpc if !url.contains("://") && insecure => "http://",
+        Protocol::Grpc if !url.contains("://") => "https://",
+        Protocol::Grpc | Protocol::Http => "",
+    };
+    let url = format!("{scheme}{url}").parse::<Uri>().unwrap_or_default();
+    let (Some(scheme @ ("http" | "https")), Some(authority)) = (url.scheme_str(), url.authority())
+    else {
+        return Err(malformed());
+    };
+    let (host, address) = (authority.host(), authority.as_str().trim_end_matches(':'));
+    if address.contains('@') {
+        return Err(format!(
+            "{name} contains credentials; move them to OTEL_EXPORTER_OTLP_HEADERS"
+        ));
     }
-
-    /// Parses a variable as one of `choices`, ignoring case. The first choice is the default.
-    fn one_of<T: Copy, const N: usize>(
-        &self,
-        name: &str,
-        choices: [(&str, T); N],
-    ) -> Result<T, String> {
-        let value = self.get(name).unwrap_or_default();
-        let matches = |(word, _): &(&str, T)| value.is_empty() || word.eq_ignore_ascii_case(&value);
-        choices.into_iter().find(matches).map(|(_, choice)| choice).ok_or_else(|| {
-            let choices = choices.map(|(word, _)| word).join(", ");
-            format!("{name} is {value:?}; expected one of {choices}")
-        })
+    if host.is_empty() || (address != host && url.port().is_none()) {
+        return Err(malformed());
     }
-
-    fn number<T>(&self, name: &str, default: T, range: RangeInclusive<T>) -> Result<T, String>
-    where
-        T: FromStr + PartialOrd + Display,
-    {
-        let Some(value) = self.get(name) else { return Ok(default) };
-        value.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
-            let (min, max) = range.into_inner();
-            format!("{name} is {value:?}; expected a number from {min} to {max}")
-        })
-    }
-
-    fn millis(&self, name: &str, default: u64) -> Result<Duration, String> {
-        self.number(name, default, 1..=3_600_000).map(Duration::from_millis)
-    }
-
-    fn sampling(&self) -> Result<Sampling, String> {
-        let samplers = [
-            ("parentbased_always_on", (true, Some(1.0))),
-            ("parentbased_always_off", (true, Some(0.0))),
-            ("parentbased_traceidratio", (true, None)),
-            ("always_on", (false, Some(1.0))),
-            ("always_off", (false, Some(0.0))),
-            ("traceidratio", (false, None)),
-        ];
-        let (parent_based, ratio) = self.one_of("OTEL_TRACES_SAMPLER", samplers)?;
-        let given = || self.number("OTEL_TRACES_SAMPLER_ARG", 1.0, 0.0..=1.0);
-        Ok(Sampling { parent_based, ratio: ratio.map_or_else(given, Ok)? })
-    }
-
-    fn tls_files(&self) -> Result<TlsFiles, String> {
-        let names = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"].map(|name| self.otlp(name));
-        let [ca, cert, key] = names.each_ref().map(|name| self.get(name).unwrap_or_default());
-        if cert.is_empty() != key.is_empty() {
-            return Err(format!("{} and {} must be set together", names[1], names[2]));
-        }
-        Ok(TlsFiles { ca, cert, key })
-    }
-
-    /// Parses the endpoint URL. Errors do not quote it, because it may contain a password.
-    fn endpoint(&self, protocol: Protocol) -> Result<Uri, String> {
-        let name = self.otlp("ENDPOINT");
-        let mut url = self.get(&name).unwrap_or_default();
-        if protocol == Protocol::Grpc {
-            if !url.contains("://") {
-                let plain = self.is_true(&self.otlp("INSECURE"));
-                url.insert_str(0, if plain { "http://" } else { "https://" });
-            }
-        } else if !name.contains("TRACES") {
-            url = format!("{}/v1/traces", url.trim_end_matches('/'));
-        }
-        let url = url.parse::<Uri>().unwrap_or_default();
-        let (host, authority) = (url.host().unwrap_or_default(), url.authority());
-        let authority = authority.map_or("", |authority| authority.as_str());
-        match url.scheme_str() {
-            _ if authority.contains('@') => {
-                Err(format!("{name} contains credentials; move them to OTEL_EXPORTER_OTLP_HEADERS"))
-            }
-            Some("http" | "https")
-                if !host.is_empty() && (authority == host || url.port().is_some()) =>
-            {
-                Ok(url)
-            }
-            _ => Err(format!("{name} must have the form http://host:port or https://host:port")),
-        }
-    }
+    let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let target = match protocol {
+        Protocol::Grpc => GRPC_PATH.to_owned(),
+        Protocol::Http if name.contains("TRACES") => format!("{}{query}", url.path()),
+        Protocol::Http => format!("{}/v1/traces{query}", url.path().trim_end_matches('/')),
+    };
+    format!("{scheme}://{address}{target}").parse().map_err(|_| malformed())
 }

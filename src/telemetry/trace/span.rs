@@ -11,6 +11,7 @@ use opentelemetry::trace::{SpanContext, Status, TraceContextExt as _, TraceState
 use tokio::task::futures::TaskLocalFuture;
 use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
+use super::sampling::Sampled;
 use super::{Context, TRACES, key};
 use crate::limits::SPAN_TEXT_BYTES_MAX;
 
@@ -60,8 +61,8 @@ impl From<Context> for Span {
 
 impl Span {
     /// Starts the server span of a request that the sampler has selected.
-    pub(crate) fn request(parent: &Context, name: &str) -> Span {
-        Span::start(parent, name, "server")
+    pub(crate) fn request(sampled: Sampled, parent: &Context, name: &str) -> Span {
+        sampled.scope(|| Span::start(parent, name, "server"))
     }
 
     /// Starts a child of the current task's span.

@@ -23,7 +23,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     (
         "telemetry",
         &["limits", "pb", "time", "exposition"],
-        &["tracing", "prost", "tokio", "opentelemetry", "hyper", "hyper_util", "tonic"],
+        &["tracing", "prost", "tokio", "opentelemetry", "hyper_util", "tonic", "rand"],
     ),
     ("reload", &["limits", "telemetry"], &["tracing"]),
     ("tls", &["limits", "time", "reload", "telemetry"], &["tokio", "tracing"]),

@@ -2,15 +2,19 @@
 //! made to hang.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
+use axum::body::Body;
+use axum::response::IntoResponse as _;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
     TraceService, TraceServiceServer,
 };
 use opentelemetry_proto::tonic::collector::trace::v1::{
-    ExportTraceServiceRequest, ExportTraceServiceResponse,
+    ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
 use opentelemetry_proto::tonic::trace::v1 as otlp;
@@ -19,12 +23,16 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Runtime;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::TcpIncoming;
+use tonic_types::{ErrorDetails, StatusExt as _};
+use tower::ServiceExt as _;
 
 use crate::harness::process::WAIT_TIMEOUT;
 use crate::support;
 
 pub(super) const GRPC: &str = "grpc";
 pub(super) const HTTP: &str = "http/protobuf";
+/// The delay that [`Behavior::ThrottleOnce`] asks for.
+pub(super) const THROTTLE: Duration = Duration::from_secs(1);
 
 /// A span, with ids in hexadecimal.
 #[derive(Debug, Clone)]
@@ -89,6 +97,10 @@ pub(super) enum Behavior {
     Accept,
     Hang,
     Reject,
+    /// Responds with a partial success that rejects one span of each batch.
+    RejectOneSpan,
+    /// Asks for a retry after [`THROTTLE`], then accepts.
+    ThrottleOnce,
 }
 
 #[derive(Default)]
@@ -96,20 +108,34 @@ struct Received {
     behavior: Behavior,
     spans: Vec<Span>,
     headers: HeaderMap,
+    arrivals: Vec<Instant>,
 }
 
 #[derive(Clone, Default)]
 struct Receiver(Arc<Mutex<Received>>);
 
 impl Receiver {
-    /// Returns whether the spans were accepted.
-    async fn receive(&self, headers: HeaderMap, request: ExportTraceServiceRequest) -> bool {
-        let behavior = self.0.lock().unwrap().behavior;
-        match behavior {
-            Behavior::Accept => {}
+    /// An error has the delay after which to retry, if any.
+    async fn receive(
+        &self,
+        headers: HeaderMap,
+        request: ExportTraceServiceRequest,
+    ) -> Result<ExportTraceServiceResponse, Option<Duration>> {
+        let (behavior, is_first) = {
+            let mut received = self.0.lock().unwrap();
+            received.arrivals.push(Instant::now());
+            (received.behavior, received.arrivals.len() == 1)
+        };
+        let partial_success = match behavior {
+            Behavior::ThrottleOnce if is_first => return Err(Some(THROTTLE)),
+            Behavior::Accept | Behavior::ThrottleOnce => None,
             Behavior::Hang => std::future::pending().await,
-            Behavior::Reject => return false,
-        }
+            Behavior::Reject => return Err(None),
+            Behavior::RejectOneSpan => Some(ExportTracePartialSuccess {
+                rejected_spans: 1,
+                error_message: "quota exceeded".to_owned(),
+            }),
+        };
         let mut received = self.0.lock().unwrap();
         received.headers = headers;
         for sent in request.resource_spans {
@@ -117,8 +143,47 @@ impl Receiver {
             let spans = sent.scope_spans.into_iter().flat_map(|scope| scope.spans);
             received.spans.extend(spans.map(|span| Span::new(span, &resource)));
         }
-        true
+        Ok(ExportTraceServiceResponse { partial_success })
     }
+
+    async fn receive_http(self, headers: HeaderMap, body: Bytes) -> axum::response::Response {
+        assert_eq!(headers["content-type"], "application/x-protobuf");
+        let is_gzip = headers.get("content-encoding").is_some_and(|name| name == "gzip");
+        let body = if is_gzip { gunzip(&body).into() } else { body };
+        match self.receive(headers, ExportTraceServiceRequest::decode(body).unwrap()).await {
+            Ok(response) => response.encode_to_vec().into_response(),
+            Err(delay) => {
+                let header = delay.map(|delay| [("retry-after", delay.as_secs().to_string())]);
+                (StatusCode::TOO_MANY_REQUESTS, header, "full").into_response()
+            }
+        }
+    }
+}
+
+fn gunzip(body: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::new();
+    flate2::read::GzDecoder::new(body).read_to_end(&mut plain).unwrap();
+    plain
+}
+
+/// Decompresses a gRPC request, because tonic is built without gzip. Renames `grpc-encoding` to
+/// `content-encoding`, so that tests find it under one name for both protocols.
+fn gunzip_grpc(request: http::Request<tonic::body::Body>) -> http::Request<Body> {
+    let (mut head, body) = request.into_parts();
+    let body = Body::new(body);
+    let Some(encoding) = head.headers.remove("grpc-encoding") else {
+        return http::Request::from_parts(head, body);
+    };
+    head.headers.insert("content-encoding", encoding);
+    let prefix =
+        |flag: u8, len: usize| [&[flag][..], &u32::try_from(len).unwrap().to_be_bytes()].concat();
+    let plain = futures_util::stream::once(async move {
+        let frame = axum::body::to_bytes(body, usize::MAX).await?;
+        assert_eq!(frame[..5], prefix(1, frame.len() - 5));
+        let message = gunzip(&frame[5..]);
+        Ok::<_, axum::Error>([prefix(0, message.len()), message].concat())
+    });
+    http::Request::from_parts(head, Body::from_stream(plain))
 }
 
 #[tonic::async_trait]
@@ -128,10 +193,12 @@ impl TraceService for Receiver {
         request: tonic::Request<ExportTraceServiceRequest>,
     ) -> Result<tonic::Response<ExportTraceServiceResponse>, tonic::Status> {
         let (headers, _, request) = request.into_parts();
-        if !self.receive(headers.into_headers(), request).await {
-            return Err(tonic::Status::resource_exhausted("full"));
-        }
-        Ok(tonic::Response::new(ExportTraceServiceResponse::default()))
+        let received = self.receive(headers.into_headers(), request).await;
+        received.map(tonic::Response::new).map_err(|delay| {
+            let retry = delay.map(|delay| ErrorDetails::with_retry_info(Some(delay)));
+            let details = retry.unwrap_or_default();
+            tonic::Status::with_error_details(tonic::Code::ResourceExhausted, "full", details)
+        })
     }
 }
 
@@ -188,19 +255,15 @@ impl Collector {
         let _entered = self.runtime.enter();
         let (listener, receiver) = (socket.listen(128).unwrap(), self.receiver.clone());
         if self.protocol == GRPC {
+            let routes = tonic::service::Routes::new(TraceServiceServer::new(receiver));
             let (service, incoming) =
-                (TraceServiceServer::new(receiver), TcpIncoming::from(listener));
+                (routes.map_request(gunzip_grpc), TcpIncoming::from(listener));
             tokio::spawn(
                 tonic::transport::Server::builder().serve_with_incoming(service, incoming),
             );
             return;
         }
-        let handler = move |headers: HeaderMap, body: Bytes| async move {
-            assert_eq!(headers["content-type"], "application/x-protobuf");
-            let request = ExportTraceServiceRequest::decode(body).unwrap();
-            let accepted = receiver.receive(headers, request).await;
-            if accepted { StatusCode::OK } else { StatusCode::TOO_MANY_REQUESTS }
-        };
+        let handler = move |headers: HeaderMap, body: Bytes| receiver.receive_http(headers, body);
         let routes = axum::Router::new().route("/v1/traces", axum::routing::post(handler));
         tokio::spawn(axum::serve(listener, routes).into_future());
     }
@@ -218,6 +281,11 @@ impl Collector {
     /// The headers of the last accepted request.
     pub(super) fn headers(&self) -> HeaderMap {
         self.receiver.0.lock().unwrap().headers.clone()
+    }
+
+    /// The times at which requests arrived.
+    pub(super) fn arrivals(&self) -> Vec<Instant> {
+        self.receiver.0.lock().unwrap().arrivals.clone()
     }
 
     /// The spans received so far that match.

@@ -1,6 +1,6 @@
 //! Span export from one replica, with a working, rejecting, hanging or absent collector.
 
-use super::collector::{Behavior, Collector, GRPC, HTTP};
+use super::collector::{Behavior, Collector, GRPC, HTTP, THROTTLE};
 use super::{CLIENT, PUSH, push, send, trace};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
@@ -9,6 +9,9 @@ const EXPORTED: &str = "quorumgate_trace_spans_exported_total";
 const DROPPED: &str = "quorumgate_trace_spans_dropped_total";
 /// The number of spans of a push to a standalone replica.
 const SPANS: u32 = 10;
+/// Makes a batch of exactly [`SPANS`] spans.
+const ONE_BATCH_PER_PUSH: [(&str, &str); 2] =
+    [("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "10"), ("OTEL_BSP_SCHEDULE_DELAY", "3600000")];
 /// A push with a timestamp, which is rejected and logged.
 const INVALID_PUSH: &str = "a 1 5\n";
 
@@ -46,6 +49,7 @@ fn both_protocols_honor_the_otel_variables_and_flush_at_shutdown() {
         let request = collector.wait_for_span(PUSH, |span| span.parent.is_empty());
         assert_eq!((request.get("service.name"), request.replica()), ("gateway", "pod-0"));
         assert_eq!(collector.headers()["x-tenant"], "a b");
+        assert_eq!(collector.headers()["content-encoding"], "gzip");
         // Unsampled pushes and probes have no spans.
         assert!(collector.spans(|span| span.trace != request.trace).is_empty());
         assert_eq!(collector.spans(|_| true).len(), SPANS as usize);
@@ -116,14 +120,42 @@ fn failed_exports_are_counted_until_the_collector_recovers() {
 }
 
 #[test]
-fn an_invalid_variable_is_logged_and_disables_tracing() {
-    let collector = Collector::start(HTTP);
-    let mut server = start_server(&collector.variables(&[("OTEL_TRACES_SAMPLER", "sometimes")]));
+fn a_partial_success_is_logged_and_counted() {
+    for protocol in [GRPC, HTTP] {
+        let mut collector = Collector::stopped(protocol);
+        collector.set_behavior(Behavior::RejectOneSpan);
+        let server = start_server(&collector.variables(&ONE_BATCH_PER_PUSH));
+        push(server.addr(), &trace(1), true);
+        until_counted(&server, EXPORTED, 1);
+        let rejected = server.metric(&format!("{DROPPED}{{reason=\"rejected\"}}"));
+        assert_eq!((server.metric(EXPORTED), rejected), (Some(f64::from(SPANS - 1)), Some(1.0)));
+        server.wait_for_log("rejected=1 err=\"quota exceeded\"");
+        assert_eq!(collector.arrivals().len(), 1, "a partial success must not be retried");
+    }
+}
+
+#[test]
+fn a_throttled_batch_is_retried_after_the_requested_delay() {
+    for protocol in [GRPC, HTTP] {
+        let mut collector = Collector::stopped(protocol);
+        collector.set_behavior(Behavior::ThrottleOnce);
+        let unlimited = [("OTEL_EXPORTER_OTLP_TIMEOUT", "0"), ("OTEL_BSP_EXPORT_TIMEOUT", "0")];
+        let server = start_server(&collector.variables(&[ONE_BATCH_PER_PUSH, unlimited].concat()));
+        push(server.addr(), &trace(1), true);
+        until_counted(&server, EXPORTED, SPANS);
+        let arrivals = collector.arrivals();
+        // A slow machine can only lengthen the pause.
+        assert!(arrivals[1] - arrivals[0] >= THROTTLE, "{protocol}: {arrivals:?}");
+    }
+}
+
+#[test]
+fn an_invalid_endpoint_is_logged_and_disables_tracing() {
+    let mut server = start_server(&[("OTEL_EXPORTER_OTLP_ENDPOINT", "127.0.0.1")]);
     server.wait_for_log(
-        "msg=\"tracing disabled: cannot start the exporter\" err=\"OTEL_TRACES_SAMPLER is",
+        "msg=\"tracing disabled: cannot start the exporter\" err=\"OTEL_EXPORTER_OTLP_ENDPOINT must",
     );
     send(server.addr(), "PUT /metrics/job/j", INVALID_PUSH, &trace(1), true);
     stop(&mut server);
     assert!(!server.wait_for_log("timestamp").contains("trace_id"));
-    assert!(collector.spans(|_| true).is_empty());
 }

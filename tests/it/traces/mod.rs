@@ -1,10 +1,12 @@
-//! Tracing: `cluster` tests the shape of traces across replicas, `export` their delivery.
+//! Tracing: `cluster` tests the shape of traces across replicas, `export` their delivery,
+//! `variables` the `OTEL_*` settings.
 
 mod cluster;
 mod collector;
 mod export;
 mod redaction;
 mod tls;
+mod variables;
 
 use std::net::SocketAddr;
 
