@@ -11,8 +11,8 @@ use crate::group::View;
 use crate::storage::Encoder;
 
 use super::error::Unavailable;
-use super::read::{Consistency};
-use super::replica::{Replica};
+use super::read::Consistency;
+use super::replica::Replica;
 use super::state::last_applied::LastApplied;
 use super::state::machine::Machine;
 

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
 use crate::raft::error::Unavailable;
-use crate::raft::read::{Consistency};
-use crate::raft::replica::{MemberChange};
+use crate::raft::read::Consistency;
+use crate::raft::replica::MemberChange;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {

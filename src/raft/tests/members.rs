@@ -15,8 +15,8 @@ use crate::raft::members::error::MembershipError;
 use crate::raft::members::lag::{LAG_MAX, lag_reason};
 use crate::raft::node::engine::Timing;
 use crate::raft::peers::followers;
-use crate::raft::read::{Consistency};
-use crate::raft::replica::{MemberChange};
+use crate::raft::read::Consistency;
+use crate::raft::replica::MemberChange;
 
 /// The status of the member `name`, as reported by the replica `at`.
 fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use super::super::{id, push};
 use super::world::{NODES, World};
 use crate::group::{Change, GroupingKey, Outcome, RequestId, Schedule, Selection, Selector, View};
-use crate::raft::read::{Consistency};
-use crate::raft::replica::{Replica};
+use crate::raft::read::Consistency;
+use crate::raft::replica::Replica;
 use crate::time::clock::UnixNanos;
 
 /// The clients' request timeout.
