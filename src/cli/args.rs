@@ -8,6 +8,7 @@
 use std::collections::VecDeque;
 
 use super::flags::{FLAGS, Flag};
+use super::suggest::did_you_mean;
 
 /// One flag from the command line.
 pub(super) enum ParsedFlag {
@@ -117,7 +118,14 @@ pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
             Token::End => return Ok(parsed),
             Token::Arg(text) => return Err(format!("unexpected {text}")),
             Token::Short(name) if name == "h" => parsed.push(ParsedFlag::Help),
-            Token::Short(_) => return Err(format!("unknown short flag '{}'", token.show())),
+            Token::Short(letter) => {
+                // A long flag with one dash: the tokenizer has put back its other letters.
+                let rest = tokens.args.front().and_then(|rest| rest.strip_prefix('-'));
+                let rest = rest.and_then(|rest| rest.split('=').next());
+                let rest = rest.filter(|rest| !rest.starts_with('-')).unwrap_or_default();
+                let hint = did_you_mean(&format!("{letter}{rest}"));
+                return Err(format!("unknown short flag '{}'{hint}", token.show()));
+            }
             Token::Long(name) => parsed.push(match name.as_str() {
                 "help" | "help-long" => ParsedFlag::Help,
                 "help-man" => ParsedFlag::ManPage,
@@ -130,7 +138,7 @@ pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
 
 /// Looks up a long flag by name and consumes its value, if it takes one.
 fn parse_flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<ParsedFlag, String> {
-    let unknown = || format!("unknown long flag '{}'", token.show());
+    let unknown = || format!("unknown long flag '{}'{}", token.show(), did_you_mean(name));
     let find = |name: &str| FLAGS.iter().find(|flag| flag.name == name);
     let (flag, negated) = match find(name) {
         Some(flag) => (flag, false),
@@ -140,7 +148,7 @@ fn parse_flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<ParsedFl
         return Ok(ParsedFlag::Flag(flag, (!negated).to_string()));
     }
     if negated {
-        return Err(unknown());
+        return Err(format!("unknown long flag '{}'", token.show()));
     }
     match tokens.next()? {
         Token::Arg(value) => Ok(ParsedFlag::Flag(flag, value)),

@@ -8,6 +8,7 @@ mod args;
 mod flags;
 mod help;
 mod settings;
+mod suggest;
 #[cfg(test)]
 mod tests;
 mod value;

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use crate::config::SelfMetrics;
 use crate::telemetry::{LogFormat, LogLevel};
-use crate::time::go_duration::{GoDuration, format_duration, parse_duration};
+use crate::time::go_duration::{
+    GoDuration, format_duration, parse_duration, parse_duration_with_days,
+};
 use crate::time::period;
 
 /// A mutable reference to one setting. The variant determines how it is parsed and formatted.
@@ -15,7 +17,7 @@ pub(super) enum Slot<'a> {
     /// A repeatable flag: each use adds a value, and the first replaces the default.
     Texts(&'a mut Vec<String>),
     Url(&'a mut String),
-    /// Any Go duration, including negative ones.
+    /// Any Go duration, including negative ones; for the Pushgateway's flag.
     GoDuration(&'a mut GoDuration),
     /// A duration above zero and up to 24 hours.
     Timeout(&'a mut Duration),
@@ -102,7 +104,9 @@ impl Slot<'_> {
                 value.clone_into(target);
             }
             Slot::GoDuration(target) => **target = parse_duration(value)?,
-            Slot::Delay(target) | Slot::Period(target) if ["0", "0s"].contains(&value) => {
+            Slot::Delay(target) | Slot::Period(target)
+                if parse_duration_with_days(value) == Ok(GoDuration(0)) =>
+            {
                 **target = Duration::ZERO;
             }
             Slot::Timeout(target) | Slot::Delay(target) => {
@@ -168,14 +172,14 @@ impl Slot<'_> {
     }
 }
 
-/// Parses the value of a timeout flag: a Go duration above zero and up to 24 hours.
+/// Parses the value of a timeout flag: a duration above zero and up to 24 hours.
 pub(crate) fn parse_timeout(value: &str) -> Result<Duration, String> {
     parse_up_to(value, TIMEOUT_MAX)
 }
 
-/// Parses a Go duration above zero and up to `max`.
+/// Parses a Go duration, which may also have days and weeks, above zero and up to `max`.
 fn parse_up_to(value: &str, max: Duration) -> Result<Duration, String> {
-    let nanos = parse_duration(value)?.0;
+    let nanos = parse_duration_with_days(value)?.0;
     match u64::try_from(nanos).map(Duration::from_nanos) {
         Ok(timeout) if !timeout.is_zero() && timeout <= max => Ok(timeout),
         _ => Err(format!("must be above 0s and at most {}h", max.as_secs() / 3600)),

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct GoDuration(pub(crate) i64);
 
-const DURATION_UNITS: [(&str, u64); 8] = [
+const GO_UNITS: [(&str, u64); 8] = [
     ("ns", 1),
     ("us", 1_000),
     ("\u{b5}s", 1_000),
@@ -18,8 +18,19 @@ const DURATION_UNITS: [(&str, u64); 8] = [
     ("h", 3_600_000_000_000),
 ];
 
+const DAYS_AND_WEEKS: [(&str, u64); 2] = [("d", 86_400_000_000_000), ("w", 604_800_000_000_000)];
+
 /// Parses a duration as Go does: a sequence of decimal numbers, each with a unit up to hours.
 pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
+    parse(text, &[])
+}
+
+/// Like [`parse_duration`], but also accepts days (`d`) and weeks (`w`).
+pub(crate) fn parse_duration_with_days(text: &str) -> Result<GoDuration, String> {
+    parse(text, &DAYS_AND_WEEKS)
+}
+
+fn parse(text: &str, more_units: &[(&str, u64)]) -> Result<GoDuration, String> {
     let invalid = || format!("time: invalid duration {}", go_quote(text));
     let negative = text.starts_with('-');
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -43,7 +54,8 @@ pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
         if name.is_empty() {
             return Err(format!("time: missing unit in duration {}", go_quote(text)));
         }
-        let Some((_, unit)) = DURATION_UNITS.iter().find(|(known, _)| *known == name) else {
+        let Some((_, unit)) = GO_UNITS.iter().chain(more_units).find(|(known, _)| *known == name)
+        else {
             let (name, text) = (go_quote(name), go_quote(text));
             return Err(format!("time: unknown unit {name} in duration {text}"));
         };
@@ -63,7 +75,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
 
 /// Returns `0.digits` × `unit`, truncated to nanoseconds.
 fn fraction_of(digits: &str, unit: u64) -> u64 {
-    // 18 digits resolve less than a nanosecond of an hour, so further ones are ignored.
+    // 18 digits resolve less than a nanosecond of a week, so further ones are ignored.
     let (mut value, mut scale) = (0_u128, 1_u128);
     for digit in digits.bytes().take(18) {
         value = value * 10 + u128::from(digit - b'0');

@@ -192,3 +192,36 @@ fn self_metrics_are_separate_unless_inline() {
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     check(&server, "/metrics", true);
 }
+
+#[test]
+fn an_unknown_flag_error_names_the_right_flag() {
+    for (flag, right) in
+        [("--metric.timetolive=60s", "--ttl.default"), ("--storage.pth=x", "--storage.path")]
+    {
+        let stderr = String::from_utf8(run(&[flag]).stderr).unwrap();
+        assert!(stderr.contains(&format!("did you mean '{right}'")), "{stderr}");
+    }
+}
+
+#[test]
+fn duration_flags_take_days_and_weeks() {
+    let server = Server::start(&[
+        "--storage.downgrade-window=1w1d",
+        "--limits.idle-timeout=0.5d",
+        "--cluster.dead-member-timeout=0d",
+        "--limits.body-timeout=60000000us",
+    ]);
+    let status = server.send("GET", "/api/v1/status", "").text();
+    for shown in [
+        r#""storage.downgrade-window":"192h0m0s""#,
+        r#""limits.idle-timeout":"12h0m0s""#,
+        r#""limits.body-timeout":"1m0s""#,
+    ] {
+        assert!(status.contains(shown), "{shown}: {status}");
+    }
+    // The tools understand the unit too, and then find the value too large.
+    for args in [&["ctl", "status", "--timeout=1w"][..], &["drill", "--duration=2d"]] {
+        let stderr = String::from_utf8(run(args).stderr).unwrap();
+        assert!(stderr.contains("at most 24h"), "{stderr}");
+    }
+}

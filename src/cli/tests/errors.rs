@@ -112,6 +112,25 @@ fn our_own_errors_name_flag_and_reason() {
     }
 }
 
+#[test]
+fn an_unknown_flag_gets_a_suggestion() {
+    for (arg, expected) in [
+        ("--web.listen-adress=:1", "web.listen-address"),
+        ("--web_enable_admin_api", "web.enable-admin-api"),
+        ("--no-web.enable-lifecyle", "no-web.enable-lifecycle"),
+        ("--LOG.LEVEL=info", "log.level"),
+        ("--enable-admin-api", "web.enable-admin-api"),
+        ("-persistence.file=x", "persistence.file"),
+        ("--ttl.config-file=x", "ttl.config.file"),
+        ("--metric.timetolive=60s", "ttl.default"),
+        ("--push.ttl=1h", "ttl.default"),
+        ("--metrics.expiration=1h", "ttl.default"),
+    ] {
+        let error = error(&[arg]);
+        assert!(error.ends_with(&format!("' (did you mean '--{expected}'?)")), "{arg}: {error}");
+    }
+}
+
 #[cfg(unix)]
 #[test]
 fn rejects_invalid_utf8() {

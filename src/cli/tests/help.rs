@@ -53,6 +53,8 @@ fn the_reference_in_the_documentation_is_up_to_date() {
     let page = format!(
         "# Flags\n\n\
          A flag is given as `--name=value` or `--name value`; a switch as `--name` or `--no-name`.\n\
+         A duration has units from `ns` to `h`, and `d` or `w` for days and weeks: `1.5s`, `1d12h`. \
+         Only `--persistence.interval` stops at `h`.\n\
          The Pushgateway's flags keep their names; differences in meaning are described here \
          and in [compatibility.md](compatibility.md).\n\n\
          {}\n\
