@@ -32,8 +32,6 @@ paths:
       responses: &push-responses
         "200": {$ref: "#/components/responses/Stored"}
         "202": {$ref: "#/components/responses/Unchecked"}
-        "301": {$ref: "#/components/responses/Redirect"}
-        "307": {$ref: "#/components/responses/Redirect"}
         "400": &invalid {$ref: "#/components/responses/Invalid"}
         "401": &unauthorized {$ref: "#/components/responses/Unauthorized"}
         "403": &forbidden {$ref: "#/components/responses/Forbidden"}
@@ -61,8 +59,6 @@ paths:
         - $ref: "#/components/parameters/Idempotency-Key"
       responses: &delete-responses
         "202": {$ref: "#/components/responses/Deleted"}
-        "301": {$ref: "#/components/responses/Redirect"}
-        "307": {$ref: "#/components/responses/Redirect"}
         "400": *invalid
         "401": *unauthorized
         "403": *forbidden

@@ -78,7 +78,17 @@ impl App {
         let Inner { state, router, bodies, .. } = &*self.0;
         let in_flight = state.metrics.request_in_flight();
         let body = std::mem::take(request.body_mut());
-        let normalized = routing::normalized(request.uri().path());
+        let mut normalized = routing::normalized(request.uri().path());
+        if normalized.is_some()
+            && let Some(uri) = routing::without_doubled_slash(
+                &state.options.route_prefix,
+                request.method(),
+                request.uri(),
+            )
+        {
+            normalized = routing::normalized(uri.path());
+            *request.uri_mut() = uri;
+        }
         let exchange = Arc::new(Exchange {
             peer,
             original_uri: normalized.map(|uri| std::mem::replace(request.uri_mut(), uri)),

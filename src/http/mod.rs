@@ -12,6 +12,7 @@
 mod access;
 mod app;
 mod budget;
+mod client_log;
 mod concurrency;
 mod connection;
 mod exchange;

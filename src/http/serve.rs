@@ -14,6 +14,7 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
+use super::client_log::{self, warn_about_client};
 use super::connection::{Activity, TimeoutIo};
 use super::listener::{Listener, Peer, Socket};
 use super::quotes::QuoteEscaper;
@@ -22,6 +23,8 @@ use crate::telemetry::RejectReason;
 
 /// The smallest read buffer that hyper accepts.
 const HEADER_BYTES_MIN: usize = 8 << 10;
+const NOT_HTTP: &str = "the URL has a space or another unescaped character, or the client speaks \
+                        another protocol, such as TLS, OTLP over gRPC, StatsD or Graphite";
 
 /// Serves all connections of one listener until `shutdown`, then finishes the accepted requests
 /// within the shutdown timeout. Returns when no connection is left.
@@ -67,6 +70,7 @@ pub(crate) async fn serve(
             "some requests were not finished before the shutdown timeout; stopping anyway (--limits.shutdown-timeout)"
         );
     }
+    client_log::report_suppressed();
 }
 
 struct Connection {
@@ -112,6 +116,9 @@ impl Connection {
         if let Err(error) = watcher.watch(connection).await {
             if error.is_parse_too_large() || shared.header_was_too_slow() {
                 metrics.observe_rejection(RejectReason::Header);
+            } else if error.is_parse() {
+                let err = format!("{error}\ncause: {NOT_HTTP}");
+                warn_about_client!(peer, "", "request is not valid HTTP/1", source = %peer, err);
             }
             tracing::debug!(source = %peer, err = %error, "connection ended");
         }

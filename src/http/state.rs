@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::access::Caller;
 use super::budget::{Lease, MemoryBudget};
+use super::client_log::warn_about_client;
 use super::exchange::Exchange;
 use super::options::Options;
 use super::parsers::ParserPool;
@@ -20,6 +21,8 @@ use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::GroupPath;
 use super::scrape_history::ScrapeHistory;
+use crate::group::shorten;
+use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::raft::{Applied, ReadResult, Replica};
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Metrics, audit};
@@ -89,7 +92,12 @@ impl RequestContext {
     pub(super) fn accept(&self, status: StatusCode, warnings: &[String]) -> Reply {
         let (method, logged_source) = (&self.head.method, self.exchange.peer);
         for warning in warnings {
-            tracing::warn!(%method, %logged_source, err = warning, "request accepted with a warning");
+            let (err, path) = (warning.as_str(), self.head.uri.path());
+            let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
+            warn_about_client!(
+                logged_source, path, "request accepted with a warning",
+                %method, %logged_source, err, path
+            );
         }
         reply::accepted(status, warnings)
     }

@@ -209,9 +209,19 @@ pub const PASSWORD_CHECKS_MAX: usize = 4;
 pub const PASSWORD_LANES: u64 = 1024;
 /// Cached correct passwords, and as many incorrect ones.
 pub const PASSWORDS_REMEMBERED_MAX: usize = 16 * KIB;
-/// The burst of failed client TLS handshakes that is logged; all are counted.
+/// The interval for which the quotas of warnings about clients apply.
+pub(crate) const CLIENT_WARNING_INTERVAL: Duration = Duration::from_secs(10);
+/// Warnings about clients that are logged per message and interval; the rest are counted.
+pub(crate) const CLIENT_WARNINGS_MAX: usize = 100;
+/// The share of those warnings that one address may cause.
+pub(crate) const CLIENT_WARNINGS_PER_ADDRESS: usize = 30;
+/// The share that one job at one address may cause.
+pub(crate) const CLIENT_WARNINGS_PER_JOB: usize = 10;
+/// The former burst of failed client TLS handshakes that was logged.
+#[deprecated(note = "unused: failed handshakes have the quotas of all warnings about clients")]
 pub const HANDSHAKE_WARNINGS_MAX: u32 = 20;
-/// After that burst, one failed client handshake is logged per this interval.
+/// The former interval between logged handshakes after that burst.
+#[deprecated(note = "unused: failed handshakes have the quotas of all warnings about clients")]
 pub const HANDSHAKE_WARNING_INTERVAL: Duration = Duration::from_secs(3);
 /// Groups or jobs per page of the web UI.
 pub const PAGE_ROWS_MAX: usize = 50;

@@ -85,7 +85,7 @@ def mistakes() -> None:
     for code, error in {
         'echo "$(quorumgate ctl nonsense)"': "status 2",
         "echo nonsense | curl --data-binary @- http://localhost:9091/metrics/job/a || true": "HTTP status 400",
-        "curl --fail -X PUT --path-as-is http://localhost:9091/metrics/job/a//b": "HTTP status 301",
+        "curl --fail http://localhost:9091/metrics/": "HTTP status 301",
     }.items():
         try:
             follow({"setup": RUN["docs/api.md"].setup, "mistake": code, "end": ""})

@@ -159,8 +159,8 @@ impl Drop for Running {
 #[test]
 fn a_replica_keeps_serving_when_its_log_is_not_read() {
     let dir = tempfile::tempdir().unwrap();
-    let running = quorumgate_command_in(dir.path(), &[]).stderr(Stdio::piped()).spawn().unwrap();
-    let mut running = Running(running);
+    let mut command = quorumgate_command_in(dir.path(), &["--log.level=debug"]);
+    let mut running = Running(command.stderr(Stdio::piped()).spawn().unwrap());
     let mut log = BufReader::new(running.0.stderr.take().unwrap()).lines().map(Result::unwrap);
     let line = log.find(|line| line.contains("msg=listening")).unwrap();
     let address = line.split(" address=").nth(1).unwrap().split(' ').next().unwrap();
@@ -168,7 +168,7 @@ fn a_replica_keeps_serving_when_its_log_is_not_read() {
     let send = |method: &str, path: &str, body: &str| {
         crate::harness::http::send(address, method, path, body.as_bytes())
     };
-    // Each push is rejected with a log line that quotes part of it.
+    // Each push is rejected with a log line that quotes part of it. Debug lines have no rate limit.
     let sample = format!("m{{x=\"{}\"}} 1\n", "x".repeat(20_000));
     let dropped = (0..400).find_map(|_| {
         for _ in 0..10 {

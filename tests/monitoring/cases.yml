@@ -278,7 +278,7 @@ QuorumgatePushesRedirected:
     at: 5m
     series:
       quorumgate_redirected_pushes_total{@a}: 0 1x20
-    says: A client of quorumgate sends a path with //, and may take the answer for success.
+    says: A client of quorumgate sends a path with //, or with an empty job, and gets 400.
     labels: {job: quorumgate}
   - when: that is long ago
     at: 20m

@@ -77,7 +77,7 @@ def writes(scene: Scene) -> None:
         assert data(web, "listGroups")["count"] == 3
         call(web, f"delete{kind}", 202, **PATH_VALUES)
         assert data(web, "listGroups")["count"] == 2
-    call(web, "replaceGroup", 301, "a 1\n", job="ci", label="path", value="/tmp")
+    call(web, "replaceGroup", 400, "a 1\n", job="ci", label="path", value="/tmp")
     call(web, "replaceJob", 400, "a b\n", job="ci")
     call(web, "replaceJob", 400, "runs_total 1\n", job="ci")
     call(web, "replaceJob", 412, "a 1\n", job="native", headers={"X-Quorumgate-Import": "if-absent"})

@@ -167,9 +167,9 @@ spec:
         severity: warning
     - alert: QuorumgatePushesRedirected
       annotations:
-        description: A client of {{ $labels.job }} sends a path with //, and may take the answer for success.
+        description: A client of {{ $labels.job }} sends a path with //, or with an empty job, and gets 400.
         runbook_url: docs/runbooks.md#quorumgatepushesredirected
-        summary: Pushes are redirected instead of stored.
+        summary: Pushes are rejected for their path.
       expr: sum by (namespace, job) (increase(quorumgate_redirected_pushes_total{job="monitoring/pushgateway"}[15m])) > 0
       labels:
         severity: warning

@@ -166,8 +166,8 @@ groups:
         expr: sum by (namespace, job) (increase(quorumgate_redirected_pushes_total{job="quorumgate"}[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: Pushes are redirected instead of stored.
-          description: 'A client of {{ $labels.job }} sends a path with //, and may take the answer for success.'
+          summary: Pushes are rejected for their path.
+          description: 'A client of {{ $labels.job }} sends a path with //, or with an empty job, and gets 400.'
           runbook_url: docs/runbooks.md#quorumgatepushesredirected
 
       - alert: QuorumgateLastPushFailed

@@ -4,6 +4,7 @@ use std::str::from_utf8;
 
 use memchr::memmem;
 
+use super::protocol;
 use crate::exposition::media::{PROTOBUF_MESSAGE, PROTOBUF_TYPE};
 use crate::exposition::wire::{Fields, Wire};
 use crate::exposition::{ParseRules, parse_text};
@@ -44,7 +45,9 @@ pub(super) fn diagnose_format(body: &[u8]) -> Option<String> {
         ));
     }
     let kind = document_kind(head(body).trim_ascii_start());
-    compression(body).or_else(|| Some(format!("the body is {}; {SEND_TEXT}", kind?)))
+    compression(body)
+        .or_else(|| protocol::diagnose_body(body, head(body)))
+        .or_else(|| Some(format!("the body is {}; {SEND_TEXT}", kind?)))
 }
 
 /// Diagnoses a syntax error in line `number` (from 1) of a normalized text.
@@ -62,6 +65,7 @@ pub(super) fn diagnose_line(text: &[u8], number: usize, rules: &ParseRules) -> O
             return Some(missing_newline(number));
         }
         confusable_character(line, number)
+            .or_else(|| protocol::diagnose_line(line))
             .or_else(|| utf8_name(line, rules))
             .or_else(|| common_mistake(line).filter(|_| !is_comment).map(str::to_owned))
             .or_else(|| is_unterminated.then(|| missing_newline(number)))
@@ -104,7 +108,9 @@ fn document_kind(head: &[u8]) -> Option<&'static str> {
             let after = key.split(|byte| *byte == b'"').nth(1)?;
             after.trim_ascii_start().starts_with(b":").then_some("JSON")
         }
-        _ if is_word && (has("%0A") || has("%20")) => Some("a URL-encoded form"),
+        _ if is_word && (has("%0A") || has("%20") || has("=") && !has("{") && !has("|")) => {
+            Some("a URL-encoded form")
+        }
         _ if is_word && (head.ends_with(b".prom") || head.ends_with(b".txt")) => {
             Some("the name of a file")
         }

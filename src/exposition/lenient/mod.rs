@@ -5,6 +5,7 @@
 
 mod cause;
 mod normalize;
+mod protocol;
 
 use std::borrow::Cow;
 

@@ -36,6 +36,11 @@ impl View {
         self.jobs.iter()
     }
 
+    /// The usage of this job.
+    pub(crate) fn job(&self, job: &str) -> Option<&JobUsage> {
+        self.jobs.get(job)
+    }
+
     /// Number of jobs.
     pub fn job_count(&self) -> u64 {
         self.jobs.len() as u64

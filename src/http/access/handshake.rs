@@ -8,6 +8,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::AccessGuard;
+use crate::http::client_log::warn_about_client;
 use crate::http::listener::Peer;
 use crate::http::response::denial::HANDSHAKE;
 use crate::limits::{BODY_LINGER, Limits};
@@ -57,9 +58,7 @@ impl AccessGuard {
             }
         };
         metrics.count_denials(HANDSHAKE, 1);
-        if self.warnings.try_take() {
-            tracing::warn!(source = %peer, err = why, "TLS handshake with a client failed");
-        }
+        warn_about_client!(peer, "", "TLS handshake with a client failed", source = %peer, err = why);
         // Drain first: closing with unread bytes resets the connection, and the error would be lost.
         socket.shutdown().await.ok()?;
         let mut rest = socket.take(limits.body_bytes as u64);

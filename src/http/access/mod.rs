@@ -28,7 +28,6 @@ pub(crate) use self::principal::{Caller, Principal};
 pub(crate) use self::rights::{RequiredAccess, Verb};
 use self::web_file::WebFile;
 use crate::http::response::denial;
-use crate::limits::{HANDSHAKE_WARNING_INTERVAL, HANDSHAKE_WARNINGS_MAX};
 use crate::reload::{ReloadDecision, Reloaded, Sources};
 use crate::telemetry::Metrics;
 
@@ -39,8 +38,6 @@ pub(crate) struct AccessGuard {
     passwords: PasswordVerifier,
     /// The `rate_limit` of the web configuration at startup.
     requests: Option<TokenBucket>,
-    /// Rate limit for log lines about failed handshakes, which any client can cause.
-    warnings: TokenBucket,
 }
 
 impl std::fmt::Debug for AccessGuard {
@@ -77,10 +74,9 @@ impl AccessGuard {
         for reason in denial::REASONS {
             metrics.count_denials(reason, 0);
         }
-        let warnings = Rate { interval: HANDSHAKE_WARNING_INTERVAL, burst: HANDSHAKE_WARNINGS_MAX };
-        let (requests, warnings) = (rate.map(TokenBucket::full), TokenBucket::full(warnings));
+        let requests = rate.map(TokenBucket::full);
         let passwords = PasswordVerifier::new();
-        Ok(Some(Arc::new(AccessGuard { web, auth, passwords, requests, warnings })))
+        Ok(Some(Arc::new(AccessGuard { web, auth, passwords, requests })))
     }
 
     /// Whether TLS is enabled. A reload cannot change this.

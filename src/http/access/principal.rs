@@ -49,6 +49,11 @@ impl Caller {
         self.has_grant(|grant| grant.covers(verb, job))
     }
 
+    /// Whether a response may reveal anything about the stored groups.
+    pub(crate) fn may_read(&self) -> bool {
+        self.may(Verb::Read, None)
+    }
+
     fn has_grant(&self, predicate: impl Fn(&Grant) -> bool) -> bool {
         self.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| predicate(grant)))
     }

@@ -1,10 +1,13 @@
 //! DELETE of one group.
 
+use std::pin::pin;
+
 use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
+use tokio::time::Instant;
 
-use crate::group::{Change, Outcome};
+use crate::group::{Change, GroupingKey, Outcome, View};
 use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
@@ -12,6 +15,10 @@ use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::http::state::{LogPosition, RequestContext, SharedState};
+use crate::raft::{Applied, Consistency, Replica, Unavailable};
+
+const NOTHING_DELETED: &str = "nothing was deleted: no group has exactly these labels, but the job \
+                               has other groups; list or delete them by selector at /api/v1/groups";
 
 /// Deletes a group, and responds once that is committed. The Pushgateway only queues the delete.
 pub(crate) async fn delete(
@@ -27,17 +34,56 @@ pub(crate) async fn delete(
     };
     spans::record_group(&key);
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &route);
-    let applied =
-        state.replica.propose(id, Change::Delete { key }, state.write_deadline(&ctx)).await?;
+    let deadline = state.write_deadline(&ctx);
+    let commit = state.replica.propose(id, Change::Delete { key: key.clone() }, deadline);
+    // A retry must return the first result, and the first attempt may have deleted the group.
+    let may_warn =
+        ctx.caller.may_read() && !ctx.head.headers.contains_key(request_id::IDEMPOTENCY_KEY);
+    let (applied, has_missed) = if may_warn {
+        commit_and_detect_miss(&state.replica, &key, deadline, commit).await?
+    } else {
+        (commit.await?, false)
+    };
     let position = LogPosition::from_write(&applied);
     let reply = match applied.outcome {
         Outcome::Applied => {
-            let warning = warnings::escaped_slashes(ctx.head.uri.path());
-            ctx.accept(StatusCode::ACCEPTED, warning.as_slice())
+            let mut warnings = Vec::from_iter(has_missed.then(|| NOTHING_DELETED.to_owned()));
+            warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
+            ctx.accept(StatusCode::ACCEPTED, &warnings)
         }
         Outcome::Rejected(text) | Outcome::OverLimit(text) => {
             ApiError::Internal(text).into_response()
         }
     };
     Ok(state.with_position(reply, position))
+}
+
+/// Commits a delete, and reports whether it missed: its job has groups, but none with this key.
+///
+/// The outcome of a delete does not show this, and the local state may lack the latest pushes. So a
+/// miss counts only if it is certain by the time of the commit, which never waits for it.
+async fn commit_and_detect_miss(
+    replica: &Replica,
+    key: &GroupingKey,
+    deadline: Instant,
+    commit: impl Future<Output = Result<Applied, Unavailable>>,
+) -> Result<(Applied, bool), Unavailable> {
+    let missed_at = |view: View| {
+        let has_others = view.job(key.job()).is_some_and(|job| job.groups > 0);
+        (has_others && view.group(key).is_none()).then(|| view.applied_index())
+    };
+    let Some(local_index) = missed_at(replica.view()) else { return Ok((commit.await?, false)) };
+    let mut commit = pin!(commit);
+    let (applied, confirmed_index) = tokio::select! {
+        biased;
+        read = replica.read(Consistency::Linearizable, deadline) => {
+            let confirmed_index = read.ok().and_then(|read| missed_at(read.view));
+            (commit.await?, confirmed_index)
+        }
+        applied = &mut commit => (applied?, None),
+    };
+    // A state that includes the delete proves nothing.
+    let has_missed =
+        local_index + 1 == applied.index || confirmed_index.is_some_and(|at| at < applied.index);
+    Ok((applied, has_missed))
 }

@@ -20,9 +20,9 @@ use crate::http::request::body::{Decoded, Encoded};
 use crate::http::request::cost::{label_bytes, parsed_bytes};
 use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::{NotUtf8, PathLabels};
-use crate::http::request::{request_id, schedule, warnings};
+use crate::http::request::{protocol, request_id, schedule, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::http::response::reply::Reply;
+use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
@@ -44,6 +44,7 @@ pub(crate) async fn push(
     let options = &state.options;
     let labels = PathLabels::parse(&route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
+    let escaped_name = labels.escaped_name(options.utf8_names);
     let mut schedule = schedule::from_headers(&ctx.head.headers)?;
     let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
     let import = ImportMode::from_headers(&ctx.head.headers, mode)?;
@@ -63,8 +64,9 @@ pub(crate) async fn push(
     };
     let deadline = state.write_deadline(&ctx);
     // The change stays in memory until it is committed, so the lease is held until then.
-    let (mut change, _lease, mut warnings) =
-        Box::pin(pushed.prepare(&state, encoded, deadline)).await?;
+    let (mut change, _lease, mut warnings) = Box::pin(pushed.prepare(&state, encoded, deadline))
+        .await
+        .map_err(|error| protocol::explain(error, &ctx.head))?;
     if let Some(key) = change.key() {
         schedule.ttl_by_rule = options.ttl.ttl_for(key.job());
     }
@@ -79,6 +81,7 @@ pub(crate) async fn push(
     let success = if options.consistency_check { StatusCode::OK } else { StatusCode::ACCEPTED };
     let mut reply = match applied.outcome {
         Outcome::Applied => {
+            warnings.extend(escaped_name);
             warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
             ctx.accept(success, &warnings)
         }
@@ -88,12 +91,19 @@ pub(crate) async fn push(
         }
         // The client gets a success status, as from the Pushgateway, but the layers log the error.
         Outcome::Rejected(reason) => {
-            (success, Extension(ApiError::Rejected(reason))).into_response()
+            let error = ApiError::Rejected(reason);
+            let reply = reply::accepted(success, &[not_stored(&error)]);
+            (Extension(error), reply).into_response()
         }
         Outcome::OverLimit(text) => ApiError::OverLimit(text).into_response(),
     };
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(state.with_position(reply, position))
+}
+
+/// The warning for a push that is rejected although its status is a success.
+fn not_stored(error: &ApiError) -> String {
+    format!("nothing was stored: {}", error.to_string().replace('\n', " "))
 }
 
 /// Everything needed to turn the body of a push into a change.

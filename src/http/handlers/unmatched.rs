@@ -1,43 +1,98 @@
 //! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
 
-use http::header::{ALLOW, LOCATION};
-use http::{Method, StatusCode};
+use axum::response::IntoResponse as _;
+use http::StatusCode;
+use http::header::{ALLOW, CONNECTION};
 
-use crate::http::request::warnings;
+use crate::http::request::{protocol, warnings};
+use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};
-use crate::http::routing::{Miss, Paths};
+use crate::http::routing::{self, GroupPath, Miss, Paths};
 use crate::http::state::{AppState, RequestContext};
 
 pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
-    let with_header = |mut reply: Reply, name, value: &str| {
-        if !value.is_empty() {
-            reply::set_text(reply.headers_mut(), name, value);
+    let with_allow = |mut reply: Reply, methods: &str| {
+        if !methods.is_empty() {
+            reply::set_text(reply.headers_mut(), ALLOW, methods);
         }
         reply
     };
+    let no_route = |status, text: &str| match no_route_cause(&state.options.route_prefix, ctx) {
+        Some(cause) => ApiError::NoRoute(status, format!("{text}\ncause: {cause}")).into_response(),
+        None => reply::text_line(status, text),
+    };
     match paths.miss(method, uri) {
-        // Most clients treat this redirect as success, so the response and the log explain it.
-        Some(Miss::Redirect(status @ StatusCode::MOVED_PERMANENTLY, location))
-            if changes_group(method, &location) =>
-        {
-            state.metrics.observe_redirected_change();
-            let (err, logged_source) = (warnings::redirected_change(uri.path()), ctx.exchange.peer);
-            tracing::warn!(%method, %logged_source, err, "redirected a push or delete");
-            with_header(reply::text_line(status, &err), LOCATION, &location)
+        // Some clients treat a redirect as success. Others follow it without the body, and an
+        // empty PUT clears its group.
+        Some(Miss::Redirect(_, location)) if routing::is_change(method) => {
+            misspelled_path(state, uri.path(), &location).into_response()
         }
         Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
-        Some(Miss::Options(allow)) => with_header(reply::empty(StatusCode::OK), ALLOW, &allow),
+        Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),
         Some(Miss::MethodNotAllowed(allow)) => {
-            let reply = reply::text_line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            with_header(reply, ALLOW, &allow)
+            with_allow(no_route(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"), &allow)
         }
-        Some(Miss::BadRequest) => reply::text_and_close(StatusCode::BAD_REQUEST, "400 Bad Request"),
-        Some(Miss::NotFound) | None => reply::not_found(),
+        Some(Miss::BadRequest) => {
+            let (status, text) = (StatusCode::BAD_REQUEST, "400 Bad Request");
+            if !routing::is_change(method) {
+                return reply::text_and_close(status, text);
+            }
+            let cause = "the path is malformed; send a percent sign as %25";
+            let error = ApiError::NoRoute(status, format!("{text}\ncause: {cause}"));
+            ([(CONNECTION, "close")], error).into_response()
+        }
+        Some(Miss::NotFound) | None => no_route(StatusCode::NOT_FOUND, "404 page not found"),
     }
 }
 
-/// Whether the request looks like a push or a delete of a group.
-fn changes_group(method: &Method, path: &str) -> bool {
-    [Method::PUT, Method::POST, Method::DELETE].contains(method) && path.contains("/metrics/job")
+/// The error for a change that the Pushgateway would redirect to `location`.
+fn misspelled_path(state: &AppState, raw_path: &str, location: &str) -> ApiError {
+    let prefix = &state.options.route_prefix;
+    let group = GroupPath::split(prefix, raw_path);
+    let is_for_group = group.is_some() || location.contains("/metrics/job");
+    if is_for_group {
+        state.metrics.observe_redirected_change();
+    }
+    let expected = group_path_hint(prefix, raw_path);
+    match group {
+        Some(group) if group.job.is_empty() => ApiError::GroupingKey(format!(
+            "job name is required\ncause: the job is empty, as from an unset variable, or starts \
+             with a slash and needs job@base64/...; {expected}"
+        )),
+        Some(_) => ApiError::GroupingKey(warnings::unclean_grouping_key(raw_path)),
+        None => {
+            let expected = if is_for_group { expected.as_str() } else { "correct the URL" };
+            let text = format!(
+                "the path is not canonical\ncause: it has //, /./ or /../, the wrong letter case, \
+                 or a wrong trailing slash; {expected}"
+            );
+            ApiError::NoRoute(StatusCode::BAD_REQUEST, text)
+        }
+    }
+}
+
+/// Why no route matches a request that may be meant as a push or a delete.
+fn no_route_cause(prefix: &str, ctx: &RequestContext) -> Option<String> {
+    let path = ctx.head.uri.path();
+    let is_administrative = path.contains("/-/") || path.contains("/api/v1/admin/");
+    if !routing::is_change(&ctx.head.method) || is_administrative {
+        return None;
+    }
+    let expected = group_path_hint(prefix, path);
+    Some(match protocol::unsupported(&ctx.head) {
+        Some(protocol) => format!("{protocol}; {expected}"),
+        None => expected,
+    })
+}
+
+/// Shows the path of a group. Some operators keep the prefix secret, so it is only ever repeated.
+fn group_path_hint(prefix: &str, raw_path: &str) -> String {
+    let path = routing::url::decode_path(raw_path).unwrap_or_default();
+    let (prefix, note) = if path.starts_with(prefix.as_bytes()) {
+        (prefix, "")
+    } else {
+        ("PREFIX", ", where PREFIX is the --web.route-prefix")
+    };
+    format!("the path of a group is {prefix}/metrics/job/JOB[/LABEL/VALUE...]{note}")
 }

@@ -11,8 +11,10 @@ use super::from_fn::Next;
 use super::head::head_bytes;
 use crate::api::error::ErrorHeader;
 use crate::group::shorten;
+use crate::http::client_log::warn_about_client;
 use crate::http::exchange::Exchange;
 use crate::http::listener::Peer;
+use crate::http::response::denial::Denial;
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
 use crate::http::spans;
@@ -81,18 +83,22 @@ pub(super) fn report(
     match error {
         ApiError::Internal(_) => tracing::error!(%method, %logged_source, err, "request failed"),
         ApiError::Rejected(_) => {
-            tracing::warn!(%method, %logged_source, err, path, "push rejected");
+            warn_about_client!(logged_source, path, "push rejected", %method, %logged_source, err, path);
         }
         // These set no failure time on a group, so only the log shows which job failed.
-        ApiError::GroupingKey(_)
-        | ApiError::Encoding(_)
-        | ApiError::Parse(_)
-        | ApiError::BodyTooLarge(_)
-        | ApiError::TooManySeries(_)
-        | ApiError::Labels(_)
-        | ApiError::OverLimit(_) => {
-            tracing::warn!(%method, %logged_source, err, path, "request rejected");
+        _ if !method.is_safe() && is_client_mistake(error) => {
+            warn_about_client!(logged_source, path, "request rejected", %method, %logged_source, err, path);
         }
         _ => tracing::debug!(%method, %logged_source, err, path, "request rejected"),
+    }
+}
+
+/// Whether the operator must look for the cause at the client, rather than in the replica's health.
+fn is_client_mistake(error: &ApiError) -> bool {
+    match error {
+        // Both are routine: some clients send credentials only after a 401.
+        ApiError::Denied(Denial::Unauthorized(_)) | ApiError::GroupExists => false,
+        ApiError::OverLimit(_) => true,
+        _ => error.status().is_client_error(),
     }
 }

@@ -9,6 +9,7 @@ mod gobase64;
 pub(super) mod import;
 pub(super) mod parameters;
 pub(super) mod path;
+pub(super) mod protocol;
 pub(super) mod request_id;
 pub(super) mod schedule;
 pub(super) mod selection;

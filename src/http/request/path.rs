@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::gobase64::{self, Corrupt};
 use crate::exposition::goquote::quote;
 use crate::exposition::name;
-use crate::group::GroupingKey;
+use crate::group::{GroupingKey, shorten};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::GroupPath;
 use crate::limits::Limits;
@@ -14,6 +14,9 @@ const BASE64_SUFFIX: &[u8] = b"@base64";
 /// Prometheus reserves label names with this prefix.
 const RESERVED_PREFIX: &str = "__";
 const JOB: &str = "job";
+const UTF8_FLAG: &str = "--push.enable-utf8-names";
+/// Longer names are truncated in a warning.
+const NAME_BYTES_SHOWN: usize = 64;
 
 /// The grouping labels of a path. Values are raw bytes: like the Pushgateway, a push checks them for
 /// UTF-8 only after its body is parsed.
@@ -74,6 +77,16 @@ impl PathLabels {
             }
         }
         Ok(())
+    }
+
+    /// The warning for a label name that a client has escaped, if it is stored in that form.
+    pub(crate) fn escaped_name(&self, utf8_names: bool) -> Option<String> {
+        let is_escaped = |label: &&String| name::unescape_label_name(label) != label.as_str();
+        let label =
+            shorten(self.0.keys().filter(|_| !utf8_names).find(is_escaped)?, NAME_BYTES_SHOWN);
+        Some(format!(
+            "the label name {label} in the path is stored as it is; {UTF8_FLAG} would unescape it"
+        ))
     }
 
     /// Converts to a grouping key. Fails if a value is not UTF-8.
@@ -151,7 +164,14 @@ fn decoded_label(raw_name: &[u8], value: &[u8], utf8_names: bool) -> ApiResult<(
     let escaped_name = stripped.unwrap_or(raw_name);
     let Some(name) = label_name(escaped_name, utf8_names) else {
         let quoted = quote(escaped_name);
-        return Err(ApiError::GroupingKey(format!("improper label name {quoted}")));
+        let cause = label_name(escaped_name, true).map(|_| {
+            format!(
+                "\ncause: a label name has only a-z, A-Z, 0-9 and _, and starts with no digit; \
+                 {UTF8_FLAG} allows others"
+            )
+        });
+        let cause = cause.unwrap_or_default();
+        return Err(ApiError::GroupingKey(format!("improper label name {quoted}{cause}")));
     };
     if stripped.is_none() {
         return Ok((name, value.to_vec()));

@@ -7,12 +7,12 @@ use crate::http::routing::url;
 use crate::pb::client::{MetricFamily, MetricType};
 use crate::telemetry;
 
-/// The warning for a push or delete that is redirected because of an empty or dot path segment.
-pub(crate) fn redirected_change(raw_path: &str) -> String {
+/// The error for a push or delete whose grouping key has an empty or dot path segment.
+pub(crate) fn unclean_grouping_key(raw_path: &str) -> String {
     let needs_base64 = |value: &[u8]| matches!(value, b"" | b"." | b"..") || value.contains(&b'/');
     format!(
-        "nothing was changed: a path with //, /./ or /../ is redirected, and most clients do not \
-                 follow; send a value that is empty or has slashes in base64: {}",
+        "the grouping key has //, /./ or /../\ncause: a value that is empty, is . or .., or has \
+         slashes must be sent in base64: {}",
         base64_hint(raw_path, needs_base64)
     )
 }
@@ -100,7 +100,7 @@ mod tests {
             ("//", "LABEL@base64/..."),
             (format!("/metrics/job/a/{}//x", "x".repeat(65)).as_str(), "LABEL@base64/..."),
         ] {
-            let warning = redirected_change(path);
+            let warning = unclean_grouping_key(path);
             assert!(warning.ends_with(&format!(": {label}")), "{path}: {warning}");
         }
         for (path, label) in [

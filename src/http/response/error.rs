@@ -17,6 +17,9 @@ pub(crate) type ApiResult<T> = Result<T, ApiError>;
 pub(crate) enum ApiError {
     #[error("{0}")]
     Denied(Denial),
+    /// No route matches a change. Holds the status: 400, 404 or 405.
+    #[error("{1}")]
+    NoRoute(StatusCode, String),
     /// The path does not name a group.
     #[error("{0}")]
     GroupingKey(String),
@@ -98,6 +101,10 @@ impl ApiError {
         let full = |code, reason| (Status::INSUFFICIENT_STORAGE, code, Some(reason));
         let busy = retry(Code::OVERLOADED, Reason::Overload);
         match self {
+            Self::NoRoute(status, _) => {
+                let header = ErrorHeader::for_status(*status);
+                (*status, header.map_or(Code::BAD_REQUEST, |header| header.code), None)
+            }
             Self::GroupingKey(_) => invalid(Code::INVALID_GROUPING_KEY),
             Self::Query(_) => invalid(Code::INVALID_PARAMETER),
             Self::Encoding(_) => invalid(Code::INVALID_ENCODING),

@@ -18,7 +18,9 @@ use futures_util::future::BoxFuture;
 use http::Method;
 use tower::Service;
 
-pub(super) use self::paths::{GroupPath, Miss, Paths, normalized};
+pub(super) use self::paths::{
+    GroupPath, Miss, Paths, is_change, normalized, without_doubled_slash,
+};
 pub(super) use self::pattern::Pattern;
 pub(super) use self::spec::{Permission, RouteSpec, Slot};
 

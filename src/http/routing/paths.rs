@@ -22,12 +22,34 @@ pub(in crate::http) fn normalized(raw_path: &str) -> Option<Uri> {
     Some(Uri::try_from(encoded).unwrap_or_else(|_| Uri::from_static("*")))
 }
 
+/// Whether this is one of the methods with which routes change something.
+pub(in crate::http) fn is_change(method: &Method) -> bool {
+    matches!(*method, Method::PUT | Method::POST | Method::DELETE)
+}
+
+/// For a change sent to `PREFIX//metrics/...`, as from a base URL that ends with a slash, the URI
+/// with one slash there. No other unclean path is served, because a proxy may read it differently.
+pub(in crate::http) fn without_doubled_slash(
+    route_prefix: &str,
+    method: &Method,
+    uri: &Uri,
+) -> Option<Uri> {
+    let (head, rest) = uri.path_and_query()?.as_str().split_once("//")?;
+    let is_after_prefix = url::decode_path(head).is_ok_and(|head| head == route_prefix.as_bytes());
+    if !(is_change(method) && is_after_prefix && rest.starts_with("metrics/")) {
+        return None;
+    }
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(format!("{head}/{rest}").try_into().ok()?);
+    Uri::from_parts(parts).ok()
+}
+
 /// How to respond to a request that matches no route.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::http) enum Miss {
     /// An OPTIONS request, with the value of the `Allow` header.
     Options(String),
-    /// A status (301, or 307 where the method must stay) and the `Location` header.
+    /// The Pushgateway's redirect: a status (301, or 307 where the method must stay) and `Location`.
     Redirect(StatusCode, String),
     /// The path has other methods, which the `Allow` header lists.
     MethodNotAllowed(String),

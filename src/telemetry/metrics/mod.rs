@@ -213,7 +213,7 @@ impl Metrics {
         *self.inner.denied.lock().entry(reason).or_default() += count;
     }
 
-    /// Counts a push or delete that was not applied, but redirected (301) to a corrected path.
+    /// Counts a push or delete that was rejected for a path that the Pushgateway redirects.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
     }

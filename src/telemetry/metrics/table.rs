@@ -150,7 +150,7 @@ static TABLE: &[Family] = &[
     counter("quorumgate_redirected_pushes_total", |s| {
         int(s.inner.redirected_changes.load(Relaxed))
     })
-    .help("Pushes and deletes redirected for their path; most clients do not follow."),
+    .help("Pushes and deletes rejected for a path that the Pushgateway redirects."),
     counter("quorumgate_refused_requests_total", rejections)
         .help("Requests and connections rejected by a limit or unavailability, by reason."),
     gauge("quorumgate_replicas_disagree", |s| {

@@ -54,8 +54,9 @@ fn stalled_handshakes_block_neither_other_clients_nor_shutdown() {
     gate.signal("TERM");
     assert!(gate.wait().success());
     assert!(
-        (20..100).contains(&gate.stderr().matches("TLS handshake with a client failed").count())
+        (10..200).contains(&gate.stderr().matches("TLS handshake with a client failed").count())
     );
+    assert!(gate.stderr().contains("suppressed warnings about clients"));
 }
 
 #[test]

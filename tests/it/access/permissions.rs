@@ -3,8 +3,9 @@
 use super::startup::assert_start_fails;
 use super::{RELOADED, client_cert_args, expect_log_after};
 use crate::certs::Authority;
+use crate::harness::eventually;
 use crate::harness::http::{self, Response};
-use crate::harness::process::Server;
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, users};
 use crate::support::root;
 
@@ -102,8 +103,8 @@ fn no_path_encoding_bypasses_job_rules() {
         ("/job@base64/ci-1", 403),
         ("/job@base64/Y2kt!", 403),
         ("/job@base64/=/job/ci-1", 403),
-        ("/job/ci-1/../prod", 301),
-        ("/job/ci-1%2F..%2Fprod", 301),
+        ("/job/ci-1/../prod", 400),
+        ("/job/ci-1%2F..%2Fprod", 400),
     ];
     for (path, status) in spellings {
         let response = send_as(&gate, "push", "PUT", &at(path), "m{job=\"prod\"} 1\n");
@@ -254,4 +255,21 @@ fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
     let manual = std::fs::read_to_string(root().join("docs/security/clients.md")).unwrap();
     site.write("auth.yml", manual.split("# auth.yml").nth(1).unwrap().split("```").next().unwrap());
     assert_eq!(Server::start(&[&site.flag("auth")]).send("GET", "/metrics", "").status, 401);
+}
+
+#[test]
+fn neither_a_doubled_slash_nor_a_missed_delete_bypasses_the_rules() {
+    let (_site, gate) = start("", "- {principals: [read], verbs: [delete], jobs: [ci-*]}\n", &[]);
+    for (path, status) in [("//metrics/job/ci-1/instance/a", 200), ("//metrics/job/prod", 403)] {
+        assert_eq!(send_as(&gate, "push", "PUT", path, "m 1\n").status, status, "{path}");
+    }
+    let delete = |principal: &str| {
+        let token = format!("Bearer {principal}-token");
+        gate.send_with("DELETE", "/metrics/job/ci-1", &[("Authorization", &token)])
+    };
+    eventually(WAIT_TIMEOUT, "the warning", || {
+        delete("read").text().contains("other groups").then_some(())
+    });
+    let without_read = delete("delete");
+    assert_eq!((without_read.status, &*without_read.text()), (202, ""));
 }

@@ -153,8 +153,8 @@ fn a_no_break_space_that_turns_metadata_into_a_comment_causes_a_warning() {
 #[test]
 fn ambiguous_paths_are_logged() {
     let server = Server::start(&[]);
-    assert_eq!(server.send("PUT", "/metrics/job/j/dir//var", "a 1\n").status, 301);
-    server.wait_for_log("redirected a push or delete");
+    assert_eq!(server.send("PUT", "/metrics/job/j/dir//var", "a 1\n").status, 400);
+    server.wait_for_log("dir@base64");
     assert_eq!(server.metric("quorumgate_redirected_pushes_total"), Some(1.0));
     assert_eq!(server.send("PUT", "/metrics/job/j/dir/a%2Fb%2Fc", "a 1\n").status, 200);
     server.wait_for_log("escaped slash");

@@ -2,6 +2,7 @@
 
 mod bodies;
 mod misbehaving_clients;
+mod nothing_stored;
 mod protocol;
 
 use std::io::{ErrorKind, Read as _, Write as _};
