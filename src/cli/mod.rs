@@ -25,7 +25,7 @@ pub(crate) use value::parse_timeout;
 
 use crate::config::{
     ClusterConfig, Config, PushConfig, StorageConfig, WebConfig, check_path, route_prefix,
-    split_host_port, url_path,
+    split_host_port, url_path, without_userinfo,
 };
 use crate::telemetry::BuildInfo;
 
@@ -131,7 +131,8 @@ fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Conf
             config_file: optional_path(&settings.web_config_file),
             auth_file: optional_path(&settings.auth_config_file),
             telemetry_path,
-            external_url: Some(settings.external_url).filter(|url| !url.is_empty()),
+            external_url: Some(without_userinfo(&settings.external_url))
+                .filter(|url| !url.is_empty()),
             route_prefix: prefix,
             enable_lifecycle: settings.enable_lifecycle,
             enable_admin_api: settings.enable_admin_api,

@@ -152,7 +152,8 @@ impl Slot<'_> {
     pub(super) fn show(&self) -> String {
         match self {
             Slot::Bool(target) => target.to_string(),
-            Slot::Text(target) | Slot::Url(target) => (**target).clone(),
+            Slot::Text(target) => (**target).clone(),
+            Slot::Url(target) => crate::config::mask_password(target),
             Slot::Texts(target) => target.join(","),
             Slot::GoDuration(target) => format_duration(**target),
             Slot::Ttl(target) if target.is_zero() => "never".to_owned(),

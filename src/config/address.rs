@@ -48,8 +48,51 @@ pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`.
+/// Replaces the password in a valid URL.
+pub(crate) fn mask_password(url: &str) -> String {
+    let (scheme, rest) = split_scheme(url);
+    let (authority, rest) = split_authority(rest);
+    format!("{scheme}{}{rest}", mask_userinfo(authority))
+}
+
+/// Removes the user name and the password from a valid URL.
+pub(crate) fn without_userinfo(url: &str) -> String {
+    let (scheme, rest) = split_scheme(url);
+    let (authority, rest) = split_authority(rest);
+    format!("{scheme}{}{rest}", authority.rsplit('@').next().unwrap_or_default())
+}
+
+/// Splits a URL after the `//` that precedes its host. Without one, the first part is empty.
+fn split_scheme(url: &str) -> (&str, &str) {
+    let slashes = url.find("//").filter(|at| url.find('/') == Some(*at));
+    url.split_at(slashes.map_or(0, |at| at + 2))
+}
+
+fn split_authority(rest: &str) -> (&str, &str) {
+    rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()))
+}
+
+/// Replaces the text between the first colon and the last `@`.
+fn mask_userinfo(text: &str) -> String {
+    let masked = text
+        .rsplit_once('@')
+        .and_then(|(userinfo, host)| Some(format!("{}:xxxxx@{host}", userinfo.split_once(':')?.0)));
+    masked.unwrap_or_else(|| text.to_owned())
+}
+
+/// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`, which never
+/// quotes a password.
 pub(crate) fn url_path(url: &str) -> Result<String, String> {
+    parse_path(url).map_err(|_| {
+        // In an invalid URL, a password may extend past a `/`, `?` or `#`.
+        let (scheme, rest) = split_scheme(url);
+        let masked = format!("{scheme}{}", mask_userinfo(rest));
+        let in_password = || format!("parse {masked:?}: the password must be percent-encoded");
+        parse_path(&masked).err().unwrap_or_else(in_password)
+    })
+}
+
+fn parse_path(url: &str) -> Result<String, String> {
     let invalid = |why: &str| format!("parse {url:?}: {why}");
     if url.contains(|c: char| c.is_ascii_control()) {
         return Err(invalid("net/url: invalid control character in URL"));
@@ -172,10 +215,25 @@ mod tests {
             ("http://a/%f", "parse \"http://a/%f\": invalid URL escape \"%f\""),
             ("http://[::1", "parse \"http://[::1\": missing ']' in host"),
             ("http://h:x/", "parse \"http://h:x/\": invalid port \":x\" after host"),
+            ("http://u:p@h:x/", "parse \"http://u:xxxxx@h:x/\": invalid port \":x\" after host"),
+            ("//u:p/q@h", "parse \"//u:xxxxx@h\": the password must be percent-encoded"),
             ("1:2", "parse \"1:2\": first path segment in URL cannot contain colon"),
         ];
         for (url, expect) in table {
             assert_eq!(url_path(url), Err(expect.to_owned()), "{url}");
+        }
+    }
+
+    #[test]
+    fn hides_the_password_of_a_url() {
+        for (url, masked, without) in [
+            ("https://u:p:@q@[::1]:1/a@b", "https://u:xxxxx@[::1]:1/a@b", "https://[::1]:1/a@b"),
+            ("u:p@h/a//b", "u:xxxxx@h/a//b", "h/a//b"),
+            ("http://u@h:1", "http://u@h:1", "http://h:1"),
+            ("http://h:1/a@b", "http://h:1/a@b", "http://h:1/a@b"),
+            ("", "", ""),
+        ] {
+            assert_eq!([mask_password(url), without_userinfo(url)], [masked, without]);
         }
     }
 

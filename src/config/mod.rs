@@ -11,7 +11,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use self::address::split_host_port;
-pub(crate) use self::address::{check_path, route_prefix, url_path};
+pub(crate) use self::address::{
+    check_path, mask_password, route_prefix, url_path, without_userinfo,
+};
 use crate::limits::Limits;
 use crate::telemetry::{AuditConfig, LogConfig};
 
@@ -57,7 +59,7 @@ pub struct WebConfig {
     pub auth_file: Option<PathBuf>,
     /// The scrape path, without the route prefix. It has a leading `/` and no trailing one.
     pub telemetry_path: String,
-    /// The URL under which clients reach this process, if it was given.
+    /// The URL under which clients reach this process, if it was given, without user and password.
     pub external_url: Option<String>,
     /// The prefix of every route: empty, or with a leading `/` and no trailing one.
     pub route_prefix: String,
