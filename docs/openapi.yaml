@@ -668,7 +668,12 @@ components:
         X-Quorumgate-Error: {$ref: "#/components/headers/Error"}
         WWW-Authenticate: {required: true, schema: {type: string}}
       content: *text
-    Forbidden: {description: The client may not do this., headers: *error-headers, content: *text}
+    Forbidden:
+      description: The client may not do this.
+      headers:
+        X-Quorumgate-Error: {$ref: "#/components/headers/Error"}
+        WWW-Authenticate: {description: Sent if a bearer token lacks the permission., schema: {type: string}}
+      content: *text
     NotProvided: {description: The route exists only for compatibility., headers: *error-headers, content: *text}
     TooSlow: {description: The body was sent too slowly., headers: *error-headers, content: *text}
     Conflict: {description: The cluster's state does not allow this., headers: *error-headers, content: *text}

@@ -6,8 +6,16 @@
 pub(crate) struct JobPattern(String);
 
 impl JobPattern {
-    pub(crate) fn new(pattern: &str) -> JobPattern {
-        JobPattern(pattern.to_owned())
+    /// Whether every job matches.
+    pub(crate) fn matches_all(&self) -> bool {
+        !self.0.is_empty() && self.0.bytes().all(|byte| byte == b'*')
+    }
+
+    /// Whether the author probably meant a regular expression. In a dotted name such as
+    /// `com.example.*`, the last dot is probably meant literally.
+    pub(crate) fn looks_like_regex(&self) -> bool {
+        let after_first_dot = self.0.split_once('.').map_or("", |(_, rest)| rest);
+        after_first_dot.starts_with(['*', '+']) || self.0.contains(['^', '$', '|', '[', '\\', '?'])
     }
 
     /// Whether `job` matches. Runs in linear time for any pattern.
@@ -20,6 +28,12 @@ impl JobPattern {
             .and_then(|rest| rest.strip_suffix(last))
             .and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)))
             .is_some()
+    }
+}
+
+impl std::fmt::Display for JobPattern {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
     }
 }
 
@@ -37,9 +51,22 @@ mod tests {
             ("*a**b*", &["ab", "xaxbx"], &["ba"]),
         ];
         for (pattern, matching, others) in cases {
-            let pattern = JobPattern::new(pattern);
+            let pattern = JobPattern((*pattern).to_owned());
             assert!(matching.iter().all(|job| pattern.matches(job)), "{pattern:?}");
             assert!(!others.iter().any(|job| pattern.matches(job)), "{pattern:?}");
+            assert_eq!(pattern.matches_all(), others.is_empty(), "{pattern:?}");
+        }
+    }
+
+    #[test]
+    fn recognizes_regular_expressions() {
+        let is_regex = |pattern: &str| JobPattern(pattern.to_owned()).looks_like_regex();
+        for pattern in [".*", "ci-.*", "ci-.+", "^ci", "ci$", "(a|b)", "ci-[0-9]", r"ci-\d", "ci-?"]
+        {
+            assert!(is_regex(pattern), "{pattern}");
+        }
+        for pattern in ["*", "ci-*", "a.b", "*.example", "com.example.*", "c++", "backup (daily)"] {
+            assert!(!is_regex(pattern), "{pattern}");
         }
     }
 }

@@ -2,6 +2,7 @@
 
 import os
 import sys
+import urllib.request
 from functools import partial
 
 from prometheus_client import (
@@ -51,6 +52,14 @@ def compressed(gateway):
 def with_password(gateway):
     handler = partial(basic_auth_handler, username="a", password=os.environ["PASSWORD"])
     push_to_gateway(gateway, job="batch", registry=registry(4), handler=handler)
+
+
+def after_challenge(gateway):
+    """urllib sends the whole body before it reads the 401, and then repeats it with the password."""
+    handler = urllib.request.HTTPBasicAuthHandler()
+    handler.add_password("quorumgate", gateway, "push-user", os.environ["PASSWORD"])
+    body = b"# a comment\n" * 300_000 + b"after_challenge 1\n"
+    urllib.request.build_opener(handler).open(f"http://{gateway}/metrics/job/ci-a", body).close()
 
 
 def grouping(gateway):

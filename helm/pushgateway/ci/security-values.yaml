@@ -7,7 +7,9 @@ webTLS: {enabled: true, dnsNames: [gate.example], clientAuth: required}
 peerTLS: {enabled: true, mode: require}
 auth:
   principals: [{name: batch, users: [batch]}]
-  rules: [{principals: [batch], verbs: [push, read], jobs: [load, brief]}]
+  rules:
+    - {principals: [batch], verbs: [push], jobs: [load, brief]}
+    - {principals: [batch], verbs: [read]}
 audit: {enabled: true, required: true}
 ttl:
   default: 7d

@@ -10,7 +10,8 @@
 {{- if and $security.login (not (.Values.tools).existingSecret) }}
 {{- $deletes := (.Values.cleanup).enabled | default false | ternary "*" "quorumgate_check" }}
 {{- $_ := set $own "tools" (dict "rules" (list
-  (dict "verbs" (list "read" "push") "jobs" (list "quorumgate_check"))
+  (dict "verbs" (list "read"))
+  (dict "verbs" (list "push") "jobs" (list "quorumgate_check"))
   (dict "verbs" (list "delete") "jobs" (list $deletes))
 )) }}
 {{- end }}

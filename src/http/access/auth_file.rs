@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use serde::Deserialize;
 
-use super::principal::{ANONYMOUS, Caller, Principal};
+use super::principal::{ANONYMOUS, Caller, Principal, Rejection};
 use super::rights::{Grant, Verb};
 use crate::http::job_pattern::JobPattern;
 use crate::reload::{ReloadDecision, Sources};
@@ -64,6 +64,9 @@ pub(super) struct AuthFile {
     pub(super) callers: BTreeMap<Credential, Caller>,
     /// The grants of `anonymous`, which every caller has too.
     pub(super) public: Arc<[Arc<Grant>]>,
+    /// One grant for each rule, in the file's order.
+    pub(super) grants: Vec<Arc<Grant>>,
+    pub(super) has_tokens: bool,
     /// Total number of principals, verbs and jobs in the rules; used to detect truncation.
     rule_item_count: usize,
 }
@@ -90,6 +93,7 @@ impl AuthFile {
                 ));
             }
         }
+        let mut grants = Vec::new();
         let mut rule_item_count = 0;
         for (number, rule) in (1..).zip(rules) {
             rule.check().map_err(|why| format!("rule {number}: {why}"))?;
@@ -99,22 +103,30 @@ impl AuthFile {
                 let unknown = || format!("rule {number}: there is no principal {name:?}");
                 granted.get_mut(name.as_str()).ok_or_else(unknown)?.push(Arc::clone(&grant));
             }
+            grants.push(grant);
         }
         let public = granted.remove(ANONYMOUS).unwrap_or_default();
         let mut callers = BTreeMap::new();
         for entry in &principals {
             let name = entry.name.as_str();
-            let grants = granted.get(name).into_iter().flatten().chain(&public).cloned().collect();
-            let caller = Caller { principal: Principal::Named(name.into()), grants: Some(grants) };
+            let own = granted.get(name).into_iter().flatten();
+            let grants = Some(own.chain(&public).cloned().collect());
             let invalid = |why| format!("principal {name:?}: {why}");
             for credential in entry.credentials().map_err(invalid)? {
-                if let Some(other) = callers.insert(credential, caller.clone()) {
+                let rejection = match credential {
+                    Credential::Token(_) => Rejection::InsufficientScope,
+                    Credential::User(_) | Credential::Certificate(_) => Rejection::Forbidden,
+                };
+                let principal = Principal::Named(name.into());
+                let caller = Caller { principal, grants: grants.clone(), rejection };
+                if let Some(other) = callers.insert(credential, caller) {
                     let other = other.principal;
                     return Err(format!("{other} and {name} share a user, token or certificate"));
                 }
             }
         }
-        Ok(AuthFile { callers, public: public.into(), rule_item_count })
+        let has_tokens = principals.iter().any(|entry| !entry.tokens_sha256.is_empty());
+        Ok(AuthFile { callers, public: public.into(), grants, has_tokens, rule_item_count })
     }
 
     /// Decides whether to reload: a file with fewer entries may be only partly written.

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION};
+use http::header::ACCESS_CONTROL_ALLOW_ORIGIN;
 use http::request::Parts;
 use http::{Extensions, StatusCode};
 
 use super::auth_file::{AuthFile, Credential};
+use super::authorization::{Authorization, Schemes};
 use super::passwords::Login;
+use super::principal::Rejection;
 use super::rights::{RequiredAccess, Verb};
 use super::web_file::WebFile;
 use super::{AccessGuard, Caller, Principal, TlsInfo, cross_site};
@@ -63,24 +63,23 @@ impl AccessGuard {
         peer: Peer,
         timeout: Duration,
     ) -> Result<Caller, Denial> {
-        let uses_credentials = config.auth.is_some() || !config.web.users.is_empty();
-        let Some(header) = head.headers.get(AUTHORIZATION).filter(|_| uses_credentials) else {
-            return Ok(config.caller_by_certificate(head));
+        let schemes = config.schemes();
+        let unauthorized = || Denial::Unauthorized(schemes.challenges());
+        let (name, password) = match schemes.parse(&head.headers) {
+            None => return Ok(config.caller_by_certificate(head)),
+            Some(Authorization::Bearer(token)) => {
+                let invalid = Denial::Unauthorized(schemes.invalid_token_challenges());
+                return config.find_caller(&Credential::from_token(token)).ok_or(invalid);
+            }
+            Some(Authorization::Basic(login)) => login.ok_or_else(unauthorized)?,
         };
-        let unauthorized = || config.unauthorized();
-        let (scheme, rest) = split(header.as_bytes(), b' ').ok_or_else(unauthorized)?;
-        if scheme.eq_ignore_ascii_case("bearer") {
-            return config.find_caller(&Credential::from_token(rest)).ok_or_else(unauthorized);
-        }
-        let decoded = STANDARD.decode(rest).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
-        let (name, password) =
-            decoded.as_ref().and_then(|both| split(both, b':')).ok_or_else(unauthorized)?;
-        let login = Login { name, password, from: peer.address().map(|from| from.ip()) };
+        let from = peer.address().map(|from| from.ip());
+        let login = Login { name: &name, password: &password, from };
         if !self.passwords.check(&config.web.users, login, timeout).await? {
             return Err(unauthorized());
         }
-        let named = config.find_caller(&Credential::User(name.to_owned()));
-        Ok(named.unwrap_or_else(|| config.unlisted_caller(Principal::User(name.to_owned()))))
+        let named = config.find_caller(&Credential::User(name.clone()));
+        Ok(named.unwrap_or_else(|| config.unlisted_caller(Principal::User(name))))
     }
 
     /// Adds the headers from `--web.config.file` that the response does not have yet.
@@ -99,13 +98,29 @@ impl AccessGuard {
 }
 
 impl AccessConfig<'_> {
+    fn schemes(self) -> Schemes {
+        let bearer = self.auth.is_some_and(|auth| auth.has_tokens);
+        Schemes { basic: !self.web.users.is_empty(), bearer }
+    }
+
     fn find_caller(self, credential: &Credential) -> Option<Caller> {
         self.auth?.callers.get(credential).cloned()
     }
 
     /// A caller that is not a principal of the auth file, and has only the public grants.
     fn unlisted_caller(self, principal: Principal) -> Caller {
-        Caller { principal, grants: self.auth.map(|auth| auth.public.clone()) }
+        let rejection = if principal == Principal::Anonymous || self.lacks_password(&principal) {
+            Rejection::Unauthorized(self.schemes().challenges())
+        } else {
+            Rejection::Forbidden
+        };
+        Caller { principal, grants: self.auth.map(|auth| auth.public.clone()), rejection }
+    }
+
+    /// Whether there are users, and `principal` is neither one of them nor in the auth file.
+    fn lacks_password(self, principal: &Principal) -> bool {
+        self.schemes().basic
+            && matches!(principal, Principal::Anonymous | Principal::Certificate(_))
     }
 
     fn caller_by_certificate(self, head: &Parts) -> Caller {
@@ -117,32 +132,18 @@ impl AccessConfig<'_> {
 
     /// Checks the caller's grants. `required` is `None` for a public route, or without an auth file.
     fn authorize(self, caller: &Caller, required: Option<RequiredAccess>) -> Result<(), Denial> {
-        let principal = &caller.principal;
-        let needs_password = !self.web.users.is_empty()
-            && matches!(principal, Principal::Anonymous | Principal::Certificate(_));
-        match required {
-            Some(required) if caller.may(required.verb, required.job.as_deref()) => Ok(()),
-            Some(required) if !needs_password && *principal != Principal::Anonymous => {
-                Err(Denial::Forbidden(format!("{principal} may not {required}")))
+        let is_allowed = match &required {
+            Some(required) => caller.may(required.verb, required.job.as_deref()),
+            None if self.lacks_password(&caller.principal) => {
+                self.auth.is_some() && caller.may(Verb::Read, None)
             }
-            None if !needs_password || (self.auth.is_some() && caller.may(Verb::Read, None)) => {
-                Ok(())
-            }
-            _ => Err(self.unauthorized()),
-        }
-    }
-
-    fn unauthorized(self) -> Denial {
-        Denial::Unauthorized(if self.web.users.is_empty() { "Bearer" } else { "Basic" })
+            None => true,
+        };
+        let required = required.unwrap_or(RequiredAccess { verb: Verb::Read, job: None });
+        caller.require(is_allowed, format_args!("may not {required}"))
     }
 }
 
 pub(crate) fn has_certificate(extensions: &Extensions) -> bool {
     extensions.get::<TlsInfo>().is_some_and(|tls| tls.has_certificate)
-}
-
-/// The text before the first separator, and the bytes after it.
-fn split(bytes: &[u8], separator: u8) -> Option<(&str, &[u8])> {
-    let mut parts = bytes.splitn(2, |byte| *byte == separator);
-    Some((std::str::from_utf8(parts.next()?).ok()?, parts.next()?))
 }

@@ -6,6 +6,7 @@
 //! This module must never store or log a password or token, or trust an unverified certificate name.
 
 mod auth_file;
+mod authorization;
 mod bucket;
 mod check;
 mod cross_site;
@@ -68,6 +69,9 @@ impl AccessGuard {
             let web = web.clone();
             auth.watch_with(metrics, move |file, _| {
                 warn_of_unusable_credentials(file, &current(web.as_ref()));
+                for (rule, grant) in (1..).zip(&file.grants) {
+                    grant.warn_if_misleading(rule);
+                }
             });
         }
         // Export each counter at 0, or `increase()` would miss its first increment.

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::authorization::INSUFFICIENT_SCOPE;
 use super::rights::{Grant, Verb};
 use crate::group::Selector;
-use crate::http::job_pattern::JobPattern;
-use crate::http::response::denial::Denial;
+use crate::http::response::denial::{Challenges, Denial};
 
 pub(super) const ANONYMOUS: &str = "anonymous";
 
@@ -35,12 +35,25 @@ impl fmt::Display for Principal {
     }
 }
 
+/// The response to a caller that lacks a permission.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) enum Rejection {
+    /// 401: the caller has not logged in.
+    Unauthorized(Challenges),
+    /// 403.
+    #[default]
+    Forbidden,
+    /// 403 for a bearer token, which has a challenge too.
+    InsufficientScope,
+}
+
 /// A principal with its grants.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Caller {
     pub(crate) principal: Principal,
     /// `None` without `--auth.config.file`: every authenticated client may then do everything.
     pub(super) grants: Option<Arc<[Arc<Grant>]>>,
+    pub(super) rejection: Rejection,
 }
 
 impl Caller {
@@ -54,25 +67,50 @@ impl Caller {
         self.may(Verb::Read, None)
     }
 
+    fn may_on_all_jobs(&self, verb: Verb) -> bool {
+        self.has_grant(|grant| grant.verbs.contains(&verb) && grant.covers_all_jobs())
+    }
+
     fn has_grant(&self, predicate: impl Fn(&Grant) -> bool) -> bool {
         self.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| predicate(grant)))
     }
 
+    /// Rejects the request unless `is_allowed`. In a 403, `why` follows the principal's name.
+    pub(super) fn require(&self, is_allowed: bool, why: impl fmt::Display) -> Result<(), Denial> {
+        let forbidden =
+            |challenges| Denial::Forbidden(format!("{} {why}", self.principal), challenges);
+        match self.rejection {
+            _ if is_allowed => Ok(()),
+            Rejection::Unauthorized(challenges) => Err(Denial::Unauthorized(challenges)),
+            Rejection::Forbidden => Err(forbidden(&[])),
+            Rejection::InsufficientScope => Err(forbidden(INSUFFICIENT_SCOPE)),
+        }
+    }
+
     /// Authorizes a delete by its selectors, since their matches are known only when it is applied.
     pub(crate) fn check_deletion(&self, selectors: &[Selector]) -> Result<(), Denial> {
-        let all_jobs = JobPattern::new("*");
         let may_delete = |job: &str| self.may(Verb::Delete, Some(job));
         let is_allowed = |selector: &Selector| selector.job().is_some_and(may_delete);
-        let may_delete_all =
-            |grant: &Grant| grant.verbs.contains(&Verb::Delete) && grant.jobs.contains(&all_jobs);
-        if self.has_grant(may_delete_all)
-            || (!selectors.is_empty() && selectors.iter().all(is_allowed))
-        {
-            return Ok(());
-        }
-        Err(Denial::Forbidden(format!(
-            "{} may delete only some jobs, and each selector must name one of them as job=\"NAME\"",
-            self.principal
-        )))
+        self.require(
+            self.may_on_all_jobs(Verb::Delete)
+                || (!selectors.is_empty() && selectors.iter().all(is_allowed)),
+            "may delete only some jobs, and each selector must name one of them as job=\"NAME\"",
+        )
+    }
+
+    /// Authorizes a wipe, which deletes the groups of all jobs.
+    pub(crate) fn check_wipe(&self) -> Result<(), Denial> {
+        self.require(
+            self.may_on_all_jobs(Verb::Admin),
+            "may not wipe all jobs, because its admin rule lists only some",
+        )
+    }
+
+    /// Authorizes an admin request that copies the groups of all jobs: a snapshot or a new member.
+    pub(crate) fn check_export(&self) -> Result<(), Denial> {
+        self.require(
+            self.may_on_all_jobs(Verb::Admin) || self.may_read(),
+            "may not copy all jobs, because it may not read and its admin rule lists only some",
+        )
     }
 }

@@ -14,7 +14,8 @@ pub(crate) enum Verb {
     Admin,
 }
 
-/// Allows each of `verbs` on each job that matches one of `jobs`.
+/// Allows each of `verbs` on each job that matches one of `jobs`. Only a grant without `push` and
+/// `delete` has no `jobs`.
 #[derive(Debug)]
 pub(super) struct Grant {
     pub(super) verbs: Vec<Verb>,
@@ -33,6 +34,36 @@ impl Grant {
     pub(super) fn covers(&self, verb: Verb, job: Option<&str>) -> bool {
         self.verbs.contains(&verb)
             && job.is_none_or(|job| self.jobs.iter().any(|pattern| pattern.matches(job)))
+    }
+
+    pub(super) fn covers_all_jobs(&self) -> bool {
+        self.jobs.is_empty() || self.jobs.iter().any(JobPattern::matches_all)
+    }
+
+    /// Warns where rule number `rule` means something other than it appears to.
+    pub(super) fn warn_if_misleading(&self, rule: usize) {
+        if self.verbs.contains(&Verb::Read) && !self.covers_all_jobs() {
+            tracing::warn!(
+                rule,
+                "a rule's jobs do not limit read, which covers all jobs; move read to a rule \
+                 without jobs in --auth.config.file"
+            );
+        }
+        if self.verbs.contains(&Verb::Admin) && !self.covers_all_jobs() {
+            tracing::warn!(
+                rule,
+                "a rule's jobs do not limit admin, except that it cannot wipe or copy all jobs; \
+                 move admin to a rule without jobs in --auth.config.file"
+            );
+        }
+        for pattern in self.jobs.iter().filter(|pattern| pattern.looks_like_regex()) {
+            tracing::warn!(
+                rule,
+                %pattern,
+                "a job pattern looks like a regular expression, but only * is special; write ci-* \
+                 instead of ci-.* in --auth.config.file"
+            );
+        }
     }
 }
 

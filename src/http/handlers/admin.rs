@@ -14,6 +14,7 @@ use crate::raft::SnapshotExport;
 
 /// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
 pub(crate) async fn wipe(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
+    ctx.caller.check_wipe().map_err(ApiError::Denied)?;
     selection::reject_dry_run(ctx.query())?;
     let id = request_id::for_wipe(&ctx.head, &ctx.caller.principal);
     let applied = state.replica.propose(id, Change::Wipe, state.write_deadline(&ctx)).await?;
@@ -33,6 +34,7 @@ pub(crate) async fn snapshot(
     parameters: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
+    ctx.caller.check_export().map_err(ApiError::Denied)?;
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
         Some("stale") => state.replica.export_stale()?,

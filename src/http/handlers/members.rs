@@ -16,6 +16,7 @@ pub(crate) async fn add(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
+    ctx.caller.check_export().map_err(ApiError::Denied)?;
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
     submit(&state, &ctx, address.map(|address| MemberChange::Add { address })).await

@@ -1,15 +1,18 @@
 //! Why access control rejects a request.
 
+/// The values of a response's `WWW-Authenticate` headers.
+pub(crate) type Challenges = &'static [&'static str];
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Denial {
     #[error("Too Many Requests")]
     RateLimit,
-    /// Holds the scheme for `WWW-Authenticate`. The response does not reveal what was wrong.
+    /// The response does not reveal whether the user or the password was wrong.
     #[error("Unauthorized")]
-    Unauthorized(&'static str),
+    Unauthorized(Challenges),
     /// Holds a text that names the principal and the denied action.
     #[error("Forbidden: {0} (--auth.config.file)")]
-    Forbidden(String),
+    Forbidden(String, Challenges),
     #[error(
         "Forbidden: cross-site request rejected; if it came from this gateway's web UI behind a \
              proxy, set --web.external-url"
@@ -30,7 +33,7 @@ impl Denial {
         match self {
             Denial::RateLimit => "rate_limit",
             Denial::Unauthorized(_) => "unauthorized",
-            Denial::Forbidden(_) => "forbidden",
+            Denial::Forbidden(..) => "forbidden",
             Denial::CrossSite => "cross_site",
             Denial::PasswordsBusy => "passwords_busy",
         }

@@ -126,7 +126,7 @@ impl ApiError {
                 Denial::PasswordsBusy => busy,
                 Denial::RateLimit => (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None),
                 Denial::Unauthorized(_) => (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None),
-                Denial::Forbidden(_) | Denial::CrossSite => {
+                Denial::Forbidden(..) | Denial::CrossSite => {
                     (Status::FORBIDDEN, Code::FORBIDDEN, None)
                 }
             },
@@ -190,8 +190,12 @@ impl IntoResponse for ApiError {
         }
         ErrorHeader { code, effect: self.effect() }.write(headers);
         match self {
-            ApiError::Denied(Denial::Unauthorized(scheme)) => {
-                headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+            ApiError::Denied(
+                Denial::Unauthorized(challenges) | Denial::Forbidden(_, challenges),
+            ) => {
+                for challenge in challenges {
+                    headers.append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+                }
             }
             // The rest of the body may still arrive, so the connection cannot be reused.
             ApiError::BodyTooSlow | ApiError::BodyBroken | ApiError::BodyTooLarge(_) => {

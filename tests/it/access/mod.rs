@@ -1,10 +1,12 @@
 //! `--web.config.file`, compared with the Pushgateway where possible, and `--auth.config.file`.
 
+mod challenges;
 mod clients;
 mod limits;
 mod passwords;
 mod permissions;
 mod reload;
+mod scope;
 mod startup;
 mod tls;
 

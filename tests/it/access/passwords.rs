@@ -3,6 +3,7 @@
 use super::login;
 use crate::harness::http::{self, Response};
 use crate::harness::process::{Server, free_port};
+use crate::harness::secrets_dir::SecretsDir;
 use crate::harness::web_config::{PASSWORD, WebConfigDir, basic, hash, users};
 
 const HEADERS: &str = "http_server_config:
@@ -25,7 +26,7 @@ const CONFIGURED: [&str; 5] = [
 const TEXT: &str = "Content-Type: text/plain; charset=utf-8";
 
 fn lines(answer: &Response) -> Vec<String> {
-    let ignored = ["Date", "Connection", "X-Quorumgate-Error"];
+    let ignored = ["Date", "Connection", "X-Quorumgate-Error", "Www-Authenticate"];
     let kept = answer.headers.iter().filter(|(name, _)| !ignored.contains(&name.as_str()));
     let mut lines: Vec<_> = kept.map(|(name, value)| format!("{name}: {value}")).collect();
     lines.sort();
@@ -35,8 +36,7 @@ fn lines(answer: &Response) -> Vec<String> {
 #[test]
 fn every_route_asks_for_the_password_and_has_the_headers() {
     let site = WebConfigDir::new(&format!("{HEADERS}{}", users(&["a"])));
-    let mut refusal =
-        [&CONFIGURED[..], &[TEXT, "Content-Length: 13", "Www-Authenticate: Basic"]].concat();
+    let mut refusal = [&CONFIGURED[..], &[TEXT, "Content-Length: 13"]].concat();
     refusal.sort_unstable();
     let right = [("Authorization", &*basic("a", PASSWORD))];
     for server in site.start_both() {
@@ -54,6 +54,7 @@ fn every_route_asks_for_the_password_and_has_the_headers() {
             let answer = server.send(method, path, "");
             assert_eq!((answer.status, &*answer.text()), (401, "Unauthorized\n"), "{path}");
             assert_eq!(lines(&answer), refusal, "{path}");
+            assert!(answer.header("Www-Authenticate").unwrap().starts_with("Basic"), "{path}");
             let answer = server.send_with(method, path, &right);
             let mut lines = lines(&answer);
             lines.retain(|line| CONFIGURED.contains(&&**line));
@@ -93,7 +94,7 @@ fn names_passwords_and_hashes_in_every_spelling() {
             (basic("unknown", PASSWORD), 401),
             (right.replace("Basic", "bASIC"), 200),
             (right.replace("Basic", "Bearer"), 401),
-            (right.replace(' ', "  "), 401),
+            (right.replace(' ', "  "), if server.is_pushgateway() { 401 } else { 200 }),
             (right.replace('=', ""), 401),
             ("Basic ZW1wdHk=".to_owned(), 401),
             ("Basic".to_owned(), 401),
@@ -148,6 +149,27 @@ fn other_sites_cannot_use_a_remembered_password() {
     }
     let own = gate.send_with("GET", "/-/metrics", &[right]);
     assert_eq!(own.metric("quorumgate_denied_requests_total{reason=\"cross_site\"}"), Some(4.0));
+}
+
+#[test]
+fn the_password_in_the_external_url_is_never_shown() {
+    let site = WebConfigDir::new(&users(&["a"]));
+    let url = "--web.external-url=http://proxy:hunter2@gate.example/";
+    let gate = site.start_server(&[url, "--log.level=debug"]);
+    let right = ("Authorization", &*basic("a", PASSWORD));
+    for (path, shown) in [
+        ("/api/v1/status", "http://proxy:xxxxx@gate.example/"),
+        ("/?view=status", "http://proxy:xxxxx@gate.example/"),
+        ("/?view=help", ">http://gate.example/<"),
+    ] {
+        let text = gate.send_with("GET", path, &[right]).text();
+        assert!(text.contains(shown) && !text.contains("hunter2"), "{path}: {text}");
+    }
+    let from_the_web_ui = [right, ("Origin", "http://gate.example")];
+    assert_eq!(gate.send_with("POST", "/metrics/job/j", &from_the_web_ui).status, 200);
+    assert!(!gate.stderr().contains("hunter2"));
+    let error = SecretsDir::new().run(&url.replace("example", "example:port")).unwrap_err();
+    assert!(error.contains("invalid port") && !error.contains("hunter2"), "{error}");
 }
 
 #[test]

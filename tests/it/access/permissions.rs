@@ -6,15 +6,10 @@ use crate::certs::Authority;
 use crate::harness::eventually;
 use crate::harness::http::{self, Response};
 use crate::harness::process::{Server, WAIT_TIMEOUT};
-use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, users};
+use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, sha256, users};
 use crate::support::root;
 
 const VERBS: [&str; 4] = ["push", "delete", "read", "admin"];
-
-fn sha256(token: &str) -> String {
-    let digest = ring::digest::digest(&ring::digest::SHA256, token.as_bytes());
-    digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
-}
 
 /// An auth file with one principal per verb, each with every kind of credential, plus `rules`.
 fn auth_file(rules: &str) -> String {
@@ -34,14 +29,20 @@ fn auth_file(rules: &str) -> String {
     )
 }
 
-fn start(web: &str, rules: &str, flags: &[&str]) -> (WebConfigDir, Server) {
+pub(super) fn start(web: &str, rules: &str, flags: &[&str]) -> (WebConfigDir, Server) {
     let site = WebConfigDir::new(web);
     site.write("auth.yml", &auth_file(rules));
     let gate = site.start_server(&[&[&*site.flag("auth")], flags].concat());
     (site, gate)
 }
 
-fn send_as(gate: &Server, principal: &str, method: &str, path: &str, body: &str) -> Response {
+pub(super) fn send_as(
+    gate: &Server,
+    principal: &str,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> Response {
     let headers =
         [("Authorization", &*format!("Bearer {principal}-token")), ("Idempotency-Key", "k")];
     http::exchange(gate.addr(), &http::request(method, path, &headers, body.as_bytes())).unwrap()
@@ -68,7 +69,7 @@ fn each_route_needs_its_verb() {
             let anonymous = gate.send(method, &path, "");
             assert_eq!(
                 (anonymous.status, anonymous.header("Www-Authenticate")),
-                (401, Some("Bearer"))
+                (401, Some("Bearer realm=\"quorumgate\""))
             );
             assert_eq!(send_as(&gate, "unknown", method, &path, "").status, 401, "{path}");
             for other in VERBS.into_iter().filter(|other| *other != verb) {
@@ -254,7 +255,9 @@ fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
     }
     let manual = std::fs::read_to_string(root().join("docs/security/clients.md")).unwrap();
     site.write("auth.yml", manual.split("# auth.yml").nth(1).unwrap().split("```").next().unwrap());
-    assert_eq!(Server::start(&[&site.flag("auth")]).send("GET", "/metrics", "").status, 401);
+    let gate = Server::start(&[&site.flag("auth")]);
+    assert_eq!(gate.send("GET", "/metrics", "").status, 401);
+    assert!(!gate.stderr().contains(" rule="), "{}", gate.stderr());
 }
 
 #[test]

@@ -85,6 +85,12 @@ pub(crate) fn hash(password: &str) -> String {
     bcrypt::hash(password, 4).unwrap()
 }
 
+/// The entry of a token in `tokens_sha256`.
+pub(crate) fn sha256(token: &str) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, token.as_bytes());
+    digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
 /// A `basic_auth_users` section in which each user has the password [`PASSWORD`].
 pub(crate) fn users(names: &[&str]) -> String {
     let lines: String =
