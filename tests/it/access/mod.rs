@@ -5,6 +5,7 @@ mod clients;
 mod limits;
 mod passwords;
 mod permissions;
+mod procedures;
 mod reload;
 mod scope;
 mod startup;
