@@ -168,7 +168,8 @@ fn the_password_in_the_external_url_is_never_shown() {
     let from_the_web_ui = [right, ("Origin", "http://gate.example")];
     assert_eq!(gate.send_with("POST", "/metrics/job/j", &from_the_web_ui).status, 200);
     assert!(!gate.stderr().contains("hunter2"));
-    let error = SecretsDir::new().run(&url.replace("example", "example:port")).unwrap_err();
+    let invalid = "--web.external-url http://proxy:hunter2@gate.example:port/";
+    let error = SecretsDir::new().run(invalid).unwrap_err();
     assert!(error.contains("invalid port") && !error.contains("hunter2"), "{error}");
 }
 
