@@ -11,6 +11,7 @@ use super::direct;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
+use crate::exposition::wire::take_delimited;
 use crate::exposition::{ParseRules, parse_body, parse_lenient, parse_protobuf, parse_text};
 use crate::group::{
     Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
@@ -183,9 +184,7 @@ fn check_view(view: &View) {
     let zipped = restored.exposition(&[], UTF8_TEXT, true).to_vec();
     assert!(gunzip(&zipped) == text, "compressed and plain scrapes differ");
     let delimited = Format { encoding: Encoding::ProtoDelimited, ..UTF8_TEXT };
-    let families = view.exposition(&[], delimited, false).to_vec();
-    let families =
-        parse_protobuf(&families, &ParseRules::UNLIMITED).expect("the scrape is valid protobuf");
+    let families = parse_scrape(&view.exposition(&[], delimited, false).to_vec());
     let series = series_of(&families);
     let metrics: usize = families.iter().map(|family| family.metric.len()).sum();
     assert_eq!(metrics, series.len(), "duplicate series");
@@ -210,11 +209,22 @@ fn check_view(view: &View) {
     crate::http::fuzzing::render(view);
 }
 
+/// Parses each family of a protobuf scrape on its own, since two may have the same name.
+fn parse_scrape(mut delimited: &[u8]) -> Vec<MetricFamily> {
+    let mut families = Vec::new();
+    while !delimited.is_empty() {
+        let (_, rest) = take_delimited(delimited).expect("the scrape is complete");
+        let (family, _) = delimited.split_at(delimited.len() - rest.len());
+        let parsed = parse_protobuf(family, &ParseRules::UNLIMITED);
+        families.extend(parsed.expect("the scrape is valid protobuf"));
+        delimited = rest;
+    }
+    families
+}
+
 /// Checks the naming rules whose violation makes Prometheus reject the entire scrape.
 fn check_names(delimited: &[u8]) {
-    let families =
-        parse_protobuf(delimited, &ParseRules::UNLIMITED).expect("the scrape is valid protobuf");
-    for family in &families {
+    for family in &parse_scrape(delimited) {
         assert!(!family.name().contains('\0'), "NUL in a metric name");
         for metric in &family.metric {
             let mut names = BTreeSet::from(["__name__"]);

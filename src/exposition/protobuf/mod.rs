@@ -1,8 +1,10 @@
 //! Delimited protobuf: a stream of `MetricFamily` messages, each prefixed with a varint length.
 //!
 //! A scrape writes each family's header and then copies its stored metrics (see
-//! [`crate::exposition::wire`]). Metrics are re-encoded only if a label name needs escaping.
+//! [`crate::exposition::wire`]). Metrics are re-encoded only if a label name needs escaping, or as
+//! `histograms` describes.
 
+pub(crate) mod histograms;
 mod parse;
 mod scan;
 

@@ -67,7 +67,7 @@ impl<'a> Wire<'a> {
         std::str::from_utf8(self.bytes()?).ok()
     }
 
-    pub(super) fn double(self) -> Option<f64> {
+    pub(in crate::exposition) fn double(self) -> Option<f64> {
         if let Wire::Fixed64(bits) = self { Some(f64::from_bits(bits)) } else { None }
     }
 

@@ -3,9 +3,10 @@
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
+use crate::exposition::protobuf::histograms::{SplitHistograms, is_readable};
 use crate::exposition::protobuf::{write_delimited, write_delimited_header};
 use crate::exposition::text::render::{SampleWriter, write_header, write_samples};
-use crate::exposition::wire::{MetricRef, encode_metrics};
+use crate::exposition::wire::{MetricRef, MetricsIter, encode_metrics};
 use crate::group::chunked::Chunk;
 use crate::group::model::StoredFamily;
 use crate::group::model::labels::merge;
@@ -87,6 +88,40 @@ impl<'v> FamilyWriter<'v> {
         })
     }
 
+    /// Whether the family has histograms that delimited protobuf cannot show as they are stored.
+    pub(super) fn needs_splitting(
+        self,
+        entry: Option<&'v FamilyEntry>,
+        self_metric: Option<&SelfMetric<'_>>,
+    ) -> bool {
+        let is_histogram = |entry: &FamilyEntry| {
+            matches!(entry.kind, MetricType::Histogram | MetricType::GaugeHistogram)
+        };
+        if self.format.encoding != Encoding::ProtoDelimited || !entry.is_some_and(is_histogram) {
+            return false;
+        }
+        let stored = self.of_entry(entry).flat_map(|family| family.packed().series());
+        let own = MetricsIter::new(self_metric.map_or(&[][..], |it| &it.metrics));
+        !is_readable(own.chain(stored.map(|(_, value)| MetricRef::from_body(value))))
+    }
+
+    /// Writes the classic and the native histograms of one name as a delimited family each.
+    fn write_split(
+        self,
+        out: &mut Vec<u8>,
+        entry: Option<&'v FamilyEntry>,
+        self_metric: Option<&SelfMetric<'_>>,
+    ) {
+        let Some(header) = self.header(entry, self_metric) else { return };
+        let mut split = SplitHistograms::default();
+        let mut add = |metrics: &[u8]| MetricsIter::new(metrics).for_each(|it| split.add(it));
+        add(self_metric.map_or(&[][..], |it| &it.metrics));
+        self.of_entry(entry).for_each(|family| add(&family.metrics()));
+        for metrics in [split.classic, split.native].into_iter().filter(|it| !it.is_empty()) {
+            write_delimited(out, header, &metrics, self.format.escaping);
+        }
+    }
+
     /// Writes a stored family, a self-metric or both merged.
     pub(super) fn write_family(
         self,
@@ -94,6 +129,9 @@ impl<'v> FamilyWriter<'v> {
         entry: Option<&'v FamilyEntry>,
         self_metric: Option<&SelfMetric<'_>>,
     ) {
+        if self.needs_splitting(entry, self_metric) {
+            return self.write_split(out, entry, self_metric);
+        }
         let Format { encoding, escaping } = self.format;
         let escaped = entry.is_some_and(FamilyEntry::needs_escaping);
         let escaped = escaping != Escaping::AllowUtf8 && (escaped || self_metric.is_some());

@@ -170,8 +170,9 @@ impl<'v> Gatherer<'_, 'v> {
     /// Renders a family whose samples are cached per chunk.
     fn write_large(&mut self, entry: &'v FamilyEntry, self_metric: Option<&SelfMetric<'_>>) {
         let (writer, is_text) = (self.writer, self.writer.format.encoding == Encoding::Text);
-        if !is_text && self.cacheable_encoding(entry.needs_escaping()).is_none() {
-            // The length prefix of delimited protobuf depends on the escaped names.
+        let is_escaped = !is_text && self.cacheable_encoding(entry.needs_escaping()).is_none();
+        if is_escaped || writer.needs_splitting(Some(entry), self_metric) {
+            // The length prefix of delimited protobuf depends on the rewritten metrics.
             return self.write_family(Some(entry), self_metric);
         }
         writer.write_preamble(self.body.buffer(), Some(entry), self_metric);
@@ -211,7 +212,7 @@ impl<'v> Gatherer<'_, 'v> {
             Encoding::ProtoText => self.write_prototext(Layout::Multiline, entry, self_metric),
             Encoding::ProtoCompact => self.write_prototext(Layout::Compact, entry, self_metric),
             Encoding::Text | Encoding::ProtoDelimited => {
-                // The family is written in one piece, and assembled in a buffer first if names are escaped.
+                // The family is written in one piece, and assembled in a buffer first if it is rewritten.
                 if self.body.try_reserve(self.writer.metrics_len(entry).saturating_mul(3)) {
                     self.writer.write_family(self.body.buffer(), entry, self_metric);
                 }
