@@ -36,7 +36,6 @@ mod state;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use apply::overdue::PUSH_OVERDUE;
 pub use apply::rekey::Rekeyed;
 pub use change::{
     Batch, BatchHeader, Change, DecodeError, Deletion, Import, Mutation, PushMode, PushedFamily,
@@ -48,7 +47,7 @@ pub(crate) use model::Packer;
 pub(crate) use model::shorten;
 pub use model::{
     BatchFormat, Deadlines, Expected, GROUP_EXISTS, Group, GroupingKey, HashKey, Outcome,
-    PUSH_FAILURE_TIME, PUSH_TIME, PackedFamilies, RequestId, Schedule, StoredFamily,
+    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PackedFamilies, RequestId, Schedule, StoredFamily,
 };
 pub use render::body::Exposition;
 pub use render::gather::RenderOptions;

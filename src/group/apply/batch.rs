@@ -44,6 +44,7 @@ impl GroupStore {
                 outcomes.push(previous);
                 continue;
             }
+            self.make_way_for_overdue(header, &mutation.change);
             let before = self.totals;
             let outcome = self.apply_change(header, mutation);
             self.charge_push(&mutation.change, &outcome, &before);
@@ -83,7 +84,10 @@ impl GroupStore {
                 // The size of the entry, which is limited above, accounts for what a push replaces in kind.
                 let replaced = (change.encoded_len() / BYTES_PER_COST) as u64;
                 sum += group.map_or(0, |group| remove::cost(group).saturating_sub(replaced));
-                sum > CHEAP_COST_MAX || change.is_bulk() || matches!(change, Change::Wipe)
+                sum > CHEAP_COST_MAX
+                    || !self.overdue_conflicts(batch.terms.format, change).is_empty()
+                    || change.is_bulk()
+                    || matches!(change, Change::Wipe)
             })
     }
 

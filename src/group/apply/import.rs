@@ -73,7 +73,11 @@ impl GroupStore {
         }
         let families = families.as_ref().and_then(PackedFamilies::list).ok_or_else(malformed)?;
         let families = overdue::add_to_push(families, not_overdue.as_ref());
-        let plan = self.plan(key, PushMode::Replace, families, header.at).ok_or_else(malformed)?;
+        let mut plan =
+            self.plan(key, PushMode::Replace, families, header.at).ok_or_else(malformed)?;
+        if not_overdue.is_none() {
+            self.drop_conflicting_overdue(header.format, &mut plan);
+        }
         if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
             return Err(Outcome::Rejected(reason));
         }

@@ -5,7 +5,7 @@ mod delete;
 mod expire;
 mod import;
 pub(super) mod load;
-pub(super) mod overdue;
+mod overdue;
 mod push;
 pub(super) mod rekey;
 mod remove;

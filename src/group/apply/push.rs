@@ -1,11 +1,12 @@
 //! Dispatches each kind of change, and applies successful and failed pushes.
 
-use crate::group::apply::overdue::{self, PUSH_OVERDUE};
+use crate::group::apply::overdue;
 use crate::group::apply::usage::truncate_reason;
 use crate::group::change::{BatchHeader, Change, Mutation, PushMode};
 use crate::group::check::{Checker, Delta, Growth, Plan};
 use crate::group::model::{
-    BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PackedFamilies, Schedule,
+    BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, PackedFamilies,
+    Schedule,
 };
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
@@ -84,6 +85,9 @@ impl GroupStore {
         let mut plan = self.plan(key, mode, families, header.at)?;
         if before.expected.is_some() {
             plan.remove_unless_pushed(PUSH_OVERDUE);
+        }
+        if not_overdue.is_none() {
+            self.drop_conflicting_overdue(header.format, &mut plan);
         }
         if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
             drop(plan);

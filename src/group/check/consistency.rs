@@ -72,6 +72,20 @@ impl Checker<'_> {
         })
     }
 
+    /// Whether the pushed family `name` has another type than other groups' families, or one of their series.
+    pub(crate) fn conflicts(&self, plan: &Plan<'_>, name: &str) -> bool {
+        plan.pushed(name).and_then(|it| it.new_shape.as_ref()).is_some_and(|new| {
+            self.remaining_kind(plan, name).is_some_and(|kind| kind != new.shape.kind)
+                || new.fingerprints.iter().any(|series| self.is_taken(plan, *series))
+        })
+    }
+
+    /// Whether another group has this series. One that the push's group has is replaced.
+    fn is_taken(&self, plan: &Plan<'_>, series: Fingerprint) -> bool {
+        let slot = plan.group.as_ref().map(|group| group.slot);
+        self.index.owner(series).is_some_and(|owner| Some(owner) != slot)
+    }
+
     /// For a new group, the name of a family that duplicates a stored series or has another type.
     pub(crate) fn first_conflict<'a>(&self, plan: &Plan<'a>) -> Option<&'a str> {
         let conflicts = |planned: &&PlannedFamily<'_>| {
@@ -142,10 +156,7 @@ impl Checker<'_> {
         fingerprints: &[Fingerprint],
         reasons: &mut Reasons,
     ) {
-        let slot = plan.group.as_ref().map(|group| group.slot);
-        // A series that this group already owns is replaced by the push.
-        let is_taken =
-            |series: &Fingerprint| self.index.owner(*series).is_some_and(|it| Some(it) != slot);
+        let is_taken = |series: &Fingerprint| self.is_taken(plan, *series);
         if !fingerprints.iter().any(is_taken) {
             return;
         }

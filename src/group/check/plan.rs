@@ -85,6 +85,13 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// Does not store the pushed family with this name, and removes the one that it would replace.
+    pub(crate) fn discard(&mut self, name: &str) {
+        let discarded = self.pushed.extract_if(.., |planned| planned.name() == name);
+        self.removed.extend(discarded.filter_map(|planned| planned.replaced));
+        self.removed.sort_unstable();
+    }
+
     /// The pushed family with this name.
     pub(crate) fn pushed(&self, name: &str) -> Option<&PlannedFamily<'a>> {
         let at =

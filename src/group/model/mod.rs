@@ -33,4 +33,4 @@ pub(crate) use stored::{Content, Slot, family_bytes};
 pub use stored::{Group, StoredFamily};
 pub(crate) use time_families::{GroupGauge, label_pair, time_bytes, time_metric};
 pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
-pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};
+pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};

@@ -6,6 +6,8 @@ use crate::time::clock::UnixNanos;
 
 /// The name of the family with each group's last successful push time.
 pub const PUSH_TIME: &str = "push_time_seconds";
+/// The name of the gauge that is 1 while a group's expected push is late.
+pub const PUSH_OVERDUE: &str = "push_overdue";
 /// The name of the family with each group's last failed push time.
 pub const PUSH_FAILURE_TIME: &str = "push_failure_time_seconds";
 

@@ -100,6 +100,48 @@ fn only_a_successful_push_clears_overdue() {
     }
 }
 
+/// The `push_overdue` samples, without their name.
+fn overdue(fixture: &Fixture) -> String {
+    let text = fixture.text().replace("instance=\"\",", "").replace('"', "");
+    text.lines().filter_map(|line| line.strip_prefix("push_overdue")).collect()
+}
+
+#[test]
+fn a_conflict_over_push_overdue_fails_no_push_from_format_4_on() {
+    for pushed in [
+        "m 1\npush_overdue 7\n",
+        "m 1\n# TYPE push_overdue summary\npush_overdue_sum 7\n",
+        "m 1\n# TYPE push_overdue gauge\npush_overdue{x=\"1\"} 7\n",
+    ] {
+        let changes = [put("j", pushed), put("j/x=1", "n 1\n").scheduled(every(10))];
+        for [first, second] in [changes.clone(), [changes[1].clone(), changes[0].clone()]] {
+            let mut fixture = Fixture::new();
+            fixture.format = BatchFormat::V3;
+            assert_eq!(fixture.apply(first), Outcome::Applied);
+            assert!(matches!(fixture.apply(second.clone()), Outcome::Rejected(_)), "{pushed}");
+            fixture.format = BatchFormat::V4;
+            assert_eq!(fixture.apply(second), Outcome::Applied, "{pushed}");
+            assert_eq!(overdue(&fixture), "{job=j,x=1} 0", "{pushed}");
+            let view = fixture.store.view();
+            assert_eq!(samples(&view).len(), 2);
+            assert_eq!(usage::sizes(&view), [("j".into(), 2, 7, view.state_bytes())]);
+        }
+    }
+}
+
+#[test]
+fn a_pushed_push_overdue_stays_until_it_conflicts() {
+    let gauge = put("a", "# TYPE push_overdue gauge\npush_overdue 7\n");
+    let mut fixture = Fixture::with([gauge, put("b", "").scheduled(every(10))]);
+    assert_eq!(overdue(&fixture), "{job=a} 7{job=b} 0");
+    assert_eq!(fixture.apply(post("a", "push_overdue 8\n")), Outcome::Applied);
+    assert_eq!(overdue(&fixture), "{job=b} 0");
+    // This group cannot exist beside the other, and must not take its gauge.
+    let twin = put("b/instance=", "").scheduled(every(10));
+    assert!(matches!(fixture.apply(twin), Outcome::Rejected(_)));
+    assert_eq!(overdue(&fixture), "{job=b} 0");
+}
+
 #[test]
 fn a_selection_deletes_matching_groups_that_are_old_enough() {
     let mut fixture = Fixture::with(["a", "b", "c", "d", "e"].map(|job| put(job, "m 1\n")));
