@@ -9,6 +9,7 @@
 //! This module is pure: it must not read a clock, a file, a random number or the environment, spawn
 //! or log, and its output must not depend on the order of a hash map.
 
+pub(crate) mod alterations;
 pub(crate) mod flat;
 pub mod float;
 pub mod goquote;
@@ -23,6 +24,7 @@ mod rules;
 pub mod text;
 pub mod wire;
 
+pub(crate) use lenient::parse_push;
 pub use lenient::{ParsedBody, parse_lenient};
 pub(crate) use meter::Meter;
 pub use meter::ReserveMemory;

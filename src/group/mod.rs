@@ -52,6 +52,7 @@ pub use model::{
 pub use render::body::Exposition;
 pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};
+pub(crate) use sanitize::find_alterations;
 pub use sanitize::{
     PackedBody, PushRules, drop_repeated_bounds, is_valid_key, pack_body, prepare_push,
 };

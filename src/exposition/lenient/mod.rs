@@ -11,6 +11,7 @@ use std::borrow::Cow;
 
 use memchr::{memchr, memmem};
 
+use crate::exposition::alterations::Alterations;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::meter::ReserveMemory;
 use crate::exposition::protobuf::parse_protobuf_metered;
@@ -44,13 +45,24 @@ pub fn parse_lenient<'a>(
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
 ) -> Result<ParsedBody<'a>, ParseError> {
+    parse_push(format, body, rules, reserve, &mut Alterations::default())
+}
+
+/// Like [`parse_lenient`], and records where the families differ from the body.
+pub(crate) fn parse_push<'a>(
+    format: BodyFormat,
+    body: &'a [u8],
+    rules: &ParseRules,
+    reserve: ReserveMemory<'_>,
+    alterations: &mut Alterations,
+) -> Result<ParsedBody<'a>, ParseError> {
     if format == BodyFormat::Protobuf {
-        return match parse_protobuf_metered(body, rules, reserve) {
+        return match parse_protobuf_metered(body, rules, reserve, alterations) {
             Ok(families) => Ok(ParsedBody { families, clean: body.into(), warning: None }),
             Err(error) => Err(error.with_cause(|| cause::diagnose_protobuf(body))),
         };
     }
-    let failure = match parse_text_metered(body, rules, reserve) {
+    let failure = match parse_text_metered(body, rules, reserve, alterations) {
         Ok(families) if !families.iter().any(has_cr_after_help) => {
             return Ok(text_result(families, body.into(), false));
         }
@@ -61,7 +73,7 @@ pub fn parse_lenient<'a>(
     if let (Some(failure), Some(cause)) = (&failure, cause::diagnose_format(body)) {
         return Err(failure.error.clone().with_cause(|| Some(cause)));
     }
-    parse_normalized(body, failure, rules, reserve)
+    parse_normalized(body, failure, rules, reserve, alterations)
 }
 
 /// Normalizes the body and parses it again. `first` is the error of the strict parse, if any.
@@ -70,6 +82,7 @@ fn parse_normalized(
     first: Option<ParseFailure>,
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
+    alterations: &mut Alterations,
 ) -> Result<ParsedBody<'static>, ParseError> {
     let copy = normalize::bytes_needed(body);
     if !reserve(copy) {
@@ -92,7 +105,7 @@ fn parse_normalized(
         Some(first) if text == body => first,
         _ => {
             let reserve = &mut |bytes| reserve(copy.saturating_add(bytes));
-            let second = match parse_text_metered(&text, rules, reserve) {
+            let second = match parse_text_metered(&text, rules, reserve, alterations) {
                 Ok(families) => return Ok(text_result(families, text.into(), is_unterminated)),
                 Err(failure) => failure,
             };

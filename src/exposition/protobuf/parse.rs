@@ -8,6 +8,7 @@ use std::str::from_utf8;
 
 use prost::Message as _;
 
+use crate::exposition::alterations::{Alteration, Alterations};
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES, ReserveMemory};
 use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire};
@@ -17,7 +18,7 @@ use crate::pb::client::{Metric, MetricFamily, MetricType};
 /// Parses a delimited protobuf body. Families are in order of first appearance; a later family
 /// with the same name replaces the earlier one entirely.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_protobuf_metered(body, rules, &mut |_| true)
+    parse_protobuf_metered(body, rules, &mut |_| true, &mut Alterations::default())
 }
 
 /// Like [`parse_protobuf`], but fails when `reserve` denies the memory that parsing needs.
@@ -25,6 +26,7 @@ pub(in crate::exposition) fn parse_protobuf_metered(
     body: &[u8],
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
+    alterations: &mut Alterations,
 ) -> Result<Vec<MetricFamily>, ParseError> {
     let mut parser = Parser { rules, meter: Meter::new(reserve), series: 0, parts: 0 };
     let mut families: Vec<MetricFamily> = Vec::new();
@@ -35,6 +37,9 @@ pub(in crate::exposition) fn parse_protobuf_metered(
         let family = parser.family(message)?;
         let existing = by_name.get(family.name()).copied();
         if let Some(slot) = existing.and_then(|index| families.get_mut(index)) {
+            if !slot.metric.is_empty() {
+                alterations.add(Alteration::RepeatedFamily, family.name());
+            }
             *slot = family;
         } else {
             // Families cost memory even without metrics, so they are bounded as series are.

@@ -5,16 +5,14 @@
 
 use std::cmp::Ordering;
 
-use super::{PushRules, value_error};
+use super::{PushRules, altered, value_error};
 use crate::exposition::flat::{FlatBody, Label, NUMBER_BYTES, Run, Series, Value, encode_number};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::bound_label;
 use crate::exposition::wire::put_delimited;
 use crate::exposition::{Meter, ParseRules, ReserveMemory, scan_body};
 use crate::group::model::labels::put_label;
-use crate::group::model::{
-    FamilyRef, GroupingKey, INSTANCE, PackedFamilies, Packer, ShapeRef, is_time_family,
-};
+use crate::group::model::{FamilyRef, GroupingKey, INSTANCE, PackedFamilies, Packer, ShapeRef};
 use crate::pb::client::{Metric, MetricType};
 
 /// Room for a length prefix, which is enough for 256 MiB.
@@ -44,7 +42,9 @@ pub fn pack_body(
 ) -> Option<PackedBody> {
     require(key.is_exposable() && !key.needs_escaping())?;
     let mut meter = Meter::new(reserve);
-    let is_valid = |kind, metric: &Metric| value_error(kind, metric).is_none();
+    let is_valid = |kind, metric: &Metric| {
+        value_error(kind, metric).is_none() && altered::of_metric(metric).is_none()
+    };
     let mut flat = scan_body(format, body, parse, is_valid, &mut meter)?;
     let group = GroupLabels::new(key);
     let sizes = keep_own_labels(&mut flat, &group, push)?;
@@ -204,7 +204,7 @@ fn check_family<'f, 'a>(
         |run: &&Run<'_>| run.kind.is_none() && run.help.is_none() && bound_label(kind).is_none();
     require(
         later.iter().all(continues)
-            && !is_time_family(name)
+            && altered::of_name(name).is_none()
             && push.collision(name, kind).is_none(),
     )?;
     let declared = |stem: &str| {

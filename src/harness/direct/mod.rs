@@ -1,9 +1,11 @@
 //! Checks the direct route from a body to packed families against parsing and preparing.
 
+use crate::exposition::alterations::Alterations;
 use crate::exposition::media::BodyFormat;
-use crate::exposition::{ParseRules, parse_lenient};
+use crate::exposition::{ParseRules, parse_push};
 use crate::group::{
-    Change, GroupingKey, PackedBody, Packer, PushMode, PushRules, pack_body, prepare_push,
+    Change, GroupingKey, PackedBody, Packer, PushMode, PushRules, find_alterations, pack_body,
+    prepare_push,
 };
 use crate::http::fuzzing::{label_bytes, openmetrics_body};
 use crate::instrument::peak_memory::measure;
@@ -35,11 +37,15 @@ fn parse_and_pack(
     parse: &ParseRules,
     push: &PushRules<'_>,
 ) -> Result<PackedBody, String> {
-    let parsed =
-        parse_lenient(format, body, parse, &mut |_| true).map_err(|error| error.to_string())?;
+    let mut alterations = Alterations::default();
+    let parsed = parse_push(format, body, parse, &mut |_| true, &mut alterations)
+        .map_err(|error| error.to_string())?;
+    find_alterations(&parsed.families, &mut alterations);
     let openmetrics =
         openmetrics_body(body, &parsed.families).filter(|_| format == BodyFormat::Text);
-    if let Some(warning) = parsed.warning.map(str::to_owned).or(openmetrics) {
+    if let Some(warning) =
+        parsed.warning.map(str::to_owned).or(openmetrics).or_else(|| alterations.warnings().next())
+    {
         return Err(warning);
     }
     let series = parsed.families.iter().map(|family| family.metric.len()).sum();

@@ -9,11 +9,12 @@ use http::header::CONTENT_TYPE;
 use http::{Method, StatusCode};
 use tokio::time::Instant;
 
+use crate::exposition::alterations::Alterations;
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{ParseError, ParseRules, ParsedBody, ReserveMemory, parse_lenient};
+use crate::exposition::{ParseError, ParseRules, ParsedBody, ReserveMemory, parse_push};
 use crate::group::{
-    Change, GroupingKey, Outcome, PackedBody, PackedFamilies, PushMode, PushRules, is_valid_key,
-    pack_body, prepare_push,
+    Change, GroupingKey, Outcome, PackedBody, PackedFamilies, PushMode, PushRules,
+    find_alterations, is_valid_key, pack_body, prepare_push,
 };
 use crate::http::budget::Lease;
 use crate::http::request::body::{Decoded, Encoded};
@@ -211,7 +212,9 @@ impl PendingPush {
         bytes: impl AsRef<[u8]>,
         reserve: ReserveMemory<'_>,
     ) -> ApiResult<(Change, Vec<String>)> {
-        let parsed = parse_lenient(self.format, bytes.as_ref(), &self.rules, reserve);
+        let mut alterations = Alterations::default();
+        let parsed =
+            parse_push(self.format, bytes.as_ref(), &self.rules, reserve, &mut alterations);
         let ParsedBody { families, clean, warning } = parsed.map_err(|error| match error {
             ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
@@ -232,6 +235,11 @@ impl PendingPush {
             return Err(ApiError::OutOfBodyMemory);
         }
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
+        // An import carries the `push_overdue` that its source has set.
+        if !self.is_import {
+            find_alterations(&families, &mut alterations);
+        }
+        warnings.extend(alterations.warnings());
         if self.format == BodyFormat::Text {
             warnings.extend(warnings::openmetrics_body(&clean, &families));
         }

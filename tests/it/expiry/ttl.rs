@@ -148,3 +148,17 @@ fn ttls_on_upgraded_data_start_when_the_downgrade_window_closes() {
     assert_eq!(seconds_to(&server, "new", "expires_at"), Some(3600));
     assert_eq!(stored(&server), before);
 }
+
+#[test]
+fn a_pushed_push_overdue_fails_no_push() {
+    let server = Server::start(&[]);
+    for _ in 0..2 {
+        let response = server.send("PUT", "/metrics/job/ci", "builds 3\npush_overdue 7\n");
+        assert_eq!(response.status, 200, "{}", response.text());
+        push(&server, "backup", &[(EVERY, "25h")]);
+        assert!(response.text().starts_with("warning: \"push_overdue\": "), "{}", response.text());
+        let scrape = server.send("GET", "/metrics", "");
+        assert_eq!(scrape.metric("push_overdue"), Some(0.0));
+        assert_eq!(scrape.metric("builds"), Some(3.0));
+    }
+}

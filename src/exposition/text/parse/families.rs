@@ -8,9 +8,11 @@ use std::hash::BuildHasher;
 
 use hashbrown::{DefaultHashBuilder, HashTable};
 
+use super::altered;
 use super::lexer::LineResult;
 use super::value::{Number, Role, make_uniform, set_value, suffix_role};
 use crate::exposition::ParseRules;
+use crate::exposition::alterations::{Alteration, Alterations};
 use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 
@@ -55,6 +57,7 @@ struct Family {
 pub(super) struct Families<'r> {
     meter: Meter<'r>,
     rules: &'r ParseRules,
+    alterations: &'r mut Alterations,
     list: Vec<Family>,
     /// Indexes into `list` by name hash. Never iterated.
     by_name: HashTable<usize>,
@@ -64,10 +67,15 @@ pub(super) struct Families<'r> {
 }
 
 impl<'r> Families<'r> {
-    pub(super) fn new(rules: &'r ParseRules, meter: Meter<'r>) -> Self {
+    pub(super) fn new(
+        rules: &'r ParseRules,
+        meter: Meter<'r>,
+        alterations: &'r mut Alterations,
+    ) -> Self {
         Families {
             meter,
             rules,
+            alterations,
             list: Vec::new(),
             by_name: HashTable::new(),
             hasher: DefaultHashBuilder::default(),
@@ -183,7 +191,11 @@ impl<'r> Families<'r> {
         let Family { name, metrics, .. } = family;
         if let Some(metric) = metrics.get_mut(metric) {
             let Sample { value, bound, target: Target { role, .. }, .. } = *sample;
-            set_value(metric, kind, Number { value, role, bound }, name)?;
+            let number = Number { value, role, bound };
+            if is_folded && let Some(alteration) = altered::of_sample(metric, kind, number) {
+                self.alterations.add(alteration, name);
+            }
+            set_value(metric, kind, number, name)?;
             self.rules.check_buckets(count_buckets(metric))?;
         }
         Ok(Position { family: index, metric })
@@ -191,6 +203,11 @@ impl<'r> Families<'r> {
 
     /// Returns the families that have samples.
     pub(super) fn finish(self) -> Vec<MetricFamily> {
+        for family in self.list.iter().filter(|family| !family.by_labels.is_empty()) {
+            if family.metrics.iter().any(altered::is_incomplete) {
+                self.alterations.add(Alteration::MissingPart, &family.name);
+            }
+        }
         let mut families: Vec<_> = self.list.into_iter().filter_map(Family::finish).collect();
         // `collect` reuses the allocation of `list`, which may have held a million empty families.
         families.shrink_to_fit();

@@ -4,6 +4,7 @@
 //! text and line number. A line in braces without a metric name, on which the Pushgateway crashes
 //! or adds the sample to an unrelated family, is rejected.
 
+mod altered;
 mod families;
 mod labels;
 mod lexer;
@@ -17,6 +18,7 @@ use self::families::{Families, Labels, Sample, Target};
 use self::lexer::{Keyword, Lexer, LineError, LineResult, Name, NameKind};
 pub(in crate::exposition) use self::scan::scan_text;
 use self::value::parse_kind;
+use crate::exposition::alterations::Alterations;
 use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::{Meter, ReserveMemory};
@@ -26,7 +28,8 @@ use crate::pb::client::MetricFamily;
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
 pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_text_metered(body, rules, &mut |_| true).map_err(|failure| failure.error)
+    parse_text_metered(body, rules, &mut |_| true, &mut Alterations::default())
+        .map_err(|failure| failure.error)
 }
 
 /// A parse error and the number of its line.
@@ -40,11 +43,12 @@ pub(in crate::exposition) fn parse_text_metered(
     body: &[u8],
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
+    alterations: &mut Alterations,
 ) -> Result<Vec<MetricFamily>, ParseFailure> {
     let mut parser = Parser {
         lexer: Lexer::new(body),
         rules,
-        families: Families::new(rules, Meter::new(reserve)),
+        families: Families::new(rules, Meter::new(reserve), alterations),
         labels: Vec::new(),
         bound: None,
         last_name: Cow::Borrowed(&[]),

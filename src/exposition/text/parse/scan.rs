@@ -1,7 +1,7 @@
 //! Scans the text format into the [`flat`](crate::exposition::flat) form.
 //!
 //! The lines of a summary or histogram are folded only while they are adjacent and have their labels
-//! in one order. Otherwise the result has the series twice.
+//! in one order. Otherwise they look incomplete, and the body is declined.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -9,6 +9,7 @@ use std::str::from_utf8;
 
 use memchr::memchr;
 
+use super::altered;
 use super::lexer::{Keyword, Lexer, Name, NameKind};
 use super::value::{Number, Role, make_uniform, parse_kind, set_value, suffix_role};
 use crate::exposition::ParseRules;
@@ -106,6 +107,7 @@ impl<'a> Scanner<'a, '_, '_, '_> {
             self.open_series(kind, bound_label, &mut bound)?;
         }
         let number = Number { value: self.value()?, role, bound };
+        altered::of_sample(&self.out.metric, kind, number).is_none().then_some(())?;
         let open = self.open.as_mut()?;
         open.bounds += usize::from(bound.is_some());
         self.out.add_parts(1, open.bounds)?;
@@ -199,6 +201,7 @@ impl<'a> Scanner<'a, '_, '_, '_> {
     #[inline]
     fn close_series(&mut self) -> Option<()> {
         let Some(OpenSeries { kind, labels, .. }) = self.open.take() else { return Some(()) };
+        (!altered::is_incomplete(&self.out.metric)).then_some(())?;
         if let Some(histogram) = &mut self.out.metric.histogram {
             make_uniform(histogram);
         }

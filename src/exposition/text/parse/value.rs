@@ -5,13 +5,15 @@ use crate::exposition::goquote::quote;
 use crate::pb::client::{Bucket, Counter, Gauge, Histogram, Metric, MetricType, Quantile, Untyped};
 
 /// 2^64, the first double that is too large for a u64.
-const U64_END: f64 = 18_446_744_073_709_551_616.0;
+pub(super) const U64_END: f64 = 18_446_744_073_709_551_616.0;
 
 /// The role of a sample's value, as given by the suffix of its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// The value itself, a quantile or a bucket.
+    /// The value itself, or a quantile.
     Value,
+    /// A `_bucket` of a histogram.
+    Bucket,
     /// The `_count` of a summary or histogram.
     Count,
     /// The `_sum` of a summary or histogram.
@@ -22,9 +24,8 @@ pub(super) enum Role {
 #[inline]
 pub(super) fn suffix_role(kind: MetricType, suffix: &[u8]) -> Option<Role> {
     match (kind, suffix) {
-        (_, b"") | (MetricType::Histogram | MetricType::GaugeHistogram, b"_bucket") => {
-            Some(Role::Value)
-        }
+        (_, b"") => Some(Role::Value),
+        (MetricType::Histogram | MetricType::GaugeHistogram, b"_bucket") => Some(Role::Bucket),
         (MetricType::Counter | MetricType::Gauge | MetricType::Untyped, _) => None,
         (_, b"_count") => Some(Role::Count),
         (_, b"_sum") => Some(Role::Sum),
@@ -75,7 +76,7 @@ pub(super) fn set_value(
             match number.role {
                 Role::Count => summary.sample_count = Some(summary_count(number.value)),
                 Role::Sum => summary.sample_sum = value,
-                Role::Value => {
+                Role::Value | Role::Bucket => {
                     let quantile =
                         number.bound.map(|bound| Quantile { quantile: Some(bound), value });
                     summary.quantile.extend(quantile);
@@ -97,7 +98,7 @@ fn set_histogram(histogram: &mut Histogram, number: Number, name: &str) -> LineR
         Role::Count => {
             (histogram.sample_count, histogram.sample_count_float) = count("count")?;
         }
-        Role::Value => {
+        Role::Value | Role::Bucket => {
             let Some(bound) = number.bound else { return Ok(()) };
             let (cumulative_count, cumulative_count_float) = count("bucket population")?;
             histogram.bucket.push(Bucket {

@@ -18,8 +18,9 @@ const SHADOWED: &[&str] = &["job", "instance", "g"];
 const TEXTS: &[&str] = &["", "1", "10", "2", "GET", "GO", r#"\"}\\\n"#, "é\u{a0}", "a, b=", "\0"];
 const NUMBERS: &[&str] =
     &["0", "-0", "1", "41.25", "-3", "1.7e+09", ".5", "NaN", "+Inf", "-Inf", "3423.12541078584123"];
+/// The last one does not fit a summary.
 const COUNTS: &[&str] = &["0", "7", "300.0", "1e3", "12", "18446744073709551615", "2.5"];
-const BOUNDS: &[&str] = &["-1", "0.0", ".005", "0.5", "1e3", "+Inf"];
+const BOUNDS: &[&str] = &["-1", "0.0", ".005", "0.5", "1e3"];
 const KINDS: &[&str] =
     &["", "untyped", "gauge", "counter", "summary", "histogram", "GaugeHistogram"];
 
@@ -178,9 +179,13 @@ impl Generator {
         let at = self.below(labels.len() + 1);
         let mut lines = vec![
             self.line(&format!("{name}_sum"), labels, NUMBERS),
-            self.line(&format!("{name}_count"), labels, COUNTS),
+            self.line(
+                &format!("{name}_count"),
+                labels,
+                if is_summary { &COUNTS[..COUNTS.len() - 1] } else { COUNTS },
+            ),
         ];
-        for bound in self.some(BOUNDS, 0, 4) {
+        for bound in self.some(BOUNDS, 0, 3).into_iter().chain((!is_summary).then_some("+Inf")) {
             let mut labels = labels.to_vec();
             labels.insert(at, format!("{label}=\"{bound}\""));
             lines.push(self.line(&format!("{name}{suffix}"), &labels, values));

@@ -105,8 +105,13 @@ fn routes_agree_at_limits() {
 fn the_parts_of_a_push_are_limited() {
     let parse = ParseRules { series_max: 1, ..ParseRules::UNLIMITED };
     for (quantiles, is_taken) in [(16, true), (17, false)] {
-        let text = lines("# TYPE a summary\n", quantiles, |n| format!("a{{quantile=\"{n}\"}} 1"));
-        for (format, body) in FORMATS.into_iter().zip([text.clone().into(), as_protobuf(&text)]) {
+        let text = |quantiles| {
+            let header = "# TYPE a summary\na_sum 1\na_count 1\n";
+            lines(header, quantiles, |n| format!("a{{quantile=\"{n}\"}} 1"))
+        };
+        // In text, the sum and the count are parts too.
+        let bodies = [text(quantiles - 2).into(), as_protobuf(&text(quantiles))];
+        for (format, body) in FORMATS.into_iter().zip(bodies) {
             assert_eq!(compare_routes(format, &body, &key("j"), &parse, &PUSH), is_taken);
         }
     }
@@ -131,6 +136,7 @@ fn declines_what_needs_a_warning_or_the_whole_body() {
         "a{job=\"1\"} 1\na{job=\"2\"} 1\n",
         "a{job=\"1\",job=\"2\"} 1\n",
         "push_time_seconds 1\n",
+        "push_overdue 1\n",
         "own_sum 1\n",
     ] {
         assert!(!is_direct(BodyFormat::Text, body.as_bytes(), "j"), "{body:?}");
@@ -139,9 +145,10 @@ fn declines_what_needs_a_warning_or_the_whole_body() {
 
 #[test]
 fn takes_the_usual_bodies_of_the_corpus() {
-    let text = ["counter", "gauges", "histogram-float", "histogram", "summary", "values"];
+    let text = ["counter", "gauges", "histogram", "values"];
     let protobuf = ["gauge", "counter-exemplar", "histogram", "native-float", "untyped", "several"];
-    for (format, (dir, names)) in FORMATS.into_iter().zip([("text", text), ("protobuf", protobuf)])
+    for (format, (dir, names)) in
+        FORMATS.into_iter().zip([("text", &text[..]), ("protobuf", &protobuf)])
     {
         for name in names {
             let path = format!("{}/fuzz/corpus/{dir}/{name}", env!("CARGO_MANIFEST_DIR"));
@@ -161,14 +168,17 @@ fn lines(header: &str, count: usize, line: fn(usize) -> String) -> String {
 fn large_bodies_reserve_their_memory() {
     // One more than a power of two, so that the lists have just doubled.
     const MANY: usize = 8193;
+    const HISTOGRAM: &str = "# TYPE a histogram\na_sum 1\na_count 1\na_bucket{le=\"+Inf\"} 1\n";
     for text in [
         lines("", MANY, |n| format!("a{n} 1")),
         lines("", MANY, |n| format!("a{{b=\"{n}\",c=\"\\n\"}} 1")),
         lines("", MANY, |n| format!("a{{b{n}=\"\"}} 1")),
         lines("", MANY, |n| format!("a{}{{b=\"{n}\"}} 1", n % 2)),
         lines("", 9, |n| format!("# HELP a{n} \\n{0}\na{n}{{b=\"{0}\"}} 1", "x".repeat(99_000))),
-        lines("# TYPE a histogram\n", MANY, |n| format!("a_sum{{b=\"{n}\"}} 1")),
-        lines("# TYPE a histogram\n", MANY, |n| format!("a_bucket{{le=\"-{n}\"}} 1")),
+        lines("# TYPE a summary\n", MANY, |n| {
+            format!("a_sum{{b=\"{n}\"}} 1\na_count{{b=\"{n}\"}} 1")
+        }),
+        lines(HISTOGRAM, MANY - 1, |n| format!("a_bucket{{le=\"-{n}\"}} 1")),
     ] {
         for (format, body) in FORMATS.into_iter().zip([text.clone().into(), as_protobuf(&text)]) {
             assert!(is_direct(format, &body, "j"), "{format:?}: {:?}", text.lines().nth(1));

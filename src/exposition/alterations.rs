@@ -1,0 +1,104 @@
+//! Collects the ways in which a push is not stored as it was sent, as warnings that name the metrics.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::exposition::goquote::quote;
+
+/// Bounds on a warning, because each one is logged.
+const NAMES_MAX: usize = 20;
+const NAME_BYTES_MAX: usize = 200;
+
+/// A way in which a scrape shows a metric differently than it was pushed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Alteration {
+    SampleWithoutBound,
+    MisplacedBound,
+    RepeatedPart,
+    InexactCount,
+    MissingPart,
+    RepeatedFamily,
+    ValueOfOtherType,
+    OverflowingSpans,
+    PushTime,
+    PushOverdue,
+}
+
+impl Alteration {
+    fn text(self) -> &'static str {
+        match self {
+            Alteration::SampleWithoutBound => {
+                "a sample is dropped, because a histogram needs a number in its le label, and a \
+                 summary in its quantile label; push it under another name or type"
+            }
+            Alteration::MisplacedBound => {
+                "a sample is stored as another series: le belongs only on _bucket, and quantile \
+                 only on the name without a suffix"
+            }
+            Alteration::RepeatedPart => "_sum or _count is repeated, and only the last is stored",
+            Alteration::InexactCount => {
+                "_count is changed, because a summary stores it as an unsigned 64-bit integer"
+            }
+            Alteration::MissingPart => {
+                "a series is incomplete: scrapes show a missing _sum or _count as 0, and a missing \
+                 +Inf bucket as the count"
+            }
+            Alteration::RepeatedFamily => {
+                "the body repeats this family, and only the last is stored; send its metrics in one"
+            }
+            Alteration::ValueOfOtherType => "a value of another type than the family's is dropped",
+            Alteration::OverflowingSpans => {
+                "scrapes omit native buckets whose span offsets overflow 32 bits in Prometheus"
+            }
+            Alteration::PushTime => "the pushed value is dropped, because the gateway sets it",
+            Alteration::PushOverdue => {
+                "the gateway sets this gauge for X-Pushgateway-Expect-Every, and drops a pushed one \
+                 whenever it conflicts with that or with another group's; use another name"
+            }
+        }
+    }
+}
+
+/// The altered metrics of one push.
+#[derive(Debug, Default)]
+pub(crate) struct Alterations {
+    /// Up to one name more than a warning shows.
+    names: BTreeMap<Alteration, BTreeSet<String>>,
+}
+
+impl Alterations {
+    /// Records an alteration of the family `name`.
+    pub(crate) fn add(&mut self, alteration: Alteration, name: &str) {
+        let names = self.names.entry(alteration).or_default();
+        let (name, _) = name.split_at(name.floor_char_boundary(NAME_BYTES_MAX));
+        if names.len() <= NAMES_MAX && !names.contains(name) {
+            names.insert(name.to_owned());
+        }
+    }
+
+    /// One warning for each kind of alteration.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.names.iter().map(|(alteration, names)| {
+            let shown: Vec<_> =
+                names.iter().take(NAMES_MAX).map(|name| quote(name.as_bytes())).collect();
+            let more = if names.len() > NAMES_MAX { " and others" } else { "" };
+            format!("{}{more}: {}", shown.join(", "), alteration.text())
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_is_one_line_of_bounded_length() {
+        let mut alterations = Alterations::default();
+        for number in 0..1000 {
+            alterations.add(Alteration::PushTime, &format!("{number:03}\n{}", "é".repeat(999)));
+        }
+        let warnings: Vec<_> = alterations.warnings().collect();
+        let [warning] = &*warnings else { panic!("{warnings:?}") };
+        assert!(warning.starts_with(r#""000\né"#) && warning.contains("\" and others: the pushed"));
+        assert!(warning.len() < 5000 && !warning.contains('\n'), "{warning}");
+    }
+}
