@@ -46,6 +46,7 @@ mod released_paths;
 mod response_memory;
 mod revision;
 mod safety;
+mod scrapers;
 mod self_metrics;
 mod slow_readers;
 #[path = "../support/mod.rs"]

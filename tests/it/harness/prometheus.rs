@@ -1,6 +1,7 @@
 //! A real Prometheus server.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::{dependency, eventually, http};
 /// How long Prometheus may take to start, scrape and return a query result.
 const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A Prometheus server that scrapes one address at a fixed interval.
+/// A Prometheus server in a temporary directory.
 pub(crate) struct Prometheus {
     _process: LoggedProcess,
     addr: SocketAddr,
@@ -32,12 +33,17 @@ impl Prometheus {
         flags: &[&str],
     ) -> Option<Prometheus> {
         let program = dependency("prometheus/usr/bin/prometheus")?;
-        let dir = tempfile::tempdir().unwrap();
-        let config = dir.path().join("prometheus.yml");
         let text = format!(
             "global: {{scrape_interval: {seconds}s, scrape_timeout: {seconds}s}}\nscrape_configs:\n\
              - {{job_name: gateway, honor_labels: true, {keys} static_configs: [{{targets: ['{gateway}']}}]}}\n",
         );
+        Some(Prometheus::run(&program, &text, flags))
+    }
+
+    /// Starts this binary with this configuration.
+    pub(crate) fn run(program: &Path, text: &str, flags: &[&str]) -> Prometheus {
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("prometheus.yml");
         std::fs::write(&config, text).unwrap();
         let addr = free_port();
         let mut command = Command::new(program);
@@ -47,7 +53,26 @@ impl Prometheus {
             .arg(format!("--web.listen-address={addr}"))
             .args(flags)
             .current_dir(dir.path());
-        Some(Prometheus { _process: LoggedProcess::start(command), addr, _dir: dir })
+        Prometheus { _process: LoggedProcess::start(command), addr, _dir: dir }
+    }
+
+    /// Waits until `count` targets have been scraped. Panics if Prometheus rejects a scrape.
+    pub(crate) fn until_scraped(&self, count: usize) {
+        eventually(QUERY_TIMEOUT, "a scrape of every target", || {
+            for target in self.data("/api/v1/targets")?["activeTargets"].as_array()? {
+                let error = target["lastError"].as_str()?;
+                let is_slow = error.contains("deadline exceeded") || error.contains("timeout");
+                assert!(error.is_empty() || is_slow, "{}: {error}", target["labels"]);
+            }
+            (self.result("max_over_time(up[1h])").iter().filter(|up| up["value"][1] == "1").count()
+                == count)
+                .then_some(())
+        });
+    }
+
+    fn data(&self, target: &str) -> Option<Value> {
+        let response = http::exchange(self.addr, &http::request("GET", target, &[], b"")).ok()?;
+        Some(serde_json::from_slice::<Value>(&response.body).ok()?["data"].take())
     }
 
     /// Waits until a query has a result, and returns its label sets and values.
@@ -65,13 +90,12 @@ impl Prometheus {
         samples.map(|s| (s[0].as_f64().unwrap(), s[1].as_str().unwrap().to_owned())).collect()
     }
 
-    fn result(&self, promql: &str) -> Vec<Value> {
+    /// Waits until a query has a result, and returns it as in the API's response.
+    pub(crate) fn result(&self, promql: &str) -> Vec<Value> {
         let query: String = promql.bytes().map(|b| format!("%{b:02x}")).collect();
-        let request = http::request("GET", &format!("/api/v1/query?query={query}"), &[], b"");
         eventually(QUERY_TIMEOUT, promql, || {
-            let response = http::exchange(self.addr, &request).ok()?;
-            let response: Value = serde_json::from_slice(&response.body).ok()?;
-            let found = response["data"]["result"].as_array()?;
+            let data = self.data(&format!("/api/v1/query?query={query}"))?;
+            let found = data["result"].as_array()?;
             (!found.is_empty()).then(|| found.clone())
         })
     }
