@@ -89,7 +89,7 @@ pushgateway-backup: ## save all that is stored to FILE; in a folder, or without 
 	@file=$(call pgw_word,FILE) && dated=$(PUSHGATEWAY)-$$(date -u +%Y%m%dT%H%M%SZ).snapshot && \
 	if [ -d "$$file" ]; then file=$${file%/}/$$dated; else file=$${file:-$$dated}; fi && \
 	trap 'rm -f -- "$$file.partial"' EXIT && \
-	$(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
+	umask 077 && $(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
 
 pushgateway-drill: ## move the lead under load, and say what clients noticed; takes DRILL_ARGS
 	@$(pgw_announce)

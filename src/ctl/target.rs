@@ -1,16 +1,17 @@
 //! The destination of `ctl snapshot save`, and atomic replacement of the destination file.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, Metadata, OpenOptions, Permissions};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io;
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::timestamped;
+use crate::os::private;
 
 /// The longest symlink chain to follow; the same limit as in Linux.
 const LINKS_MAX: usize = 40;
@@ -84,7 +85,7 @@ pub(super) struct PartialFile {
 }
 
 impl PartialFile {
-    /// Creates a temporary file next to `target`, with the owner and mode of `target` if that exists.
+    /// Creates a temporary file next to `target`: private, or with the owner and mode of `target`.
     pub(super) fn create_beside(target: &Path) -> io::Result<PartialFile> {
         let name =
             target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
@@ -92,13 +93,8 @@ impl PartialFile {
         part.push(format!("{PART}{}", std::process::id()));
         let path = target.with_file_name(part);
         let replaced = fs::metadata(target).ok();
-        let mut options = OpenOptions::new();
-        options.create(true).truncate(true).write(true);
-        if let Some(replaced) = &replaced {
-            options.mode(replaced.mode());
-        }
         let mut unfinished = UNFINISHED.lock();
-        let file = options.open(&path)?;
+        let file = private::create_file(&path)?;
         *unfinished = Some(path.clone());
         drop(unfinished);
         let part = PartialFile { file, path };

@@ -1,7 +1,7 @@
 //! The data directory: its lock, layout and initialisation.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
@@ -17,6 +17,7 @@ use super::peer_indexes::{self, PeerDurableIndexes};
 use super::slots::SlotFile;
 use super::{fsutil, high_water, removal};
 use crate::instrument::fault_injection::{self, FailPoint};
+use crate::os::private;
 
 /// Marker file that exists while the content is being moved to a `set-aside-N` directory.
 pub(super) const MOVING: &str = "MOVING";
@@ -72,8 +73,7 @@ impl DataDir {
         };
         fsutil::create_dir(path).map_err(io)?;
         let lock_path = path.join("LOCK");
-        let mut options = OpenOptions::new();
-        let file = options.create(true).truncate(false).write(true).open(&lock_path).map_err(io)?;
+        let file = private::file_options(&lock_path).open(&lock_path).map_err(io)?;
         file.try_lock().map_err(|err| match err {
             TryLockError::WouldBlock => in_use(path),
             TryLockError::Error(e) => io(e),

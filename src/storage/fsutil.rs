@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use crate::os::private;
+
 #[cfg(not(test))]
 pub(super) use self::no_hooks::{before_read, before_rename, before_sync, before_write};
 #[cfg(test)]
@@ -73,16 +75,21 @@ mod no_hooks {
     }
 }
 
-/// Creates a directory and its parents, durably.
+/// Creates a private directory, durably. Missing parents get the default mode: other services may
+/// share them.
 pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
+    create_dir_with(dir, private::create_dir)
+}
+
+fn create_dir_with(dir: &Path, create: fn(&Path) -> io::Result<()>) -> io::Result<()> {
     if dir.is_dir() {
         return Ok(());
     }
     let parent = dir.parent().filter(|p| !p.as_os_str().is_empty());
     if let Some(parent) = parent {
-        create_dir(parent)?;
+        create_dir_with(parent, |parent| fs::create_dir(parent))?;
     }
-    match fs::create_dir(dir) {
+    match create(dir) {
         Err(e) if e.kind() != io::ErrorKind::AlreadyExists => return Err(e),
         _ => {}
     }
@@ -93,7 +100,7 @@ pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
 /// Writes a file so that after a crash there is either the old content or the new, never a mix.
 pub(crate) fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
-    let mut file = File::create(&temporary)?;
+    let mut file = private::create_file(&temporary)?;
     before_write(&temporary, 0, content.len(), || Ok(Vec::new()))?;
     file.write_all(content)?;
     sync_with(&temporary, || file.sync_all())?;

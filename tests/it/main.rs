@@ -31,6 +31,7 @@ mod durability;
 mod environment;
 mod error_codes;
 mod expiry;
+mod file_modes;
 mod flags;
 mod harness;
 mod http_server;

@@ -14,6 +14,7 @@ use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteE
 use super::super::error::Error;
 use super::super::{fsutil, removal};
 use crate::instrument::fault_injection::{self, Bug};
+use crate::os::private;
 
 type InnerHandle = <DefaultFileSystem as FileSystem>::Handle;
 type InnerWriter = <DefaultFileSystem as FileSystem>::Writer;
@@ -108,6 +109,8 @@ impl FileSystem for LogFileSystem {
 
     fn create<P: AsRef<Path>>(&self, path: P) -> io::Result<LogFile> {
         let path = path.as_ref();
+        // raft-engine would make the file readable by all users.
+        private::file_options(path).open(path)?;
         self.track(DefaultFileSystem.create(path)?, path)
     }
 

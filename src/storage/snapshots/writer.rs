@@ -12,6 +12,7 @@ use super::super::{codec, fsutil};
 use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
 use super::{SnapshotFile, Snapshots, reader, size_and_mtime};
 use crate::instrument::fault_injection::{self, Bug};
+use crate::os::private;
 
 /// A temporary file that is removed on drop unless it was renamed.
 #[derive(Debug)]
@@ -25,8 +26,7 @@ impl TempFile {
     fn create(snapshots: &Snapshots) -> Result<TempFile, Error> {
         let number = snapshots.next_temporary.fetch_add(1, Ordering::Relaxed);
         let path = snapshots.dir.join(format!("{number}.tmp"));
-        let file = File::options().write(true).create(true).truncate(true).open(&path);
-        let file = file.map_err(|e| snapshots.write_error(&path, &e))?;
+        let file = private::create_file(&path).map_err(|e| snapshots.write_error(&path, &e))?;
         Ok(TempFile { file, path, written: 0 })
     }
 

@@ -11,6 +11,7 @@ use super::super::error::{Action, Error, Kind, Subject};
 use super::super::fsutil::{self, if_found};
 use super::super::panics::{self, Scope};
 use super::super::slots::SlotFile;
+use crate::os::private;
 
 /// The paths of the state database, and the file operations that sled does not provide.
 #[derive(Debug, Clone)]
@@ -66,7 +67,7 @@ impl Files {
         work: impl FnOnce() -> T,
     ) -> Result<Result<T, String>, Error> {
         let io = |e: io::Error| self.error(Action::Open, &e.to_string());
-        File::create(&self.opening).map_err(io)?;
+        private::create_file(&self.opening).map_err(io)?;
         let result = panics::catch(Scope::Sled, work);
         fs::remove_file(&self.opening).map_err(io)?;
         Ok(result)

@@ -31,6 +31,7 @@ use super::error::{Action, Error, Kind, Subject};
 use super::panics::{self, Scope};
 use super::slots::SlotFile;
 use crate::instrument::fault_injection::{self, Bug};
+use crate::os::private;
 
 /// A key and its value.
 pub(crate) type Item = (Vec<u8>, Vec<u8>);
@@ -272,6 +273,10 @@ fn open_empty(files: &Files) -> Result<StateDb, Error> {
 }
 
 fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
+    // sled creates its files with the default mode, so their directory must protect them.
+    if !files.dir().is_dir() {
+        private::create_dir(files.dir()).map_err(|e| Unusable::Corrupt(e.to_string()))?;
+    }
     let config = sled::Config::new()
         .path(files.dir())
         .cache_capacity(CACHE_BYTES)

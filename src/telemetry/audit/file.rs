@@ -1,12 +1,13 @@
 //! The audit log's destination: a stream, or a rotated file that holds only complete lines.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::fd::AsFd as _;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::PathBuf;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
 
 use super::AuditConfig;
+use crate::os::private;
 
 /// Maximum size of one batch written to a file.
 const BATCH_BYTES: usize = 256 << 10;
@@ -19,17 +20,22 @@ pub(super) struct Destination {
     file: Option<File>,
     /// False for a stream or a symlink such as `/dev/stdout`, which must not be rotated or truncated.
     is_regular: bool,
+    /// The regular file that was closed last, whose mode a new file inherits.
+    previous: Option<Metadata>,
 }
 
 impl Destination {
     pub(super) fn open(config: &AuditConfig) -> io::Result<Destination> {
-        let mut destination = Destination { config: config.clone(), file: None, is_regular: false };
+        let mut destination =
+            Destination { config: config.clone(), file: None, is_regular: false, previous: None };
         destination.file()?;
         Ok(destination)
     }
 
     pub(super) fn close(&mut self) {
-        self.file = None;
+        if let Some(file) = self.file.take() {
+            self.previous = file.metadata().ok().filter(Metadata::is_file);
+        }
     }
 
     /// The preferred maximum size of one write.
@@ -90,7 +96,7 @@ impl Destination {
             Some(file) => file,
             None if path == "-" => io::stdout().as_fd().try_clone_to_owned()?.into(),
             None => {
-                let mut file = File::options().append(true).create(true).mode(0o640).open(path)?;
+                let mut file = open_for_append(Path::new(path), self.previous.as_ref())?;
                 self.is_regular = fs::symlink_metadata(path)?.is_file();
                 if self.is_regular && has_partial_last_line(path).unwrap_or(false) {
                     // A full disk must not prevent startup; writing the first line reports the error.
@@ -101,6 +107,20 @@ impl Destination {
         };
         Ok(self.file.insert(file))
     }
+}
+
+/// Opens the log. A new file is private, unless it succeeds a file with another mode.
+fn open_for_append(path: &Path, previous: Option<&Metadata>) -> io::Result<File> {
+    let inherited = previous.filter(|_| !path.exists());
+    let mode = private::restrict(path, inherited.map_or(0o640, |_| 0o600));
+    let file = File::options().append(true).create(true).mode(mode).open(path)?;
+    if let Some(previous) = inherited {
+        // Another group must not gain access. The systemd unit forbids `chown`.
+        let mask = if file.metadata()?.gid() == previous.gid() { 0o777 } else { 0o707 };
+        // Some file systems have no modes.
+        file.set_permissions(Permissions::from_mode(previous.mode() & mask)).unwrap_or(());
+    }
+    Ok(file)
 }
 
 /// Whether the file lacks a final newline, as after a power failure.
