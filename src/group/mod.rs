@@ -58,6 +58,7 @@ pub use sanitize::{
 };
 pub use select::{Selection, Selector};
 pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
+pub(crate) use state::{EntryReport, Removal, RemovalCause};
 
 #[deprecated(note = "a former name")]
 pub use self::{

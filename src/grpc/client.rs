@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 use tower::{BoxError, ServiceExt as _};
 
-use super::{PeerSecurity, route, spans};
+use super::{PeerSecurity, propose, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
@@ -22,10 +22,11 @@ use crate::limits::{
 use crate::pb::v1::cluster_client::ClusterClient;
 use crate::pb::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
-    ProposeResponse, ReadIndexRequest, ReadIndexResponse,
+    ReadIndexRequest, ReadIndexResponse,
 };
 use crate::raft::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
+    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
+    Transport,
 };
 use crate::tls::BoxedIo;
 use crate::tls::peers::PeerCredentials;
@@ -231,8 +232,10 @@ impl Peer for Connection {
         self.send(call, request, async |mut client, request| client.transfer_leader(request).await)
     }
 
-    fn propose(&self, call: Call, request: ProposeRequest) -> ResponseFuture<ProposeResponse> {
-        self.send(call, request, async |mut client, request| client.propose(request).await)
+    fn propose(&self, call: Call, request: ProposeRequest) -> ResponseFuture<ProposeReply> {
+        self.send(call, request, async |mut client, request| {
+            client.propose(request).await.map(propose::read)
+        })
     }
 
     fn read_index(

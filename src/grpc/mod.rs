@@ -7,6 +7,7 @@
 mod accept;
 mod audit;
 mod client;
+mod propose;
 mod route;
 mod security;
 mod server;

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::accept::{AcceptedConnection, limit_connections};
-use super::{PeerSecurity, audit, route, spans};
+use super::{PeerSecurity, audit, propose, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CALLER_PING_INTERVAL, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
@@ -181,7 +181,7 @@ impl Cluster for ClusterService {
     async fn propose(&self, request: Request<ProposeRequest>) -> RpcResult<v1::ProposeResponse> {
         let route = route::read(request.metadata())?;
         let reply = self.service.propose(route, request.into_inner()).await;
-        reply.map(Response::new).map_err(to_status)
+        reply.map(propose::write).map_err(to_status)
     }
 
     async fn read_index(&self, request: Request<ReadIndexRequest>) -> RpcResult<ReadIndexResponse> {

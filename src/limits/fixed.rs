@@ -116,6 +116,9 @@ pub const AUDIT_QUEUE_BYTES_MAX: usize = 4 * MIB;
 pub const AUDIT_TEXT_BYTES_MAX: usize = KIB;
 /// Bytes of labels or parameters in an audit line after which further ones are omitted.
 pub const AUDIT_PAIRS_BYTES_MAX: usize = 4 * KIB;
+/// Bytes of audit lines that list what one expiry, wipe or deletion by selector removed: the first half
+/// names groups, the second only jobs.
+pub const AUDIT_DELETION_BYTES_MAX: usize = MIB;
 /// How long the process waits at exit for the audit log to be flushed.
 pub const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Spans queued for the collector; caps `OTEL_BSP_MAX_QUEUE_SIZE`.

@@ -27,7 +27,7 @@ use super::replica::Replica;
 use super::requests::{attempt, reader::ReadIndex};
 use super::runtime::blocking;
 use super::state::snapshots;
-use super::transport::{CallError, ResponseStream, Route};
+use super::transport::{CallError, ProposeReply, ResponseStream, Route};
 use super::types::{NodeId, TypeConfig, convert};
 
 /// Handles calls from peers and from `ctl`. Cheap to clone.
@@ -213,19 +213,16 @@ impl Service {
         &self,
         route: Route,
         request: v1::ProposeRequest,
-    ) -> Result<v1::ProposeResponse, CallError> {
+    ) -> Result<ProposeReply, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
         self.replica.local().mark_served();
         let (leader, traces) = (&running.proposer, &request.traces);
         let proposed = request.mutations.into_iter().enumerate().map(|(at, mutation)| async move {
             let mutation = decode_mutation(mutation).map_err(invalid_request)?;
-            let result =
-                leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at)).await;
-            Ok(attempt::result_to_pb(result))
+            Ok(leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at)).await)
         });
-        let results = futures_util::future::try_join_all(proposed).await?;
-        Ok(v1::ProposeResponse { results })
+        futures_util::future::try_join_all(proposed).await.map(attempt::results_to_pb)
     }
 
     pub(crate) async fn read_index(

@@ -79,6 +79,18 @@ impl CallError {
     }
 }
 
+/// The response to `Propose`, including the part that gRPC sends as a header. It is a message so that the
+/// tests' networks can encode it.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct ProposeReply {
+    /// One result per mutation, in request order.
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) results: Vec<v1::Proposed>,
+    /// The positions of the mutations that had been applied before. Older versions report none.
+    #[prost(uint64, repeated, tag = "2")]
+    pub(crate) repeats: Vec<u64>,
+}
+
 pub(crate) type ResponseFuture<T> = BoxFuture<'static, Result<T, CallError>>;
 pub(crate) type RequestStream<T> = BoxStream<'static, T>;
 pub(crate) type ResponseStream<T> = BoxStream<'static, Result<T, CallError>>;
@@ -118,11 +130,7 @@ pub(crate) trait Peer: Send + Sync {
         call: Call,
         request: v1::TransferLeaderRequest,
     ) -> ResponseFuture<v1::TransferLeaderResponse>;
-    fn propose(
-        &self,
-        call: Call,
-        request: v1::ProposeRequest,
-    ) -> ResponseFuture<v1::ProposeResponse>;
+    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<ProposeReply>;
     fn read_index(
         &self,
         call: Call,

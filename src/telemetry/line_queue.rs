@@ -29,6 +29,10 @@ impl LineQueue {
         self.lines.is_empty()
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= self.bytes_max
     }

@@ -3,7 +3,7 @@
 use crate::group::apply::remove;
 use crate::group::change::{Batch, BatchHeader, Change};
 use crate::group::model::{Outcome, RequestId, clamp_future};
-use crate::group::state::{GroupStore, RecentEntry, RemovedGroups, outcome_to_store};
+use crate::group::state::{EntryReport, GroupStore, RecentEntry, outcome_to_store};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::time::clock::UnixNanos;
@@ -34,13 +34,14 @@ impl GroupStore {
         let at = batch.terms.at.max(clamp_future(self.totals.last_at, batch.terms.at));
         let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
         let header = BatchHeader { at, agreed_at, ..batch.terms };
-        self.removed = RemovedGroups::default();
+        self.report = EntryReport::default();
         let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(batch.mutations.len());
         let mut outcomes = Vec::with_capacity(batch.mutations.len());
         for mutation in &batch.mutations {
             let so_far = (index, &*requests);
             let previous = self.recent.find(&self.hashes, mutation.id, so_far);
             if let Some(previous) = previous.filter(|_| !fault_injection::bug(Bug::NoDedupe)) {
+                self.report.repeats.push(outcomes.len());
                 outcomes.push(previous);
                 continue;
             }

@@ -1,12 +1,11 @@
 //! Applies deletions by selector.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use crate::group::change::Deletion;
 use crate::group::model::{Group, Outcome, RequestId};
 use crate::group::select::Selection;
-use crate::group::state::{GroupStore, View};
+use crate::group::state::{GroupStore, RemovalCause, View};
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::time::clock::UnixNanos;
 
@@ -55,9 +54,7 @@ impl GroupStore {
     ) -> Outcome {
         let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
         let found = selection.find(candidates, || true).unwrap_or_default();
-        let keys = found.iter().map(|group| Arc::clone(&group.key)).collect();
-        self.removed.selected.push((id, keys));
-        self.remove(found);
+        self.remove_and_report(id, RemovalCause::Selector, found);
         Outcome::Applied
     }
 }

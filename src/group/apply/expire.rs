@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::group::apply::overdue;
 use crate::group::change::PushMode;
-use crate::group::model::{Deadlines, Expected, Group, Outcome};
-use crate::group::state::{GroupStore, RemovedGroups};
+use crate::group::model::{Deadlines, Expected, Group, Outcome, RequestId};
+use crate::group::state::{GroupStore, RemovalCause};
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
@@ -14,13 +14,14 @@ impl GroupStore {
         self.deadline_queue.iter().next().map(|(at, _)| *at)
     }
 
-    /// Takes the keys of the groups that the last entry removed by expiry or selector.
-    pub fn take_removed(&mut self) -> RemovedGroups {
-        std::mem::take(&mut self.removed)
-    }
-
     /// Removes or marks as overdue up to `most` groups whose deadline is at or before `until`.
-    pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
+    pub(super) fn expire(
+        &mut self,
+        id: RequestId,
+        at: UnixNanos,
+        until: UnixNanos,
+        most: u32,
+    ) -> Outcome {
         let due = self.deadline_queue.iter().take_while(|(at, _)| *at <= until).take(most as usize);
         let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
         let (expired, overdue): (Vec<_>, Vec<_>) = due
@@ -29,8 +30,7 @@ impl GroupStore {
         for group in overdue {
             self.mark_overdue(group, at);
         }
-        self.removed.expired.extend(expired.iter().map(|group| Arc::clone(&group.key)));
-        self.remove(expired);
+        self.remove_and_report(id, RemovalCause::Expiry, expired);
         Outcome::Applied
     }
 

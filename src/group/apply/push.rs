@@ -8,7 +8,7 @@ use crate::group::model::{
     BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, PackedFamilies,
     Schedule,
 };
-use crate::group::state::GroupStore;
+use crate::group::state::{GroupStore, RemovalCause};
 use crate::time::clock::UnixNanos;
 
 /// The minimum gap between a success and a later failure, even within one batch. It exceeds the
@@ -44,13 +44,14 @@ impl GroupStore {
                 Outcome::Applied
             }
             Change::Wipe => {
-                self.remove(self.groups.iter().cloned().collect());
+                let all = self.groups.iter().cloned().collect();
+                self.remove_and_report(*id, RemovalCause::Wipe, all);
                 Outcome::Applied
             }
             Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
             Change::DeleteGroups(deletion) => self.delete_groups(*id, header.at, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) => Outcome::Applied,
-            Change::Expire { until, most } => self.expire(header.at, *until, *most),
+            Change::Expire { until, most } => self.expire(*id, header.at, *until, *most),
         }
     }
 

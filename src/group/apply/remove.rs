@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use hashbrown::HashSet;
 
-use crate::group::model::{Group, Outcome, Slot};
-use crate::group::state::GroupStore;
+use crate::group::model::{Group, Outcome, RequestId, Slot};
+use crate::group::state::{GroupStore, Removal, RemovalCause};
 
 /// Removing a family costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
@@ -26,6 +26,18 @@ impl GroupStore {
     /// The work of removing everything group by group, counted in series.
     pub(super) fn total_cost(&self) -> u64 {
         self.totals.series + FAMILY_COST * (self.totals.family_items + 2 * self.totals.groups)
+    }
+
+    /// Like [`Self::remove`], and adds the groups to the entry's report.
+    pub(super) fn remove_and_report(
+        &mut self,
+        id: RequestId,
+        cause: RemovalCause,
+        groups: Vec<Arc<Group>>,
+    ) {
+        let keys = groups.iter().map(|group| Arc::clone(&group.key)).collect();
+        self.report.removals.push(Removal { id, cause, keys });
+        self.remove(groups);
     }
 
     /// Removes stored groups by the cheaper method. `groups` must have no duplicates.

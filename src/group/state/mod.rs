@@ -24,6 +24,7 @@ pub(crate) use index::SeriesIndex;
 pub use items::Item;
 pub(crate) use items::{DecodedItem, FamilyItem, LoadedMeta, Totals, decode_item};
 pub(crate) use recent::{DedupWindow, RecentEntry, Stamp, outcome_to_store};
+pub(crate) use removed::{EntryReport, Removal, RemovalCause};
 pub use removed::{RemovedGroups, RemovedKeys};
 pub(crate) use shapes::Shapes;
 pub use store::GroupStore;

@@ -1,4 +1,5 @@
-//! The groups that a log entry removed by expiry or by selector.
+//! What a log entry did beyond its outcomes: the groups that it removed in bulk, and the requests that
+//! it skipped. For reporting only: no outcome and no digest depends on it.
 
 use std::sync::Arc;
 
@@ -7,11 +8,48 @@ use crate::group::model::{GroupingKey, RequestId};
 /// The keys of the groups that one change removed.
 pub type RemovedKeys = Arc<[Arc<GroupingKey>]>;
 
-/// The groups that a log entry removed by expiry or selector. For reporting: no outcome depends on it.
+/// The report of one log entry.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct EntryReport {
+    pub(crate) removals: Vec<Removal>,
+    /// The positions of the mutations that were skipped because their request id had been applied.
+    pub(crate) repeats: Vec<usize>,
+}
+
+/// The groups that a change removed without naming them.
+#[derive(Debug, Clone)]
+pub(crate) struct Removal {
+    pub(crate) id: RequestId,
+    pub(crate) cause: RemovalCause,
+    pub(crate) keys: RemovedKeys,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RemovalCause {
+    Expiry,
+    Selector,
+    Wipe,
+}
+
+/// The groups that a log entry removed by expiry or selector.
 #[derive(Debug, Clone, Default)]
 pub struct RemovedGroups {
     /// Groups that expired.
     pub expired: Vec<Arc<GroupingKey>>,
     /// Groups deleted by selector, per request.
     pub selected: Vec<(RequestId, RemovedKeys)>,
+}
+
+impl RemovedGroups {
+    pub(crate) fn from_report(report: EntryReport) -> RemovedGroups {
+        let mut removed = RemovedGroups::default();
+        for Removal { id, cause, keys } in report.removals {
+            match cause {
+                RemovalCause::Expiry => removed.expired.extend(keys.iter().cloned()),
+                RemovalCause::Selector => removed.selected.push((id, keys)),
+                RemovalCause::Wipe => {}
+            }
+        }
+        removed
+    }
 }

@@ -1,8 +1,8 @@
 //! The store that holds the replicated state. `apply` has the methods that change it.
 
 use super::{
-    DeadlineQueue, DedupWindow, Dirty, DirtyKeys, Families, Groups, JobUsage, RemovedGroups,
-    SeriesIndex, Shapes, Totals, View,
+    DeadlineQueue, DedupWindow, Dirty, DirtyKeys, EntryReport, Families, Groups, JobUsage,
+    RemovedGroups, SeriesIndex, Shapes, Totals, View,
 };
 use crate::group::chunked::Chunked;
 use crate::group::model::{BatchFormat, HashKey, Hashes, Slot};
@@ -17,7 +17,7 @@ pub struct GroupStore {
     pub(crate) shapes: Shapes,
     pub(crate) index: SeriesIndex,
     pub(crate) deadline_queue: DeadlineQueue,
-    pub(crate) removed: RemovedGroups,
+    pub(crate) report: EntryReport,
     pub(crate) recent: DedupWindow,
     pub(crate) totals: Totals,
     /// The slots of removed groups. Together with those in use, they are consecutive from 0.
@@ -43,7 +43,7 @@ impl GroupStore {
             shapes: Shapes::default(),
             index: SeriesIndex::default(),
             deadline_queue: DeadlineQueue::default(),
-            removed: RemovedGroups::default(),
+            report: EntryReport::default(),
             recent: DedupWindow::default(),
             totals,
             free_slots: Vec::new(),
@@ -65,6 +65,16 @@ impl GroupStore {
             recent: self.recent.by_index().clone(),
             totals: self.totals,
         }
+    }
+
+    /// Takes the report of the last entry.
+    pub(crate) fn take_report(&mut self) -> EntryReport {
+        std::mem::take(&mut self.report)
+    }
+
+    /// Takes the keys of the groups that the last entry removed by expiry or selector.
+    pub fn take_removed(&mut self) -> RemovedGroups {
+        RemovedGroups::from_report(self.take_report())
     }
 
     /// Takes the items that changed since the last call. The caller encodes them with

@@ -77,7 +77,9 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
     if let Some(count) = count {
         audit::update_current(|line| line.add_detail("groups", &count.to_string()));
     }
-    tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
+    if !applied.repeat {
+        tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
+    }
     let summary = Summary { count, ..summary };
     let listed = offload(true, move || {
         list_response(summary, deleted.as_ref()?.iter().map(|key| labels_entry(key)), lease).ok()

@@ -73,15 +73,13 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
         && let Ok(Ok(key)) =
             PathLabels::parse(&group, route.state.options.utf8_names).map(PathLabels::into_key)
     {
-        // Expiry is not audited, so this line records which client set the TTL.
+        // An expiry has no principal, so this line records which client set the TTL.
         for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
             if let Some(Ok(value)) = request.headers().get(header).map(HeaderValue::to_str) {
                 line.add_detail(name, value);
             }
         }
-        // The job comes first, so that truncation of a long label list cannot drop it.
-        let (job, others): (Vec<_>, Vec<_>) = key.labels().partition(|(name, _)| *name == "job");
-        job.into_iter().chain(others).for_each(|(name, value)| line.add_label(name, value));
+        line.set_group(key.labels());
         return Some(line);
     }
     line.add_detail("path", request.uri().path());

@@ -31,7 +31,7 @@ pub(crate) fn for_selection(head: &Parts, principal: &Principal) -> RequestId {
 /// Computes the id of a change that is about to be proposed, and adds it to the audit line.
 fn assign_id(head: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
     let id = compute_id(head, principal, target);
-    audit::update_current(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
+    audit::update_current(|line| line.set_id(id.0));
     id
 }
 

@@ -4,6 +4,7 @@ use crate::group::Outcome;
 use crate::pb::v1;
 use crate::pb::v1::unavailable::Kind;
 use crate::raft::error::Unavailable;
+use crate::raft::transport::ProposeReply;
 
 /// The result of a committed and applied change.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +15,8 @@ pub(crate) struct Applied {
     pub(crate) index: u64,
     /// The term of the leader that proposed it.
     pub(crate) term: u64,
+    /// Whether it changed nothing, because an earlier request with its id had been applied.
+    pub(crate) repeat: bool,
 }
 
 /// The result of an attempt for one mutation.
@@ -50,17 +53,18 @@ impl Attempt {
     }
 
     /// Decodes the leader's response to a forwarded batch.
-    pub(super) fn from_pb(results: Vec<v1::Proposed>) -> Attempt {
+    pub(super) fn from_pb(ProposeReply { results, repeats }: ProposeReply) -> Attempt {
         let mut detail = String::new();
-        let results = results.into_iter().map(|one| result_from_pb(one, &mut detail)).collect();
+        let decode = |(at, one)| result_from_pb(one, repeats.contains(&at), &mut detail);
+        let results = (0..).zip(results).map(decode).collect();
         Attempt { results, detail }
     }
 }
 
-fn result_from_pb(proposed: v1::Proposed, detail: &mut String) -> MutationResult {
+fn result_from_pb(proposed: v1::Proposed, repeat: bool, detail: &mut String) -> MutationResult {
     use v1::proposed::Result as Pb;
     match proposed.result {
-        Some(Pb::Applied(applied)) => match applied_from_pb(applied) {
+        Some(Pb::Applied(applied)) => match applied_from_pb(applied, repeat) {
             Some(applied) => MutationResult::Decided(Ok(applied)),
             None => MutationResult::Retry { proposed: true },
         },
@@ -79,8 +83,15 @@ fn result_from_pb(proposed: v1::Proposed, detail: &mut String) -> MutationResult
     }
 }
 
-/// Encodes the leader's result for one forwarded mutation.
-pub(in crate::raft) fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
+/// Encodes the leader's results for a forwarded batch.
+pub(in crate::raft) fn results_to_pb(results: Vec<Result<Applied, Unavailable>>) -> ProposeReply {
+    let repeats =
+        (0..).zip(&results).filter(|(_, result)| result.as_ref().is_ok_and(|it| it.repeat));
+    let repeats = repeats.map(|(at, _)| at).collect();
+    ProposeReply { results: results.into_iter().map(result_to_pb).collect(), repeats }
+}
+
+fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
     use v1::proposed::Result as Pb;
     let result = match result {
         Ok(applied) => Pb::Applied(applied_to_pb(applied)),
@@ -114,12 +125,12 @@ fn applied_to_pb(applied: Applied) -> v1::Applied {
     v1::Applied { index: applied.index, term: applied.term, outcome: Some(outcome) }
 }
 
-fn applied_from_pb(pb: v1::Applied) -> Option<Applied> {
+fn applied_from_pb(pb: v1::Applied, repeat: bool) -> Option<Applied> {
     use v1::applied::Outcome as Pb;
     let outcome = match pb.outcome? {
         Pb::Done(_) => Outcome::Applied,
         Pb::Rejected(reason) => Outcome::Rejected(reason),
         Pb::OverLimit(reason) => Outcome::OverLimit(reason),
     };
-    Some(Applied { outcome, index: pb.index, term: pb.term })
+    Some(Applied { outcome, index: pb.index, term: pb.term, repeat })
 }

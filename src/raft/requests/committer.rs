@@ -14,7 +14,7 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
 use crate::group::{
-    BatchFormat, BatchHeader, Import, Mutation, StateLimits, encode_batch, encode_mutation,
+    BatchFormat, BatchHeader, Import, Mutation, Outcome, StateLimits, encode_batch, encode_mutation,
 };
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
@@ -28,7 +28,7 @@ use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Command, LogId, TypeConfig, convert};
+use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
 use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
@@ -269,7 +269,10 @@ impl Committer {
                 self.append(header, &mutations, &[one], Some(after), deadline).await
             }
             Err(outcome) => {
-                let applied = Applied { outcome, index: after.index, term: after.leader_id.term };
+                // An import succeeds without an entry only if it has been applied before.
+                let repeat = outcome == Outcome::Applied;
+                let applied =
+                    Applied { outcome, index: after.index, term: after.leader_id.term, repeat };
                 (Attempt::decided(vec![MutationResult::Decided(Ok(applied))]), Some(after))
             }
         }
@@ -305,8 +308,13 @@ impl Committer {
                 let (index, term) = (response.log_id.index, response.log_id.leader_id.term);
                 batch.span.set_log_id(index, term);
                 batch.failure = None;
-                let outcomes = response.data.0.into_iter();
-                let applied = outcomes.map(|outcome| Applied { outcome, index, term });
+                let Reply { outcomes, repeats } = response.data;
+                let applied = outcomes.into_iter().enumerate().map(|(at, outcome)| Applied {
+                    outcome,
+                    index,
+                    term,
+                    repeat: repeats.binary_search(&at).is_ok(),
+                });
                 let results = applied.map(|applied| MutationResult::Decided(Ok(applied))).collect();
                 return (Attempt::decided(results), Some(response.log_id));
             }
@@ -371,7 +379,7 @@ async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant
         return Attempt::retry(count, true, err.to_string());
     }
     match response {
-        Ok(response) if response.results.len() == count => Attempt::from_pb(response.results),
+        Ok(response) if response.results.len() == count => Attempt::from_pb(response),
         Ok(_) => {
             let detail = format!("incomplete response from the leader {}", peer.name());
             Attempt::retry(count, true, detail)

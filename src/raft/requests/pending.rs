@@ -33,6 +33,8 @@ impl PendingChange {
     pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
         match result {
             Err(err) if self.proposed => self.give_up(&err.cause()),
+            // What it repeats may be its own earlier attempt.
+            Ok(applied) if self.proposed => self.respond(Ok(Applied { repeat: false, ..applied })),
             result => self.respond(result),
         }
     }
@@ -47,25 +49,34 @@ impl PendingChange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::group::{Change, RequestId};
+    use crate::group::{Change, Outcome, RequestId};
+
+    /// The response to a change that is decided with `result`.
+    fn respond(
+        proposed: bool,
+        result: Result<Applied, Unavailable>,
+    ) -> Result<Applied, Unavailable> {
+        let (reply, mut response) = oneshot::channel();
+        let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
+        let (deadline, trace) = (Instant::now(), ChangeTrace::default());
+        PendingChange { mutation, deadline, forwarded: false, proposed, trace, reply }
+            .decide(result);
+        response.try_recv().unwrap()
+    }
+
+    #[test]
+    fn an_internal_retry_is_not_a_repeat() {
+        let repeated = Applied { outcome: Outcome::Applied, index: 2, term: 1, repeat: true };
+        for proposed in [false, true] {
+            assert_eq!(respond(proposed, Ok(repeated.clone())).unwrap().repeat, !proposed);
+        }
+    }
 
     #[test]
     fn an_error_after_a_possible_commit_becomes_a_timeout() {
         let full = Unavailable::DiskFull { free: 1, needed: 2 };
         for proposed in [false, true] {
-            let (reply, mut response) = oneshot::channel();
-            let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
-            let deadline = Instant::now();
-            let waiting = PendingChange {
-                mutation,
-                deadline,
-                forwarded: false,
-                proposed,
-                trace: ChangeTrace::default(),
-                reply,
-            };
-            waiting.decide(Err(full.clone()));
-            let response = response.try_recv().unwrap().unwrap_err();
+            let response = respond(proposed, Err(full.clone())).unwrap_err();
             assert_eq!(matches!(response, Unavailable::Timeout(_)), proposed, "{response}");
         }
     }

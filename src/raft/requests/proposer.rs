@@ -14,6 +14,7 @@ use crate::group::{Change, Mutation, RequestId};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_MUTATIONS_MAX, BATCHES_IN_FLIGHT, PROPOSE_QUEUE_LEN};
 use crate::raft::error::Unavailable;
 use crate::raft::runtime::random::random;
+use crate::telemetry::audit;
 use crate::telemetry::trace::{Context, Span};
 
 use super::spans::{self, ChangeTrace};
@@ -51,7 +52,7 @@ impl Proposer {
         Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Commits one mutation and returns its outcome.
+    /// Commits the mutation of the current request and returns its outcome.
     pub(in crate::raft) async fn propose(
         &self,
         mutation: Mutation,
@@ -60,6 +61,9 @@ impl Proposer {
         let span = Span::child_of_current("commit");
         let result = self.enqueue(mutation, deadline, false, ChangeTrace::child_of(&span)).await;
         spans::record_result(&span, &result);
+        if result.as_ref().is_ok_and(|applied| applied.repeat) {
+            audit::update_current(|line| line.repeat = true);
+        }
         result
     }
 

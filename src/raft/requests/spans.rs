@@ -137,7 +137,7 @@ impl Drop for BatchSpan<'_> {
 /// Records the result of a change on its span.
 pub(super) fn record_result(root: &Span, result: &Result<Applied, Unavailable>) {
     match result {
-        Ok(Applied { outcome, index, term }) => {
+        Ok(Applied { outcome, index, term, .. }) => {
             root.set_log_id(*index, *term);
             if let Outcome::Rejected(why) | Outcome::OverLimit(why) = outcome
                 && root.is_recorded()

@@ -1,14 +1,26 @@
-//! The groups removed by the latest deletions by selector.
+//! Reports the groups that a change removed in bulk: to the audit log, and to the client.
 //!
-//! Every replica applies a deletion, so the one that served the request can list the removed groups, also
-//! on a retry, without that list being sent or stored.
+//! Every replica applies a deletion, so each can list the removed groups without that list being sent or
+//! stored: on a retry too, and if the replica that served the request has failed.
 
 use std::collections::VecDeque;
 
-use crate::group::{RemovedKeys, RequestId};
+use crate::group::{Removal, RemovalCause, RemovedKeys, RequestId};
 use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
+use crate::telemetry::audit::BulkDeletion;
+use crate::time::clock::UnixNanos;
 
-/// Removed groups by request id, newest first. The newest is kept whatever its size.
+/// Names the removed groups in the audit log. `index` and `at` are those of the log entry.
+pub(super) fn audit(Removal { id, cause, keys }: &Removal, index: u64, at: UnixNanos) {
+    let cause = match cause {
+        RemovalCause::Expiry => "expiry",
+        RemovalCause::Selector => "selector",
+        RemovalCause::Wipe => "wipe",
+    };
+    BulkDeletion { id: id.0, cause, index, at }.record(keys.iter().map(|key| key.labels()));
+}
+
+/// The groups of the latest deletions by selector, newest first. The newest is kept whatever its size.
 #[derive(Default)]
 pub(super) struct Deletions(VecDeque<(RequestId, RemovedKeys)>);
 

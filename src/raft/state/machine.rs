@@ -12,8 +12,8 @@ use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::group::{
-    Batch, BatchFormat, BatchHeader, Change, Dirty, GroupStore, HashKey, Import, Mutation, Outcome,
-    RemovedGroups, RemovedKeys, RequestId, View,
+    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, GroupStore, HashKey, Import,
+    Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
@@ -22,8 +22,9 @@ use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
 use crate::telemetry;
 use crate::time::clock::{Clock, UnixNanos};
 
+use super::deletions::{self, Deletions};
 use super::rehash::{QUICK_SERIES_MAX, Rehash};
-use super::{deletions::Deletions, digests::Digests, history::History, last_applied::LastApplied};
+use super::{digests::Digests, history::History, last_applied::LastApplied};
 
 /// The state machine: the groups, and the last log entry applied to them.
 pub(in crate::raft) struct Machine {
@@ -176,10 +177,10 @@ impl Machine {
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
         let (started, index) = (Instant::now(), entry.log_id.index);
         fault_injection::at(FailPoint::ApplyBefore)?;
-        let outcomes = if let EntryPayload::Normal(command) = &entry.payload {
-            let outcomes = self.apply_batch(entry.log_id, &command.0)?;
+        let reply = if let EntryPayload::Normal(command) = &entry.payload {
+            let reply = self.apply_batch(entry.log_id, &command.0)?;
             self.metrics.observe_apply(started.elapsed());
-            outcomes
+            reply
         } else {
             let mut state = self.lock();
             if let EntryPayload::Membership(membership) = &entry.payload {
@@ -190,14 +191,14 @@ impl Machine {
             }
             state.last_applied.log_id = Some(entry.log_id);
             state.record_digest();
-            Vec::new()
+            Reply::default()
         };
         fault_injection::at(FailPoint::ApplyAfter)?;
         self.applied.send_replace(Some(index));
-        Ok(Reply(outcomes))
+        Ok(reply)
     }
 
-    fn apply_batch(&self, id: LogId, bytes: &Bytes) -> io::Result<Vec<Outcome>> {
+    fn apply_batch(&self, id: LogId, bytes: &Bytes) -> io::Result<Reply> {
         if bytes.len() > BATCH_BYTES_MAX {
             return blocking::in_place(|| Ok(self.apply_unlocked(id, &decode(id.index, bytes)?)));
         }
@@ -208,12 +209,11 @@ impl Machine {
             return Ok(blocking::in_place(|| self.apply_unlocked(id, &batch)));
         }
         let outcomes = state.store.get_mut().apply(id.index, &batch);
-        self.publish(&mut state, id, &batch);
-        Ok(outcomes)
+        Ok(self.publish(state, id, &batch, outcomes))
     }
 
     /// Applies an expensive batch outside the state lock.
-    fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Vec<Outcome> {
+    fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Reply {
         let _guard = self.hold_store();
         let mut store = self.lock().store.lend();
         let before = store.view();
@@ -223,25 +223,34 @@ impl Machine {
         let outcomes = store.apply(id.index, batch);
         let mut state = self.lock();
         state.store = Store::Present(store);
-        self.publish(&mut state, id, batch);
+        let reply = self.publish(state, id, batch, outcomes);
         // It may be the last reference to everything that the entry has removed.
         blocking::drop_in_background(before);
-        outcomes
+        reply
     }
 
-    /// Updates everything derived from the store after a batch was applied to it.
-    fn publish(&self, state: &mut State, id: LogId, batch: &Batch) {
+    /// Updates everything derived from the store after a batch was applied to it, and releases the lock.
+    fn publish(
+        &self,
+        mut state: MutexGuard<'_, State>,
+        id: LogId,
+        batch: &Batch,
+        outcomes: Vec<Outcome>,
+    ) -> Reply {
         let store = state.store.get_mut();
         if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
             self.record_format(&store.view());
         }
         self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
-        let RemovedGroups { expired, selected } = store.take_removed();
-        for key in expired {
-            self.metrics.observe_expired(key.job());
-        }
-        for (id, removed) in selected {
-            state.deletions.record(id, removed);
+        let EntryReport { removals, repeats } = store.take_report();
+        for Removal { id, cause, keys } in &removals {
+            match cause {
+                RemovalCause::Expiry => {
+                    keys.iter().for_each(|key| self.metrics.observe_expired(key.job()));
+                }
+                RemovalCause::Selector => state.deletions.record(*id, RemovedKeys::clone(keys)),
+                RemovalCause::Wipe => {}
+            }
         }
         for mutation in &batch.mutations {
             if let Change::AnnounceHashKey(key) = mutation.change {
@@ -250,6 +259,11 @@ impl Machine {
         }
         state.last_applied.log_id = Some(id);
         state.record_digest();
+        drop(state);
+        for removal in &removals {
+            deletions::audit(removal, id.index, batch.terms.at);
+        }
+        Reply { outcomes, repeats }
     }
 
     /// See [`GroupStore::import_in_older_format`].

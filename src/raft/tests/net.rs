@@ -12,7 +12,8 @@ use tokio::sync::Semaphore;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
+    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
+    Route, Transport,
 };
 
 /// The replicas by address, and the state of the links between them. Cheap to clone.
@@ -308,11 +309,7 @@ impl Peer for Link {
         })
     }
 
-    fn propose(
-        &self,
-        call: Call,
-        request: v1::ProposeRequest,
-    ) -> ResponseFuture<v1::ProposeResponse> {
+    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<ProposeReply> {
         self.unary(call, &request, |service, route, request| async move {
             service.propose(route, request).await
         })

@@ -64,9 +64,14 @@ impl fmt::Display for Command {
     }
 }
 
-/// The result of applying a log entry: one outcome per mutation of its batch.
+/// The result of applying a log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Reply(pub(crate) Vec<Outcome>);
+pub(crate) struct Reply {
+    /// One for each mutation of its batch.
+    pub(crate) outcomes: Vec<Outcome>,
+    /// The positions of the mutations that had been applied before, in ascending order.
+    pub(crate) repeats: Vec<usize>,
+}
 
 /// A member of the cluster: its name and peer address.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

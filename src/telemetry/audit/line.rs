@@ -8,6 +8,15 @@ use crate::limits::{AUDIT_PAIRS_BYTES_MAX, AUDIT_TEXT_BYTES_MAX};
 use crate::telemetry::trace::Context;
 use crate::time::clock::{Clock, timestamp};
 
+pub(super) const JOB: &str = "job";
+/// The quotes and the separator of a JSON string.
+const PUNCTUATION_BYTES: usize = 3;
+
+/// The labels of a grouping key, as names and values.
+pub(crate) trait Labels<'a>: Iterator<Item = (&'a str, &'a str)> + Clone {}
+
+impl<'a, T: Iterator<Item = (&'a str, &'a str)> + Clone> Labels<'a> for T {}
+
 /// The outcome of an audited request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -25,7 +34,7 @@ pub(crate) enum AuditOutcome {
 /// An audit line, filled in as the request proceeds. Setters truncate client-controlled strings.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Line {
-    pub(crate) id: Option<String>,
+    pub(super) id: Option<String>,
     principal: Option<String>,
     address: Option<String>,
     pub(crate) verb: &'static str,
@@ -34,9 +43,16 @@ pub(crate) struct Line {
     group: Option<BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     details: BTreeMap<String, Vec<String>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    groups: Vec<BTreeMap<String, String>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    jobs: Vec<String>,
     pub(crate) series: Option<usize>,
     pub(crate) bytes: Option<u64>,
     pub(crate) result: AuditOutcome,
+    /// Whether the request changed nothing, because one with its id had been applied.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) repeat: bool,
     pub(crate) status: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -44,7 +60,7 @@ pub(crate) struct Line {
     trace_id: Option<String>,
     /// Whether any value was truncated or omitted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    cut: bool,
+    pub(super) cut: bool,
     /// Bytes used so far by `group` and `details`.
     #[serde(skip)]
     pairs_bytes: usize,
@@ -56,6 +72,15 @@ impl Line {
         Line { verb, address: Some(address), trace_id, ..Line::default() }
     }
 
+    /// A line about something that has happened without a client of this replica.
+    pub(super) fn done(verb: &'static str) -> Line {
+        Line { verb, result: AuditOutcome::Done, ..Line::default() }
+    }
+
+    pub(crate) fn set_id(&mut self, id: [u8; 16]) {
+        self.id = Some(format!("{:032x}", u128::from_be_bytes(id)));
+    }
+
     pub(crate) fn set_principal(&mut self, name: &str) {
         self.principal = Some(self.truncate(name));
     }
@@ -64,11 +89,32 @@ impl Line {
         self.method = Some(self.truncate(method));
     }
 
-    /// Adds a label of the grouping key.
-    pub(crate) fn add_label(&mut self, name: &str, value: &str) {
-        if let Some((name, value)) = self.bounded_pair(name, value) {
-            self.group.get_or_insert_default().insert(name, value);
-        }
+    /// Sets the grouping key.
+    pub(crate) fn set_group<'a>(&mut self, labels: impl Labels<'a>) {
+        // The job comes first, so that truncation of a long label list cannot drop it.
+        let others = labels.clone().filter(|(name, _)| *name != JOB);
+        let labels = labels.filter(|(name, _)| *name == JOB).chain(others);
+        self.group =
+            Some(labels.map_while(|(name, value)| self.bounded_pair(name, value)).collect());
+    }
+
+    /// Lists a deleted group, truncated like that of a request. Returns about how many bytes it adds.
+    pub(super) fn list_group<'a>(&mut self, labels: impl Labels<'a>) -> usize {
+        let mut single = Line::default();
+        single.set_group(labels);
+        let group = single.group.unwrap_or_default();
+        let bytes = single.pairs_bytes + PUNCTUATION_BYTES * (2 * group.len() + 1);
+        self.cut |= single.cut;
+        self.groups.push(group);
+        bytes
+    }
+
+    /// Lists the job of deleted groups. Returns about how many bytes it adds.
+    pub(super) fn list_job(&mut self, job: &str) -> usize {
+        let job = self.truncate(job);
+        let bytes = job.len() + PUNCTUATION_BYTES;
+        self.jobs.push(job);
+        bytes
     }
 
     /// Adds an entry to `details`. A name may have several values.
@@ -123,7 +169,6 @@ pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
     // Fixed width, so that `sort` can merge the logs of all replicas.
     let stamped = Stamped { time: format!("{now:.6}"), replica, fields };
     // Serializing strings and integers cannot fail.
-    let mut line = serde_json::to_vec(&stamped).unwrap_or_default();
-    line.push(b'\n');
-    line
+    let json = serde_json::to_string(&stamped).unwrap_or_default();
+    [json.as_bytes(), b"\n"].concat()
 }

@@ -1,9 +1,11 @@
-//! The audit log: one JSON line for each request that changes state, or attempts to.
+//! The audit log: one JSON line for each request that changes state, or attempts to, and lines
+//! that name the groups deleted in bulk.
 //!
 //! Every [`Record`] produces exactly one line, however the request ends. Only a dedicated thread
 //! blocks on the disk. Dropped lines are counted, and replaced by a line with their number.
 //! Headers, bodies and metric values are never written.
 
+mod deletion;
 mod file;
 mod line;
 mod queue;
@@ -13,6 +15,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
+pub(crate) use self::deletion::BulkDeletion;
 use self::file::Destination;
 pub(crate) use self::line::{AuditOutcome, Line};
 pub(crate) use self::queue::AuditHealth;

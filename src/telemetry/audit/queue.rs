@@ -45,12 +45,27 @@ impl Queue {
         Queue { replica, required, inner, has_work: Condvar::new(), progress: Notify::new() }
     }
 
-    /// Queues a line and returns its sequence number, or `None` if it was dropped.
+    /// Queues the line of a request and returns its sequence number, or `None` if it was dropped.
     pub(super) fn push(&self, line: &Line) -> Option<u64> {
-        let text = render(&self.replica, line);
         // Required lines may exceed the capacity, but only by the requests in flight: new writes
         // are rejected while the queue is full.
-        let must_keep = self.required && line.id.is_some();
+        self.push_text(render(&self.replica, line), self.required && line.id.is_some())
+    }
+
+    /// Queues a line that no request waits for, unless the queue is full. Returns its size.
+    pub(super) fn offer(&self, line: &Line) -> usize {
+        let text = render(&self.replica, line);
+        let bytes = text.len();
+        self.push_text(text, false);
+        bytes
+    }
+
+    /// The bytes that can be queued while half of the capacity stays free for the lines of requests.
+    pub(super) fn spare_bytes(&self) -> usize {
+        (AUDIT_QUEUE_BYTES_MAX / 2).saturating_sub(self.inner.lock().lines.bytes())
+    }
+
+    fn push_text(&self, text: Vec<u8>, must_keep: bool) -> Option<u64> {
         let lines = &mut self.inner.lock().lines;
         if lines.is_full() && !must_keep {
             lines.count_dropped();

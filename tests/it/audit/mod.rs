@@ -1,5 +1,6 @@
-//! The audit log: `lines` tests its content, `disk` its rotation and write failures.
+//! The audit log: `lines` and `deletions` test its content, `disk` its rotation and write failures.
 
+mod deletions;
 mod disk;
 mod lines;
 
@@ -20,14 +21,19 @@ fn audited(flags: &[&str], prepare: impl FnOnce(&Path)) -> (Server, PathBuf) {
     (Server::start_in(dir.path(), &[&[FLAG], flags].concat()).with_temp_dir(dir), log)
 }
 
-/// The complete lines written so far, each of which must be JSON.
+/// The lines of requests written so far.
 fn read(log: &Path) -> Vec<Value> {
+    read_all(log).into_iter().filter(|line| line["verb"] != "deleted").collect()
+}
+
+/// The complete lines written so far, each of which must be JSON.
+fn read_all(log: &Path) -> Vec<Value> {
     let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
     let complete = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
     complete.map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Waits for the line with this zero-based index.
+/// Waits for the line of the request with this zero-based index.
 pub(crate) fn line(log: &Path, number: usize) -> Value {
     eventually(WAIT_TIMEOUT, "a line of the audit log", || read(log).into_iter().nth(number))
 }

@@ -16,7 +16,8 @@ use super::random::Random;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
+    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
+    Route, Transport,
 };
 
 /// How often a held message checks whether its link has reopened.
@@ -403,11 +404,7 @@ impl Peer for Link {
         })
     }
 
-    fn propose(
-        &self,
-        call: Call,
-        request: v1::ProposeRequest,
-    ) -> ResponseFuture<v1::ProposeResponse> {
+    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<ProposeReply> {
         self.unary(call, &request, true, |service: Service, route, request| async move {
             service.propose(route, request).await
         })
