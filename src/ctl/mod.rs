@@ -49,6 +49,7 @@ use self::invocation::Invocation;
 use self::subcommands::Action;
 pub use self::target::drop_unfinished;
 pub(crate) use self::target::is_stdout;
+use crate::os::escape;
 use crate::raft::offline;
 
 /// The last line of a dry run.
@@ -86,11 +87,15 @@ pub fn run(
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    match args::parse(args, container::ContainerServer::from_cmdline(pid1_cmdline), environment) {
+    let server = container::ContainerServer::from_cmdline(pid1_cmdline);
+    let answer = match args::parse(args, server, environment) {
         Ok(ParsedArgs::Help(out)) => Answer { out, err: String::new(), code: 0 },
         Ok(ParsedArgs::Run(mut invocation)) => execute(&mut invocation, environment, out),
         Err(usage) => Answer::error(2, &format!("{}, try {}", usage.text, usage.help)),
-    }
+    };
+    // Both streams may quote pushed names, and may end up in a pager or a log.
+    let [out, err] = [answer.out, answer.err].map(|text| escape::lines(&text).into_owned());
+    Answer { out, err, code: answer.code }
 }
 
 fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {

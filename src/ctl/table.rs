@@ -1,6 +1,8 @@
-//! Formats output as aligned tables or JSON.
+//! Formats output as aligned tables or JSON, with control characters escaped.
 
 use serde_json::Value;
+
+use crate::os::escape;
 
 /// Formats rows as aligned columns under a header.
 pub(crate) fn columns(header: &[&str], rows: &[Vec<String>]) -> String {
@@ -20,12 +22,13 @@ fn aligned<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
     for row in rows.clone() {
         widths.resize(widths.len().max(row.len()), 0);
         for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
+            *width = (*width).max(escape::line(cell).chars().count());
         }
     }
     let mut text = String::new();
     for row in rows {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
+        let cells =
+            row.iter().zip(&widths).map(|(cell, width)| format!("{:width$}", escape::line(cell)));
         text.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
         text.push('\n');
     }
@@ -34,7 +37,7 @@ fn aligned<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
 
 /// Pretty-prints JSON, with a final newline.
 pub(crate) fn json(value: &Value) -> String {
-    format!("{value:#}\n")
+    escape::lines(&format!("{value:#}\n")).into_owned()
 }
 
 /// Adds fields to a JSON object.

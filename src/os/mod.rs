@@ -1,5 +1,6 @@
 //! The process's environment: signals, file modes, the terminal and systemd.
 
+pub(crate) mod escape;
 pub(crate) mod private;
 pub mod service_manager;
 pub mod signals;

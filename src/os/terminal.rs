@@ -2,6 +2,8 @@
 
 use std::io::{self, IsTerminal, Write};
 
+use super::escape;
+
 /// Wraps `stream` so that control characters are escaped, if it is a terminal.
 pub fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {
     if stream.is_terminal() { Box::new(EscapingWriter::new(stream)) } else { Box::new(stream) }
@@ -10,48 +12,38 @@ pub fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {
 /// A writer that replaces control characters, except newline and tab, with visible text.
 struct EscapingWriter<W> {
     stream: W,
-    /// Whether a [`C1_LEAD_BYTE`] is held back until the next byte shows what it encodes.
-    held: bool,
+    /// The start of a character, held back until the next write completes it.
+    held: Vec<u8>,
 }
-
-/// The first UTF-8 byte of the C1 control characters, and of some printable ones.
-const C1_LEAD_BYTE: u8 = 0xC2;
 
 impl<W> EscapingWriter<W> {
     fn new(stream: W) -> EscapingWriter<W> {
-        EscapingWriter { stream, held: false }
+        EscapingWriter { stream, held: Vec::new() }
     }
 }
 
 impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut text = Vec::with_capacity(bytes.len());
-        for &byte in bytes {
-            let held = std::mem::take(&mut self.held);
-            match byte {
-                0x80..=0x9F if held => {
-                    text.extend(format!("<{byte:02X}>").bytes());
-                    continue;
+        let input = [&std::mem::take(&mut self.held), bytes].concat();
+        let mut text = Vec::with_capacity(input.len());
+        for chunk in input.utf8_chunks() {
+            text.append(&mut self.held);
+            for c in chunk.valid().chars() {
+                match u8::try_from(c) {
+                    Ok(byte @ (b'\n' | b'\t')) => text.push(byte),
+                    Ok(byte @ (0x00..=0x1F | 0x7F)) => text.extend([b'^', byte ^ b'@']),
+                    _ if escape::is_control(c) => write!(text, "<{:02X}>", u32::from(c))?,
+                    _ => text.extend(c.encode_utf8(&mut [0; 4]).bytes()),
                 }
-                _ if held => text.push(C1_LEAD_BYTE),
-                _ => {}
             }
-            match byte {
-                b'\n' | b'\t' => text.push(byte),
-                0x00..=0x1F => text.extend([b'^', byte + b'@']),
-                0x7F => text.extend(b"^?"),
-                C1_LEAD_BYTE => self.held = true,
-                _ => text.push(byte),
-            }
+            self.held.extend(chunk.invalid());
         }
         self.stream.write_all(&text)?;
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        if std::mem::take(&mut self.held) {
-            self.stream.write_all(&[C1_LEAD_BYTE])?;
-        }
+        self.stream.write_all(&std::mem::take(&mut self.held))?;
         self.stream.flush()
     }
 }
@@ -66,6 +58,7 @@ mod tests {
             ("a\tb\n", "a\tb\n"),
             ("\u{1b}[2J\r\u{7f}\0", "^[[2J^M^?^@"),
             ("\u{9b}2J \u{a3} é 日本", "<9B>2J \u{a3} é 日本"),
+            ("a\u{2028}\u{202e}b", "a<2028><202E>b"),
         ] {
             let mut at_once = EscapingWriter::new(Vec::new());
             at_once.write_all(input.as_bytes()).unwrap();

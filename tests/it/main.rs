@@ -30,6 +30,7 @@ mod drill;
 mod durability;
 mod environment;
 mod error_codes;
+mod escaping;
 mod expiry;
 mod file_modes;
 mod flags;

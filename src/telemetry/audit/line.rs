@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::limits::{AUDIT_PAIRS_BYTES_MAX, AUDIT_TEXT_BYTES_MAX};
+use crate::os::escape;
 use crate::telemetry::trace::Context;
 use crate::time::clock::{Clock, timestamp};
 
@@ -170,5 +171,5 @@ pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
     let stamped = Stamped { time: format!("{now:.6}"), replica, fields };
     // Serializing strings and integers cannot fail.
     let json = serde_json::to_string(&stamped).unwrap_or_default();
-    [json.as_bytes(), b"\n"].concat()
+    [escape::line(&json).as_bytes(), b"\n"].concat()
 }

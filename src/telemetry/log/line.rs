@@ -6,6 +6,7 @@ use std::fmt::{self, Write as _};
 use tracing::field::{Field, Visit};
 
 use super::{LogFormat, LogLevel};
+use crate::os::escape;
 use crate::time::clock::{UnixNanos, timestamp};
 
 /// A log line under construction. Values are escaped, so the output is always a single line.
@@ -87,8 +88,7 @@ impl Line {
                 '\n' => self.text.push_str("\\n"),
                 '\r' => self.text.push_str("\\r"),
                 '\t' => self.text.push_str("\\t"),
-                // Control characters, and the two separators that some parsers treat as line breaks.
-                c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
+                c if escape::is_control(c) => {
                     write!(self.text, "\\u{:04x}", u32::from(c)).unwrap_or_default();
                 }
                 c => self.text.push(c),
@@ -99,7 +99,7 @@ impl Line {
 }
 
 fn needs_quotes(c: char) -> bool {
-    matches!(c, '=' | '"') || c.is_whitespace() || c.is_control()
+    matches!(c, '=' | '"') || c.is_whitespace() || escape::is_control(c)
 }
 
 /// Collects an event's message, and its other fields in order as (key, value, is unquoted).
