@@ -1,6 +1,7 @@
 //! `ctl secret`, `ctl token` and `ctl password`: generate secrets and their hashes.
 
 use std::io::{IsTerminal as _, stdin};
+use std::path::Path;
 
 use ring::digest::{SHA256, digest};
 use ring::rand::{SystemRandom, generate};
@@ -8,6 +9,8 @@ use serde_json::json;
 
 use super::invocation::Invocation;
 use super::{Output, access, table};
+use crate::reload::Sources;
+use crate::tls::peers::lacks_final_newline;
 
 /// Each increment doubles the CPU time that a replica spends on a wrong password.
 const BCRYPT_COST: u32 = 10;
@@ -25,8 +28,13 @@ fn random() -> Result<String, String> {
     Ok(hex(&bytes.map_err(|_| "the system's random number generator failed")?.expose()))
 }
 
+/// Prints a secret. If it is appended to a secret file, it starts on a new line.
 pub(super) fn secret() -> Result<Output, String> {
-    Ok(Output::ok(random()? + "\n"))
+    // Standard output is write-only, but Linux reopens the file behind this path.
+    let stdout = Path::new("/dev/stdout");
+    let needs_newline = stdout.is_file()
+        && Sources::default().text(stdout).is_ok_and(|text| lacks_final_newline(&text));
+    Ok(Output::ok(format!("{}{}\n", if needs_newline { "\n" } else { "" }, random()?)))
 }
 
 pub(super) fn token(args: &Invocation) -> Result<Output, String> {

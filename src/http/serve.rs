@@ -1,9 +1,9 @@
 //! Accepts client connections, serves HTTP/1 on them, and shuts them down gracefully.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::ready;
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
@@ -90,26 +90,30 @@ impl Connection {
         }
         let activity = Arc::new(Activity::default());
         let io = TimeoutIo::new(socket, slot, Arc::clone(&activity), limits);
-        let (io, tls_info) = match app.state().options.tls() {
+        let (io, tls_client) = match app.state().options.tls() {
             None => (Either::Left(io), None),
             Some(guard) => {
                 let handshake = Box::pin(guard.handshake(app.metrics(), limits, io, peer));
                 let ended = shutdown.run_until_cancelled(handshake).await;
-                let Some((io, tls_info)) = ended.flatten() else { return };
+                let Some((io, client)) = ended.flatten() else { return };
                 // Unless a request has begun, switch to the idle timeout: load balancers connect early.
                 if io.get_ref().1.wants_read() {
                     drop(activity.begin());
                 }
-                (Either::Right(io), Some(tls_info))
+                (Either::Right(io), Some(client))
             }
         };
         let (metrics, shared) = (app.metrics().clone(), Arc::clone(&activity));
         let service = service_fn(move |request: http::Request<Incoming>| {
             let mut request = request.map(axum::body::Body::new);
-            if let Some(tls_info) = &tls_info {
-                request.extensions_mut().insert(tls_info.clone());
+            if let Some((guard, client)) = app.state().options.tls().zip(tls_client.as_ref()) {
+                match guard.reverify(app.metrics(), client, peer) {
+                    Ok(tls_info) => request.extensions_mut().insert(tls_info),
+                    // This closes the connection, so a client with a new certificate reconnects.
+                    Err(revoked) => return ready(Err(revoked)).left_future(),
+                };
             }
-            app.clone().handle(request, peer, activity.begin()).map(Ok::<_, Infallible>)
+            app.clone().handle(request, peer, activity.begin()).map(Ok).right_future()
         });
         let connection =
             builder.serve_connection(TokioIo::new(QuoteEscaper::new(io, &shared)), service);

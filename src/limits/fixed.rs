@@ -147,8 +147,8 @@ pub const USAGE_NAME_BYTES_MAX: usize = 256;
 pub const CONFIG_FILE_BYTES_MAX: usize = 4 * MIB;
 /// How often configuration files are polled. A change counts once two polls read the same content.
 pub const RELOAD_INTERVAL: Duration = Duration::from_millis(200);
-/// How long a file that may be partially written must stay unchanged before it is loaded.
-pub const RELOAD_DOUBT: Duration = Duration::from_secs(10);
+/// How long a reload waits for files that differ at every poll, and so may be partially written.
+pub const RELOAD_DOUBT: Duration = Duration::from_secs(1);
 
 // HTTP server limits. Operators have no reason to change these, so they are not flags.
 

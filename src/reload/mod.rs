@@ -1,7 +1,8 @@
 //! Configuration that is loaded from files and reloaded when they change.
 //!
-//! Readers get the last good value and never block on the disk. Files are reloaded only after they
-//! stop changing, and after a longer wait if they look partially written.
+//! Readers get the last good value and never block on the disk. Nothing but an unreadable file may
+//! hold back a revocation: a loader reports an invalid part, replaces it with one that grants no
+//! more, and continues.
 //!
 //! Errors and logs must never include file contents, which may be secret.
 
@@ -16,21 +17,10 @@ use std::sync::Arc;
 use parking_lot::{Mutex, RwLock};
 pub(crate) use sources::{Sources, decode_text, with_path};
 use watcher::{Event, FileWatcher};
+pub(crate) use yaml::list;
 
-use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
+use crate::limits::RELOAD_INTERVAL;
 use crate::telemetry::Metrics;
-
-/// Whether a newly loaded, valid value may replace the active one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReloadDecision {
-    Accept,
-    /// Accept only if the files stay unchanged for [`RELOAD_DOUBT`]: they may be partially written.
-    Defer(&'static str),
-    /// The value weakens access control: reject it if a file looks truncated, otherwise defer it.
-    WeakensAccess(&'static str),
-    /// Keep the active value.
-    Reject(&'static str),
-}
 
 /// A value that is loaded from files and reloaded when they change. Clones share it.
 pub(crate) struct Reloaded<T>(Arc<Shared<T>>);
@@ -56,20 +46,12 @@ impl<T> std::fmt::Debug for Reloaded<T> {
 
 impl<T: Send + Sync + 'static> Reloaded<T> {
     /// Loads the initial value. `name` is the `config` label in logs and metrics.
+    /// On a reload, `load` also gets the active value.
     pub(crate) fn open(
         name: &'static str,
-        load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
+        load: impl Fn(&mut Sources, Option<&T>) -> Result<T, String> + Send + Sync + 'static,
     ) -> Result<Reloaded<T>, String> {
-        Reloaded::open_with_check(name, load, |_, _| ReloadDecision::Accept)
-    }
-
-    /// Loads the initial value. Each reload must pass `check(active, new)`.
-    pub(crate) fn open_with_check(
-        name: &'static str,
-        load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
-        check: fn(&T, &T) -> ReloadDecision,
-    ) -> Result<Reloaded<T>, String> {
-        let (watcher, first) = FileWatcher::open(Box::new(load), check)?;
+        let (watcher, first) = FileWatcher::open(Box::new(load))?;
         let (current, watcher) = (RwLock::new(Arc::new(first)), Mutex::new(Some(watcher)));
         Ok(Reloaded(Arc::new(Shared { name, current, watcher })))
     }
@@ -94,19 +76,29 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         let Some(mut watcher) = watcher else { return };
         let (config, shared, gauges) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());
         metrics.set_reloaded(config, true);
+        self.log_warnings(watcher.active());
         on_load(&self.current(), metrics);
         // A dedicated thread, because file system calls can hang.
         let spawned = std::thread::Builder::new().name("reload".to_owned()).spawn(move || {
             loop {
                 std::thread::sleep(RELOAD_INTERVAL);
                 let Some(this) = shared.upgrade().map(Reloaded) else { return };
-                let Some(event) = watcher.poll(&this.current()) else { continue };
-                let is_reloaded = matches!(event, Event::Reloaded(_));
-                this.handle_event(event);
-                if is_reloaded {
-                    on_load(&this.current(), &gauges);
+                match watcher.poll(&this.current()) {
+                    None => {}
+                    Some(Event::Reloaded(value)) => {
+                        this.activate(value, watcher.active());
+                        on_load(&this.current(), &gauges);
+                        gauges.set_reloaded(config, watcher.active().errors().is_empty());
+                    }
+                    Some(Event::Failed(err)) => {
+                        gauges.set_reloaded(config, false);
+                        tracing::error!(
+                            config,
+                            err,
+                            "cannot reload the configuration; the previous one remains active"
+                        );
+                    }
                 }
-                gauges.set_reloaded(config, is_reloaded);
             }
         });
         if let Err(err) = spawned {
@@ -115,25 +107,21 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         }
     }
 
-    /// Logs `event`, and activates its value if it has one.
-    fn handle_event(&self, event: Event<T>) {
+    fn activate(&self, value: T, sources: &Sources) {
         let config = self.0.name;
-        match event {
-            Event::Reloaded(value) => {
-                *self.0.current.write() = Arc::new(value);
-                tracing::info!(config, "reloaded the configuration");
-            }
-            Event::Deferred(reason) => tracing::warn!(
-                config,
-                reason,
-                wait = ?RELOAD_DOUBT,
-                "the configuration may be partially written; reloading it if it stays unchanged"
-            ),
-            Event::Failed(err) => tracing::error!(
-                config,
-                err,
-                "cannot reload the configuration; the previous one remains active"
-            ),
+        self.log_warnings(sources);
+        *self.0.current.write() = Arc::new(value);
+        if sources.errors().is_empty() {
+            tracing::info!(config, "reloaded the configuration");
+        } else {
+            let err = sources.errors().join(". ");
+            tracing::error!(config, err, "reloaded only a part of the configuration");
+        }
+    }
+
+    fn log_warnings(&self, sources: &Sources) {
+        for err in sources.warnings() {
+            tracing::warn!(config = self.0.name, err, "the configuration may not work as intended");
         }
     }
 }

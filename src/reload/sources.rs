@@ -1,10 +1,9 @@
-//! Reads configuration files, and records their metadata and contents to detect changes.
+//! Reads configuration files, and records their contents and problems.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read as _};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -15,111 +14,141 @@ use crate::limits::CONFIG_FILE_BYTES_MAX;
 /// Reads and tracks the files from which one value is loaded. Errors start with the file's path.
 #[derive(Default)]
 pub(crate) struct Sources {
-    files: BTreeMap<PathBuf, Source>,
+    /// The contents as read; `None` for a file that is unreadable or not a regular file.
+    files: BTreeMap<PathBuf, Option<Vec<u8>>>,
+    /// The last usable text of each file. It starts as that of the active value.
+    texts: BTreeMap<PathBuf, String>,
     is_reload: bool,
-}
-
-struct Source {
-    /// Taken before the file was read.
-    stamp: Option<Stamp>,
-    content: Vec<u8>,
-}
-
-/// Metadata that changes when a regular file is modified or replaced, or its symlink is retargeted.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Stamp {
-    inode: (u64, u64),
-    size: u64,
-    times: [i64; 4],
-}
-
-impl Stamp {
-    /// `None` if `path` is missing, inaccessible or not a regular file.
-    fn read(path: &Path) -> Option<Stamp> {
-        let file = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
-        let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
-        Some(Stamp { inode: (file.dev(), file.ino()), size: file.size(), times })
-    }
-}
-
-/// The stamps of a set of files at one point in time.
-#[derive(PartialEq, Eq)]
-pub(super) struct Stamps(Vec<(PathBuf, Option<Stamp>)>);
-
-impl Stamps {
-    /// Reads the current stamps of the same files.
-    pub(super) fn refreshed(&self) -> Stamps {
-        Stamps(self.0.iter().map(|(path, _)| (path.clone(), Stamp::read(path))).collect())
-    }
+    errors: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl Sources {
-    /// Sources for a reload, which unlike the initial load accepts only regular files.
-    pub(super) fn for_reload() -> Sources {
-        Sources { files: BTreeMap::new(), is_reload: true }
+    /// Sources for the next version, which unlike the initial load accepts only regular files.
+    pub(super) fn for_reload(&self) -> Sources {
+        let mut texts = self.texts.clone();
+        texts.retain(|path, _| self.files.contains_key(path));
+        Sources { texts, is_reload: true, ..Sources::default() }
     }
 
     /// Reads an entire file.
     pub(crate) fn bytes(&mut self, path: &Path) -> Result<Vec<u8>, String> {
-        let stamp = Stamp::read(path);
+        let is_regular = path.is_file();
         // A pipe can be read only once; a second read would block.
-        let read = if self.is_reload && stamp.is_none() && path.exists() {
+        let read = if self.is_reload && !is_regular && path.exists() {
             Err(io::Error::other(
                 "not a regular file, so it is read only at start-up; restart to apply changes",
             ))
         } else {
             read_bounded(path)
         };
-        let content = read.as_ref().cloned().unwrap_or_default();
-        self.files.entry(path.to_owned()).or_insert(Source { stamp, content });
+        let content = read.as_ref().ok().filter(|_| is_regular).cloned();
+        self.files.entry(path.to_owned()).or_insert(content);
         read.map_err(with_path(path))
     }
 
     /// Reads a text file, with Windows encodings and line endings normalized.
     pub(crate) fn text(&mut self, path: &Path) -> Result<String, String> {
-        decode_text(&self.bytes(path)?).map_err(with_path(path))
+        let text = decode_text(&self.bytes(path)?).map_err(with_path(path))?;
+        // A full disk or a failed `command > file` leaves an empty file.
+        if text.trim().is_empty() && !self.previous_text(path).trim().is_empty() {
+            return Err(with_path(path)("has become empty (failed write?), which revokes nothing"));
+        }
+        self.texts.insert(path.to_owned(), text.clone());
+        Ok(text)
+    }
+
+    /// The text of a file in the active value, until it is read again. Empty at start-up.
+    pub(crate) fn previous_text(&self, path: &Path) -> String {
+        self.texts.get(path).cloned().unwrap_or_default()
     }
 
     /// Parses a file with a single YAML document. An empty file is an empty mapping.
     pub(crate) fn yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        yaml::parse(&self.text(path)?).map_err(with_path(path))
+        self.parse_yaml(path, yaml::parse)
     }
 
     /// Parses the first YAML document of a file and ignores the rest, as Prometheus does.
     pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        yaml::parse(yaml::first_document(&self.text(path)?)).map_err(with_path(path))
+        let value = self.parse_yaml(path, |text| yaml::parse(yaml::first_document(text)))?;
+        if let Some(line) = self.texts.get(path).and_then(|text| yaml::second_document_line(text)) {
+            self.warn(with_path(path)(format!(
+                "line {line} and the rest are ignored, because only the first YAML document \
+                 counts; remove the `---` or `...` above it"
+            )));
+        }
+        Ok(value)
     }
 
-    pub(super) fn stamps(&self) -> Stamps {
-        Stamps(self.files.iter().map(|(path, file)| (path.clone(), file.stamp)).collect())
+    fn parse_yaml<T>(
+        &mut self,
+        path: &Path,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let previous = self.previous_text(path);
+        let text = self.text(path)?;
+        let value = parse(&text).map_err(with_path(path))?;
+        // Half a value can grant more than the whole: `ci-*` of `ci-*-test`.
+        let Some(complete) = yaml::without_truncated_line(&text, &previous) else {
+            return Ok(value);
+        };
+        self.texts.insert(path.to_owned(), previous);
+        let why = "the last line looks truncated and is ignored; if it is complete, add a newline";
+        self.report(with_path(path)(why));
+        parse(complete).map_err(|_| with_path(path)(why))
     }
 
-    /// Fails if a file has become empty, as a full disk or a failed `command > file` leaves it.
-    pub(super) fn check_none_emptied(&self, before: &Sources) -> Result<(), String> {
-        match self.shortened(before).find(|(_, new, _)| new.content.is_empty()) {
-            Some((path, ..)) => Err(format!(
-                "{}: has become empty (failed write?); if this is intended, add a comment to the file",
-                path.display()
-            )),
-            None => Ok(()),
+    /// Records an error that a reload has worked around.
+    pub(crate) fn report(&mut self, error: impl Into<String>) {
+        self.errors.push(error.into());
+    }
+
+    /// Returns the `loaded` part. If it is invalid, start-up fails, and a reload reports the error
+    /// and uses `fallback`.
+    pub(crate) fn recover<T>(
+        &mut self,
+        loaded: Result<T, String>,
+        fallback: Option<T>,
+    ) -> Result<T, String> {
+        match (loaded, fallback) {
+            (Err(error), Some(fallback)) if self.is_reload => {
+                self.report(error);
+                Ok(fallback)
+            }
+            (loaded, _) => loaded,
         }
     }
 
-    /// Whether a file was overwritten in place with a prefix of its previous contents.
-    pub(super) fn is_truncated(&self, before: &Sources) -> bool {
-        let inode = |file: &Source| file.stamp.map(|stamp| stamp.inode);
-        self.shortened(before)
-            .any(|(_, new, old)| inode(new) == inode(old) && old.content.starts_with(&new.content))
+    /// Like [`Self::recover`], for an entry that a reload leaves out if it is invalid.
+    pub(crate) fn skip_invalid<T>(
+        &mut self,
+        loaded: Result<T, String>,
+    ) -> Result<Option<T>, String> {
+        self.recover(loaded.map(Some), Some(None))
     }
 
-    /// The files that are shorter than in `before`, as (path, new, old).
-    fn shortened<'a>(
-        &'a self,
-        before: &'a Sources,
-    ) -> impl Iterator<Item = (&'a PathBuf, &'a Source, &'a Source)> {
-        let both = |(path, new)| Some((path, new, before.files.get::<PathBuf>(path)?));
-        let files = self.files.iter().filter_map(both);
-        files.filter(|(_, new, old)| new.content.len() < old.content.len())
+    /// Records a warning, which is logged before the value takes effect.
+    pub(crate) fn warn(&mut self, warning: impl Into<String>) {
+        self.warnings.push(warning.into());
+    }
+
+    pub(super) fn errors(&self) -> &[String] {
+        &self.errors
+    }
+
+    pub(super) fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Whether a file now has other contents than when it was read.
+    pub(super) fn has_changed(&self) -> bool {
+        let read = |path: &Path| path.is_file().then(|| read_bounded(path).ok()).flatten();
+        self.files.iter().any(|(path, content)| read(path) != *content)
+    }
+
+    /// Whether both read the same contents, with the same result.
+    pub(super) fn is_same_version(&self, other: &Sources) -> bool {
+        self.files == other.files && self.errors == other.errors
     }
 }
 
@@ -146,7 +175,7 @@ pub(crate) fn decode_text(bytes: &[u8]) -> Result<String, &'static str> {
     };
     // A crash leaves NUL bytes in unwritten blocks, and the YAML parser would stop at the first.
     let text = text.filter(|text| !text.contains('\0'));
-    Ok(text.ok_or("not UTF-8 or UTF-16 text")?.replace("\r\n", "\n"))
+    Ok(text.ok_or("not UTF-8 or UTF-16 text; save it as UTF-8")?.replace("\r\n", "\n"))
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {

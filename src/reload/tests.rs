@@ -3,7 +3,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::*;
-use crate::limits::CONFIG_FILE_BYTES_MAX;
+use crate::limits::{CONFIG_FILE_BYTES_MAX, RELOAD_DOUBT};
 
 struct WatchedFile {
     dir: tempfile::TempDir,
@@ -17,12 +17,7 @@ impl WatchedFile {
         let path = dir.path().join("file");
         fs::write(&path, text).unwrap();
         let read = path.clone();
-        let judge = |_: &String, new: &String| match new.as_str() {
-            "doubt" => ReloadDecision::Defer("doubt"),
-            "refuse" => ReloadDecision::Reject("refuse"),
-            _ => ReloadDecision::Accept,
-        };
-        let (watcher, _) = FileWatcher::open(Box::new(move |s| s.text(&read)), judge).unwrap();
+        let (watcher, _) = FileWatcher::open(Box::new(move |s, _| s.text(&read))).unwrap();
         WatchedFile { dir, path, watcher }
     }
 
@@ -37,7 +32,7 @@ impl WatchedFile {
     }
 }
 
-const DEFER_POLLS: u128 = RELOAD_DOUBT.as_millis() / RELOAD_INTERVAL.as_millis();
+const DOUBT_POLLS: u128 = RELOAD_DOUBT.as_millis() / RELOAD_INTERVAL.as_millis();
 
 fn reloaded(text: &str) -> [Event<String>; 1] {
     [Event::Reloaded(text.to_owned())]
@@ -54,23 +49,59 @@ fn reloads_once_the_file_is_stable() {
 }
 
 #[test]
-fn defers_a_possibly_partial_file() {
-    let mut file = WatchedFile::new("a\nb\nc\n");
-    for half in ["a\n", "doubt", "a\nb\n"] {
-        assert!(matches!(file.write(half, DEFER_POLLS)[..], [Event::Deferred(_)]), "{half}");
-    }
-    assert_eq!(file.poll(1), reloaded("a\nb\n"));
+fn constant_rewriting_does_not_prevent_a_reload() {
+    let mut file = WatchedFile::new("a\nb\n");
+    assert_eq!(file.write("a\nb\n", 3), []);
+    // Every other poll finds the file empty, in the middle of a write.
+    let events: Vec<_> = ["", "a\n"].repeat(4).iter().flat_map(|t| file.write(t, 1)).collect();
+    assert_eq!(events, reloaded("a\n"));
+    let events: Vec<_> = (0..=DOUBT_POLLS).flat_map(|n| file.write(&n.to_string(), 1)).collect();
+    assert_eq!(events, reloaded(&DOUBT_POLLS.to_string()));
 }
 
 #[test]
 fn reports_a_failure_once_and_keeps_the_old_value() {
     let mut file = WatchedFile::new("a");
-    for bad in ["", "refuse", "a\0\0"] {
-        assert!(matches!(file.write(bad, 3 * DEFER_POLLS)[..], [Event::Failed(_)]), "{bad}");
+    for bad in ["", "a\0\0", "\n"] {
+        assert!(matches!(file.write(bad, 3 * DOUBT_POLLS)[..], [Event::Failed(_)]), "{bad}");
     }
     fs::remove_file(&file.path).unwrap();
-    assert!(matches!(file.poll(DEFER_POLLS)[..], [Event::Failed(_)]));
-    assert_eq!(file.write("a", 2), reloaded("a"));
+    assert!(matches!(file.poll(DOUBT_POLLS)[..], [Event::Failed(_)]));
+    assert_eq!(file.write("a", 3), reloaded("a"));
+}
+
+#[test]
+fn only_a_line_that_ends_within_its_previous_value_is_truncated() {
+    let previous = "- ab # cd\n- ef\n- gh\n";
+    for length in 0..=previous.len() {
+        let text = &previous[..length];
+        let expected = match text {
+            "- a" => Some(""),
+            "- ab # cd\n- e" => Some("- ab # cd\n"),
+            "- ab # cd\n- ef\n- g" => Some("- ab # cd\n- ef\n"),
+            _ => None,
+        };
+        assert_eq!(yaml::without_truncated_line(text, previous), expected, "{text:?}");
+    }
+}
+
+#[test]
+fn yaml_errors_name_the_cause_and_the_remedy() {
+    let parse = yaml::parse::<BTreeMap<String, BTreeMap<String, Vec<String>>>>;
+    for (text, part) in [
+        ("a:\n  jobs: [*]\n", "must be quoted"),
+        ("a:\n  jobs:\n  - *\n", "must be quoted"),
+        ("a:\n  jobs: [*-test]\n", "must be quoted"),
+        ("a:\n  b:hunter2\n", "line 2 needs a space after the colon"),
+        ("a:\n  b:hunter2\n  c: []\n", "line 2 needs a space after the colon"),
+        ("a:\n  c: []\n  b:hunter2\n\n  d: []\n", "line 3 needs a space after the colon"),
+        ("a:\n\tb: []\n", "line 2 is indented with a tab"),
+        ("a: {}\n\u{a0}\u{a0}b: []\n", "line 2 has an invisible character"),
+        ("a: {}\na: {}\n", "duplicate key `a`; merge the two"),
+    ] {
+        let error = parse(text).unwrap_err();
+        assert!(error.contains(part) && !error.contains("hunter2"), "{text:?}: {error}");
+    }
 }
 
 #[test]
@@ -105,7 +136,7 @@ fn yaml_errors_name_the_line_but_no_value() {
         assert_eq!(parse(empty), Ok(BTreeMap::new()), "{empty:?}");
     }
     let two = "{}\n---\n][";
-    assert_eq!(parse(two).unwrap_err(), "line 3: more than one YAML document");
+    assert!(parse(two).unwrap_err().starts_with("line 3: more than one YAML document"));
     assert_eq!(parse(yaml::first_document(two)), Ok(BTreeMap::new()));
     for bad in ["hunter2", "[hunter2]", "*hunter2", "hunter2: c", "[!hunter2 x]", "{hunter2}"] {
         let error = parse(&format!("a: []\nb: {bad}\n")).unwrap_err();

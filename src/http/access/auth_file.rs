@@ -1,7 +1,9 @@
 //! `--auth.config.file`: principals, their credentials, and authorization rules.
 //!
 //! Rules only allow, and an omitted key never means "all", so a truncated file grants no extra access.
+//! A reload leaves out invalid entries, because deleting a principal or a right often creates them.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,13 +14,14 @@ use serde::Deserialize;
 use super::principal::{ANONYMOUS, Caller, Principal, Rejection};
 use super::rights::{Grant, Verb};
 use crate::http::job_pattern::JobPattern;
-use crate::reload::{ReloadDecision, Sources};
+use crate::reload::{Sources, list, with_path};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawAuthFile {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     principals: Vec<PrincipalEntry>,
+    #[serde(default, deserialize_with = "list")]
     rules: Vec<Rule>,
 }
 
@@ -26,20 +29,22 @@ struct RawAuthFile {
 #[serde(deny_unknown_fields)]
 struct PrincipalEntry {
     name: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     users: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     tokens_sha256: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     certificates: Vec<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Rule {
+    #[serde(default, deserialize_with = "list")]
     principals: Vec<String>,
+    #[serde(default, deserialize_with = "list")]
     verbs: Vec<Verb>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list")]
     jobs: Vec<JobPattern>,
 }
 
@@ -64,77 +69,83 @@ pub(super) struct AuthFile {
     pub(super) callers: BTreeMap<Credential, Caller>,
     /// The grants of `anonymous`, which every caller has too.
     pub(super) public: Arc<[Arc<Grant>]>,
-    /// One grant for each rule, in the file's order.
-    pub(super) grants: Vec<Arc<Grant>>,
+    /// The number and the grant of each valid rule.
+    pub(super) grants: Vec<(usize, Arc<Grant>)>,
     pub(super) has_tokens: bool,
-    /// Total number of principals, verbs and jobs in the rules; used to detect truncation.
-    rule_item_count: usize,
 }
 
 impl AuthFile {
     pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<AuthFile, String> {
-        AuthFile::from_raw(sources.yaml(path)?).map_err(|why| format!("{}: {why}", path.display()))
+        let file = sources.yaml(path)?;
+        AuthFile::from_raw(file, |why| sources.recover(Err(with_path(path)(why)), Some(())))
     }
 
-    fn from_raw(RawAuthFile { principals, rules }: RawAuthFile) -> Result<AuthFile, String> {
+    /// Calls `reject` for each invalid entry, and leaves the entry out unless that fails.
+    fn from_raw(
+        RawAuthFile { principals, rules }: RawAuthFile,
+        mut reject: impl FnMut(String) -> Result<(), String>,
+    ) -> Result<AuthFile, String> {
         if rules.is_empty() {
-            return Err("there are no rules, so every request would be denied".to_owned());
+            reject("there are no rules, so nothing is allowed".to_owned())?;
         }
         let mut granted = BTreeMap::from([(ANONYMOUS, Vec::new())]);
-        for PrincipalEntry { name, .. } in &principals {
+        let mut entries = Vec::new();
+        for entry @ PrincipalEntry { name, .. } in &principals {
             if name.is_empty() || name.contains(|c: char| c == ':' || c.is_control()) {
-                return Err(format!(
+                reject(format!(
                     "principal {name:?}: the name must be non-empty, without colons or control characters"
-                ));
-            }
-            if granted.insert(name, Vec::new()).is_some() {
-                return Err(format!(
+                ))?;
+            } else if granted.insert(name, Vec::new()).is_some() {
+                reject(format!(
                     "principal {name:?}: the name is duplicate or reserved ({ANONYMOUS})"
-                ));
+                ))?;
+            } else {
+                entries.push(entry);
             }
         }
         let mut grants = Vec::new();
-        let mut rule_item_count = 0;
         for (number, rule) in (1..).zip(rules) {
-            rule.check().map_err(|why| format!("rule {number}: {why}"))?;
-            rule_item_count += rule.principals.len() + rule.verbs.len() + rule.jobs.len();
+            if let Err(why) = rule.check() {
+                reject(format!("rule {number}: {why}"))?;
+                continue;
+            }
             let grant = Arc::new(Grant { verbs: rule.verbs, jobs: rule.jobs });
             for name in &rule.principals {
-                let unknown = || format!("rule {number}: there is no principal {name:?}");
-                granted.get_mut(name.as_str()).ok_or_else(unknown)?.push(Arc::clone(&grant));
+                match granted.get_mut(name.as_str()) {
+                    Some(own) => own.push(Arc::clone(&grant)),
+                    None => reject(format!("rule {number}: there is no principal {name:?}"))?,
+                }
             }
-            grants.push(grant);
+            grants.push((number, grant));
         }
         let public = granted.remove(ANONYMOUS).unwrap_or_default();
-        let mut callers = BTreeMap::new();
-        for entry in &principals {
+        let mut callers = BTreeMap::<_, Caller>::new();
+        for entry in entries {
             let name = entry.name.as_str();
             let own = granted.get(name).into_iter().flatten();
             let grants = Some(own.chain(&public).cloned().collect());
-            let invalid = |why| format!("principal {name:?}: {why}");
-            for credential in entry.credentials().map_err(invalid)? {
-                let rejection = match credential {
-                    Credential::Token(_) => Rejection::InsufficientScope,
-                    Credential::User(_) | Credential::Certificate(_) => Rejection::Forbidden,
-                };
-                let principal = Principal::Named(name.into());
-                let caller = Caller { principal, grants: grants.clone(), rejection };
-                if let Some(other) = callers.insert(credential, caller) {
-                    let other = other.principal;
-                    return Err(format!("{other} and {name} share a user, token or certificate"));
+            for credential in entry.credentials() {
+                match credential.map(|credential| callers.entry(credential)) {
+                    Ok(Entry::Vacant(free)) => {
+                        let rejection = match free.key() {
+                            Credential::Token(_) => Rejection::InsufficientScope,
+                            Credential::User(_) | Credential::Certificate(_) => {
+                                Rejection::Forbidden
+                            }
+                        };
+                        let principal = Principal::Named(name.into());
+                        free.insert(Caller { principal, grants: grants.clone(), rejection });
+                    }
+                    Ok(Entry::Occupied(taken)) => {
+                        let other = &taken.get().principal;
+                        reject(format!("{other} and {name} share a user, token or certificate"))?;
+                    }
+                    Err(why) => reject(format!("principal {name:?}: {why}"))?,
                 }
             }
         }
         let has_tokens = principals.iter().any(|entry| !entry.tokens_sha256.is_empty());
-        Ok(AuthFile { callers, public: public.into(), grants, has_tokens, rule_item_count })
-    }
-
-    /// Decides whether to reload: a file with fewer entries may be only partly written.
-    pub(super) fn check_reload(&self, new: &AuthFile) -> ReloadDecision {
-        if new.callers.len() < self.callers.len() || new.rule_item_count < self.rule_item_count {
-            return ReloadDecision::Defer("it has fewer credentials or rights");
-        }
-        ReloadDecision::Accept
+        Ok(AuthFile { callers, public: public.into(), grants, has_tokens })
     }
 }
 
@@ -154,7 +165,7 @@ impl Rule {
 }
 
 impl PrincipalEntry {
-    fn credentials(&self) -> Result<BTreeSet<Credential>, &'static str> {
+    fn credentials(&self) -> BTreeSet<Result<Credential, &'static str>> {
         let users = self.users.iter().cloned().map(Credential::User);
         let certificates = self.certificates.iter().cloned().map(Credential::Certificate);
         let tokens = self.tokens_sha256.iter().map(|hex| parse_token_hash(hex));

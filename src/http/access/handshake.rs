@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -14,6 +16,7 @@ use crate::http::response::denial::HANDSHAKE;
 use crate::limits::{BODY_LINGER, Limits};
 use crate::telemetry::Metrics;
 use crate::tls;
+use crate::tls::web::WebTls;
 
 const NOT_TLS: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
@@ -26,7 +29,46 @@ pub(crate) struct TlsInfo {
     pub(super) names: Arc<[String]>,
 }
 
+impl TlsInfo {
+    fn new(settings: &WebTls, chain: &[CertificateDer<'_>]) -> TlsInfo {
+        let names = chain.first().filter(|_| settings.verifies_clients).map(tls::subject_alt_names);
+        TlsInfo { has_certificate: !chain.is_empty(), names: names.unwrap_or_default().into() }
+    }
+}
+
+/// The client of an open TLS connection.
+pub(crate) struct TlsClient {
+    chain: Vec<CertificateDer<'static>>,
+    /// The settings that last accepted the client, and its identity under them.
+    accepted: Mutex<(Arc<WebTls>, TlsInfo)>,
+}
+
 impl AccessGuard {
+    /// Describes the client of a request. Fails if a reload has revoked it since the handshake.
+    pub(in crate::http) fn reverify(
+        &self,
+        metrics: &Metrics,
+        client: &TlsClient,
+        peer: Peer,
+    ) -> Result<TlsInfo, rustls::Error> {
+        let (web, mut accepted) = (self.web(), client.accepted.lock());
+        if let Some(settings) = web.tls.as_ref().filter(|tls| !Arc::ptr_eq(tls, &accepted.0)) {
+            settings.check_client(&client.chain).inspect_err(|error| {
+                metrics.count_denials(HANDSHAKE, 1);
+                let why = tls::explain(error).unwrap_or_else(|| error.to_string());
+                warn_about_client!(
+                    peer,
+                    "",
+                    "closing the connection of a client that is no longer allowed",
+                    source = %peer,
+                    err = why
+                );
+            })?;
+            *accepted = (Arc::clone(settings), TlsInfo::new(settings, &client.chain));
+        }
+        Ok(accepted.1.clone())
+    }
+
     /// Performs the handshake. Returns `None` if the client disconnected or was rejected.
     pub(in crate::http) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
@@ -34,7 +76,7 @@ impl AccessGuard {
         limits: &Limits,
         mut socket: S,
         peer: Peer,
-    ) -> Option<(Box<TlsStream<S>>, TlsInfo)> {
+    ) -> Option<(Box<TlsStream<S>>, TlsClient)> {
         // A TCP health check sends nothing, and does not count as a failure.
         let first = socket.read_u8().await.ok()?;
         let (why, mut socket) = if first.is_ascii_uppercase() {
@@ -47,12 +89,10 @@ impl AccessGuard {
                 .accept_with(socket, |session| drop(session.read_tls(&mut &[first][..])));
             match accepted.into_fallible().await {
                 Ok(stream) => {
-                    let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-                    let names =
-                        leaf.filter(|_| settings.verifies_clients).map(tls::subject_alt_names);
-                    let names = names.unwrap_or_default().into();
-                    let tls_info = TlsInfo { has_certificate: leaf.is_some(), names };
-                    return Some((Box::new(stream), tls_info));
+                    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+                    let tls_info = TlsInfo::new(&settings, &chain);
+                    let accepted = Mutex::new((settings, tls_info));
+                    return Some((Box::new(stream), TlsClient { chain, accepted }));
                 }
                 Err((error, socket)) => (describe_failure(&error), socket),
             }

@@ -17,19 +17,19 @@ mod principal;
 mod rights;
 mod web_file;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use self::auth_file::{AuthFile, Credential};
 use self::bucket::{Rate, TokenBucket};
 pub(crate) use self::check::has_certificate;
-pub(crate) use self::handshake::TlsInfo;
+use self::handshake::TlsInfo;
 use self::passwords::PasswordVerifier;
 pub(crate) use self::principal::{Caller, Principal};
 pub(crate) use self::rights::{RequiredAccess, Verb};
 use self::web_file::WebFile;
 use crate::http::response::denial;
-use crate::reload::{ReloadDecision, Reloaded, Sources};
+use crate::reload::{Reloaded, Sources};
 use crate::telemetry::Metrics;
 
 /// Enforces `--web.config.file` and `--auth.config.file`.
@@ -57,9 +57,12 @@ impl AccessGuard {
         if web.is_none() && auth.is_none() {
             return Ok(None);
         }
-        let web = web.map(|path| open("web", path, WebFile::load, WebFile::check_reload));
+        let has_rules = auth.is_some();
+        let web = web.map(|path| {
+            open("web", move |sources, active| WebFile::load(sources, &path, has_rules, active))
+        });
         let web = web.transpose()?;
-        let auth = auth.map(|path| open("auth", path, AuthFile::load, AuthFile::check_reload));
+        let auth = auth.map(|path| open("auth", move |sources, _| AuthFile::load(sources, &path)));
         let auth = auth.transpose()?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
@@ -69,8 +72,8 @@ impl AccessGuard {
             let web = web.clone();
             auth.watch_with(metrics, move |file, _| {
                 warn_of_unusable_credentials(file, &current(web.as_ref()));
-                for (rule, grant) in (1..).zip(&file.grants) {
-                    grant.warn_if_misleading(rule);
+                for (rule, grant) in &file.grants {
+                    grant.warn_if_misleading(*rule);
                 }
             });
         }
@@ -97,20 +100,17 @@ fn current(web: Option<&Reloaded<WebFile>>) -> Arc<WebFile> {
     web.map(Reloaded::current).unwrap_or_default()
 }
 
-/// Loads `--{name}.config.file`. `check` decides whether a changed file is accepted.
+/// Loads `--{name}.config.file`.
 fn open<T: Send + Sync + 'static>(
     name: &'static str,
-    path: PathBuf,
-    load: fn(&mut Sources, &Path) -> Result<T, String>,
-    check: fn(&T, &T) -> ReloadDecision,
+    load: impl Fn(&mut Sources, Option<&T>) -> Result<T, String> + Send + Sync + 'static,
 ) -> Result<Reloaded<T>, String> {
-    Reloaded::open_with_check(name, move |sources| load(sources, &path), check)
-        .map_err(|why| format!("{why} (--{name}.config.file)"))
+    Reloaded::open(name, load).map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
 /// Logs a newly loaded web configuration, and exports its certificates' expiry times as metrics.
 fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
-    let (tls, users) = (file.tls.is_some(), file.users.len());
+    let (tls, users) = (file.tls.is_some(), file.user_count());
     tracing::info!(tls, users, rate_limit = rate.is_some(), "loaded the web configuration");
     if file.rate != rate {
         tracing::warn!("rate_limit has changed; restart to apply it");

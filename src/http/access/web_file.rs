@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::bucket::Rate;
 use super::hash::BcryptHash;
-use crate::reload::{ReloadDecision, Sources};
+use crate::reload::Sources;
 use crate::time::go_duration::parse_duration;
 use crate::tls::web::{TlsServerConfig, WebTls};
 
@@ -22,6 +22,10 @@ const HEADERS: [(&str, &[&str]); 5] = [
     ("X-Frame-Options", &["deny", "sameorigin"]),
     ("X-XSS-Protection", &[]),
 ];
+
+/// The user that keeps passwords required when no other is left. No client can log in as it,
+/// because a user name ends at the first colon.
+const LOCKED_USER: &str = ":";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -56,39 +60,75 @@ pub(super) struct WebFile {
 }
 
 impl WebFile {
-    pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<WebFile, String> {
+    /// Loads the file. With `has_rules`, the auth file protects the port even without users.
+    pub(super) fn load(
+        sources: &mut Sources,
+        path: &Path,
+        has_rules: bool,
+        active: Option<&WebFile>,
+    ) -> Result<WebFile, String> {
         let raw: RawWebFile = sources.first_yaml(path)?;
         let in_section = |section| move |why| format!("{}: {section}: {why}", path.display());
         let HttpSection { http2, headers } = raw.http_server_config.unwrap_or_default();
         let headers: Result<_, _> = headers.into_iter().flatten().map(parse_header).collect();
-        let users: Result<_, _> =
-            raw.basic_auth_users.into_iter().flatten().map(parse_user).collect();
-        let tls = raw.tls_server_config.unwrap_or_default();
-        let tls = tls.load(sources, path.parent().unwrap_or(path), http2.unwrap_or(true));
-        Ok(WebFile {
-            headers: headers.map_err(in_section("http_server_config"))?,
-            users: users.map_err(in_section("basic_auth_users"))?,
-            rate: parse_rate(raw.rate_limit.unwrap_or_default())
-                .map_err(in_section("rate_limit"))?,
-            tls: tls.map_err(in_section("tls_server_config"))?.map(Arc::new),
-        })
+        let headers = headers.map_err(in_section("http_server_config"));
+        let headers = sources.recover(headers, active.map(|file| file.headers.clone()))?;
+        let mut users = BTreeMap::new();
+        for user in raw.basic_auth_users.into_iter().flatten().map(parse_user) {
+            users.extend(sources.skip_invalid(user.map_err(in_section("basic_auth_users")))?);
+        }
+        let rate = parse_rate(raw.rate_limit.unwrap_or_default()).map_err(in_section("rate_limit"));
+        let rate = sources.recover(rate, active.map(|file| file.rate))?;
+
+        let mut tls = raw.tls_server_config.unwrap_or_default();
+        if let Some(active) = active
+            && active.tls.is_some() == tls.is_empty()
+        {
+            sources.report("tls_server_config: switching TLS on or off requires a restart");
+            // Clients switch to passwords together with TLS, at the restart.
+            users.retain(|_, _| !active.users.is_empty());
+        }
+        let (dir, alpn) = (path.parent().unwrap_or(path), http2.unwrap_or(true));
+        let tls = match active.map(|file| file.tls.as_deref()) {
+            None => tls.load(sources, dir, alpn),
+            Some(active) => active.map(|active| tls.reload(sources, dir, alpn, active)).transpose(),
+        };
+        let tls = tls.map_err(in_section("tls_server_config"))?.map(Arc::new);
+
+        let mut file = WebFile { tls, headers, users, rate };
+        if file.users.is_empty() {
+            file.handle_no_users(sources, path, has_rules, active);
+        }
+        Ok(file)
     }
 
-    /// Decides whether to reload. A truncated file is often valid YAML, but has fewer settings.
-    pub(super) fn check_reload(&self, new: &WebFile) -> ReloadDecision {
-        let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.setting_count);
-        if new.tls.is_some() != self.tls.is_some() {
-            ReloadDecision::Reject("tls_server_config: switching TLS on or off requires a restart")
-        } else if new.users.is_empty() && !self.users.is_empty() {
-            ReloadDecision::WeakensAccess("it has no users")
-        } else if settings(new) < settings(self) {
-            ReloadDecision::WeakensAccess("it has fewer TLS settings")
-        } else if new.users.len() < self.users.len() {
-            ReloadDecision::Defer("it has fewer users")
-        } else if new.headers.len() < self.headers.len() {
-            ReloadDecision::Defer("it has fewer headers")
-        } else {
-            ReloadDecision::Accept
+    pub(super) fn user_count(&self) -> usize {
+        self.users.keys().filter(|name| *name != LOCKED_USER).count()
+    }
+
+    /// Keeps the port closed if it required a password, and otherwise warns if it is open.
+    fn handle_no_users(
+        &mut self,
+        sources: &mut Sources,
+        path: &Path,
+        has_rules: bool,
+        active: Option<&WebFile>,
+    ) {
+        if has_rules {
+            return;
+        }
+        let path = path.display();
+        if let Some(hash) = active.and_then(|file| file.users.values().next()) {
+            self.users.insert(LOCKED_USER.to_owned(), hash.clone());
+            sources.report(format!(
+                "{path}: no user is left, so every request is denied, but after a restart no \
+                 password would be required; add a user, or restart to open the port"
+            ));
+        } else if !self.tls.as_ref().is_some_and(|tls| tls.authenticates_clients()) {
+            sources.warn(format!(
+                "{path}: requires neither a password nor a verified client certificate, so any \
+                 client can push and delete; to prevent that, add basic_auth_users"
+            ));
         }
     }
 }
@@ -114,8 +154,9 @@ fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, BcryptH
         Ok(hash) => Ok((name, hash)),
         Err(why) => {
             // In `name:hash` as htpasswd prints it, YAML reads the hash as part of the name. Omit it.
+            let hint = if name.contains(':') { "; put a space after the colon" } else { "" };
             let name = name.split([':', '$']).next().unwrap_or_default();
-            Err(format!("the password of {name:?} {why}"))
+            Err(format!("the password of {name:?} {why}{hint}"))
         }
     }
 }

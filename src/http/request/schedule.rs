@@ -67,7 +67,7 @@ impl TtlRules {
         metrics: &Metrics,
     ) -> Result<TtlRules, String> {
         let Some(path) = file.map(Path::to_owned) else { return Ok(Self { default, file: None }) };
-        let file = Reloaded::open("ttl", move |sources| sources.yaml(&path))?;
+        let file = Reloaded::open("ttl", move |sources, _| sources.yaml(&path))?;
         file.watch(metrics);
         Ok(TtlRules { default, file: Some(file) })
     }

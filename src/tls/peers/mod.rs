@@ -21,11 +21,12 @@ use tokio::io::AsyncBufReadExt as _;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::reverify::ReverifyingStream;
+pub(crate) use self::secret::lacks_final_newline;
 pub(crate) use self::settings::{Mode, PeerCredentials, PeerFlags, PeerSettings};
 use self::trust::Trust;
 use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
-use crate::reload::{ReloadDecision, Reloaded, Sources};
+use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 
 /// Mutual TLS for both directions of peer connections, using the most recently loaded credentials.
@@ -33,20 +34,9 @@ use crate::telemetry::Metrics;
 pub(crate) struct PeerTls(Reloaded<Trust>);
 
 impl PeerTls {
-    /// Loads the credentials. A reload must have a valid certificate and the same allowed names.
     fn open(credentials: PeerCredentials) -> Result<PeerTls, String> {
-        let validate = |old: &Trust, new: &Trust| match new.own_certificate_error() {
-            Some(_) => {
-                ReloadDecision::Reject("--cluster.tls.cert-file is expired, or not valid yet")
-            }
-            // Otherwise a misplaced file would make the replica leave its cluster.
-            None if new.verifier.names != old.verifier.names => ReloadDecision::Reject(
-                "--cluster.tls.cert-file has a different name than before; allow both with --cluster.tls.allowed-name",
-            ),
-            None => ReloadDecision::Accept,
-        };
-        let load = move |sources: &mut Sources| Trust::load(&credentials, sources);
-        Reloaded::open_with_check("cluster", load, validate).map(PeerTls)
+        Reloaded::open("cluster", move |sources, active| Trust::load(&credentials, sources, active))
+            .map(PeerTls)
     }
 
     /// Loads a command-line tool's credentials. Fails if its own certificate is not currently valid.

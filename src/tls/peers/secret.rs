@@ -17,6 +17,8 @@ use crate::tls::{issue, pem};
 const CHARACTERS_MIN: usize = 32;
 /// Minimum number of distinct characters. Any random secret passes; a repeated letter does not.
 const DISTINCT_MIN: usize = 6;
+/// The length of a secret from `ctl secret`.
+const GENERATED_LEN: usize = 64;
 const SECRETS_MAX: usize = 8;
 const SALT: &[u8] = b"quorumgate cluster CA 1";
 /// The PKCS #8 prefix of a 32-byte Ed25519 key (RFC 8410).
@@ -24,16 +26,60 @@ const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
 
+/// The secrets in `text`, with their line numbers.
+fn secrets(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    // A comment must not become a guessable secret.
+    let lines = (1..).zip(text.lines().map(str::trim));
+    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
+}
+
+fn is_strong(secret: &str) -> bool {
+    let distinct = secret.chars().collect::<BTreeSet<_>>().len();
+    secret.len() >= CHARACTERS_MIN && distinct >= DISTINCT_MIN && !secret.contains(' ')
+}
+
+/// Whether `text` has only secrets and comments, and a secret appended to it would join its last line.
+pub(crate) fn lacks_final_newline(text: &str) -> bool {
+    !text.is_empty() && !text.ends_with('\n') && secrets(text).all(|(_, line)| is_strong(line))
+}
+
+/// Checks `text` for mistakes that would cut the replica off, and returns the warnings.
+/// `previous` is the active version of the file; empty at start-up.
+pub(super) fn check(text: &str, previous: &str) -> Result<Vec<String>, String> {
+    let active: Vec<_> = secrets(previous).map(|(_, secret)| secret).collect();
+    let mut warnings = Vec::new();
+    for (number, line) in secrets(text).filter(|(_, line)| !active.contains(line)) {
+        let joins = |old: &&str| line.contains(*old) && line.len() >= old.len() + CHARACTERS_MIN;
+        if active.iter().any(joins) {
+            return Err(format!("line {number} joins two secrets; put each on its own line"));
+        }
+        if line.len() == 2 * GENERATED_LEN && line.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            warnings.push(format!(
+                "line {number} is as long as two secrets; if it joins two, put each on its own line"
+            ));
+        } else if line.starts_with(['"', '\'']) || !line.bytes().all(|byte| byte.is_ascii_graphic())
+        {
+            warnings.push(format!(
+                "line {number} has quotes, or invisible or non-ASCII characters, which count as \
+                 part of the secret; remove them unless all replicas have them"
+            ));
+        }
+    }
+    if !active.is_empty() && secrets(text).all(|(_, line)| !active.contains(&line)) {
+        warnings.push(
+            "has none of the previous secrets, so this replica is cut off until its peers have \
+             the same file; to rotate without an outage, add the new secret as a second line first"
+                .to_owned(),
+        );
+    }
+    Ok(warnings)
+}
+
 /// Derives a CA from each secret (one per line), and issues a new certificate from the first CA.
 pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, CertifiedKey), String> {
     let mut authorities = Vec::new();
-    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
-        // A comment must not become a guessable secret.
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        let distinct = line.chars().collect::<BTreeSet<_>>().len();
-        if line.len() < CHARACTERS_MIN || distinct < DISTINCT_MIN || line.contains(' ') {
+    for (number, line) in secrets(text) {
+        if !is_strong(line) {
             return Err(format!(
                 "line {number}: a secret must have at least {CHARACTERS_MIN} random characters without a \
                  space; generate one with `quorumgate ctl secret`"

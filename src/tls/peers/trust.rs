@@ -1,6 +1,7 @@
 //! The rustls configurations built from one version of the credential files.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::CertificateError::{ExpiredContext, NotValidYetContext, UnknownIssuer};
@@ -23,8 +24,8 @@ pub(super) struct Trust {
     pub(super) verifier: Arc<MemberVerifier>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    /// This end's certificate chain.
-    chain: Vec<CertificateDer<'static>>,
+    /// This end's certificate chain and key.
+    identity: CertifiedKey,
     origin: Origin,
 }
 
@@ -35,34 +36,33 @@ enum Origin {
 }
 
 impl Trust {
+    /// Loads the credentials. On a reload, an unusable certificate does not hold back new CAs.
     pub(super) fn load(
         credentials: &PeerCredentials,
         sources: &mut Sources,
+        active: Option<&Trust>,
     ) -> Result<Trust, String> {
         let trust = match credentials {
             PeerCredentials::Secret(path) => {
-                let (authorities, identity) =
-                    secret::derive(&sources.text(path)?).map_err(with_path(path))?;
+                let previous = sources.previous_text(path);
+                let text = sources.text(path)?;
+                let (authorities, identity) = secret::derive(&text).map_err(with_path(path))?;
+                for warning in secret::check(&text, &previous).map_err(with_path(path))? {
+                    sources.warn(with_path(path)(warning));
+                }
                 let verifier = MemberVerifier::new(&authorities, vec![MEMBER_NAME.to_owned()])?;
                 Trust::new(verifier, identity, Origin::Secret)
             }
             PeerCredentials::Certificate { cert, key, ca, names } => {
-                let identity = files::identity(sources, cert, key)?;
+                let identity = files::identity(sources, cert, key);
                 let authorities = files::certificates(sources, ca)?;
-                let names = if names.is_empty() {
-                    only_name(&identity).map_err(with_path(cert))?
-                } else {
-                    names.clone()
-                };
-                let verifier = MemberVerifier::new(&authorities, names).map_err(with_path(ca))?;
-                if let Err(err) = verifier.check(&identity.cert, UnixTime::now())
-                    && !matches!(
-                        err,
-                        InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. })
-                    )
-                {
-                    return Err(with_path(cert)(explain(&err).unwrap_or_default()));
-                }
+                let pair_with = |identity| verifier_for(identity, &authorities, names, [cert, ca]);
+                let loaded = identity.and_then(pair_with).and_then(|(verifier, identity)| {
+                    active.map_or(Ok(()), |active| active.check_successor(&verifier, &identity))?;
+                    Ok((verifier, identity))
+                });
+                let fallback = active.and_then(|active| pair_with(active.identity.clone()).ok());
+                let (verifier, identity) = sources.recover(loaded, fallback)?;
                 let ca_expiry = earliest_expiry(&authorities);
                 Trust::new(verifier, identity, Origin::Files { ca_expiry })
             }
@@ -70,41 +70,54 @@ impl Trust {
         trust.map_err(|err| err.to_string())
     }
 
+    /// A reloaded certificate must be valid now, and have the same allowed names.
+    fn check_successor(&self, verifier: &MemberVerifier, new: &CertifiedKey) -> Result<(), String> {
+        let problem = if verifier.check(&new.cert, UnixTime::now()).is_err() {
+            "is expired, or not valid yet"
+        } else if verifier.names != self.verifier.names {
+            // Otherwise a misplaced file would make the replica leave its cluster.
+            "has a different name than before; allow both with --cluster.tls.allowed-name"
+        } else {
+            return Ok(());
+        };
+        Err(format!("--cluster.tls.cert-file {problem}"))
+    }
+
     fn new(
         verifier: MemberVerifier,
         identity: CertifiedKey,
         origin: Origin,
     ) -> Result<Self, Error> {
-        let (verifier, chain) = (Arc::new(verifier), identity.cert.clone());
-        let identity = Arc::new(SingleCertAndKey::from(identity));
+        let verifier = Arc::new(verifier);
+        let resolver = Arc::new(SingleCertAndKey::from(identity.clone()));
         let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .dangerous()
             .with_custom_certificate_verifier(verifier.clone())
-            .with_client_cert_resolver(identity.clone());
+            .with_client_cert_resolver(resolver.clone());
         client.resumption = Resumption::disabled();
         client.alpn_protocols = vec![b"h2".to_vec()];
         let mut server = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(verifier.clone())
-            .with_cert_resolver(identity);
+            .with_cert_resolver(resolver);
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.alpn_protocols.clone_from(&client.alpn_protocols);
         let (client, server) = (Arc::new(client), Arc::new(server));
-        Ok(Trust { verifier, client, server, chain, origin })
+        Ok(Trust { verifier, client, server, identity, origin })
     }
 
     /// Why peers would reject this end's certificate now. After loading, only its dates can be wrong.
     pub(super) fn own_certificate_error(&self) -> Option<String> {
-        let why = explain(&self.verifier.check(&self.chain, UnixTime::now()).err()?)?;
+        let why = explain(&self.verifier.check(&self.identity.cert, UnixTime::now()).err()?)?;
         Some(format!("--cluster.tls.cert-file: {why}"))
     }
 
     /// Publishes the certificates' expiry times as self-metrics.
     pub(super) fn publish_expiry(&self, metrics: &Metrics) {
         if let Origin::Files { ca_expiry } = self.origin {
-            metrics.set_certificate_expiry("cluster", earliest_expiry(&self.chain));
+            metrics.set_certificate_expiry("cluster", earliest_expiry(&self.identity.cert));
             metrics.set_certificate_expiry("cluster_ca", ca_expiry);
         }
     }
@@ -132,6 +145,27 @@ impl Trust {
             _ => why,
         }
     }
+}
+
+/// Builds the verifier that goes with `identity`, which must pass it except for its dates.
+fn verifier_for(
+    identity: CertifiedKey,
+    authorities: &[CertificateDer<'static>],
+    names: &[String],
+    [cert, ca]: [&Path; 2],
+) -> Result<(MemberVerifier, CertifiedKey), String> {
+    let names = if names.is_empty() {
+        only_name(&identity).map_err(with_path(cert))?
+    } else {
+        names.to_vec()
+    };
+    let verifier = MemberVerifier::new(authorities, names).map_err(with_path(ca))?;
+    if let Err(err) = verifier.check(&identity.cert, UnixTime::now())
+        && !matches!(err, InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. }))
+    {
+        return Err(with_path(cert)(explain(&err).unwrap_or_default()));
+    }
+    Ok((verifier, identity))
 }
 
 /// Returns the certificate's only DNS name. Guessing among several could silently admit other clusters.

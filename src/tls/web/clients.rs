@@ -13,7 +13,7 @@ use crate::tls::{pem, provider, subject_alt_names};
 /// Whether a `client_auth_type` requests, requires and verifies a client certificate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Policy {
-    requests: bool,
+    pub(super) requests: bool,
     requires: bool,
     pub(super) verifies: bool,
 }

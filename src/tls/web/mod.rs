@@ -2,14 +2,17 @@
 
 mod algorithms;
 mod clients;
+mod reload;
 
 use std::path::Path;
 use std::sync::Arc;
 
 use rustls::ServerConfig;
 use rustls::crypto::ring::Ticketer;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
-use rustls::sign::SingleCertAndKey;
+use rustls::server::danger::ClientCertVerifier as _;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use self::algorithms::{Curve, Version};
 use self::clients::{ClientVerifier, Policy};
@@ -17,7 +20,7 @@ use super::{earliest_expiry, pem};
 use crate::reload::Sources;
 
 /// The `tls_server_config` section of the web configuration file. Empty strings count as unset.
-#[derive(Default, PartialEq, serde::Deserialize)]
+#[derive(Clone, Default, PartialEq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TlsServerConfig {
     cert: Option<String>,
@@ -27,13 +30,29 @@ pub(crate) struct TlsServerConfig {
     client_ca: Option<String>,
     client_ca_file: Option<String>,
     client_auth_type: Option<String>,
-    client_allowed_sans: Option<Vec<String>>,
+    #[serde(default)]
+    client_allowed_sans: AllowedNames,
     min_version: Option<Version>,
     max_version: Option<Version>,
     cipher_suites: Option<Vec<String>>,
     /// Ignored, as in the Pushgateway.
     prefer_server_cipher_suites: Option<bool>,
     curve_preferences: Option<Vec<Curve>>,
+}
+
+/// `client_allowed_sans`. Without a list, every name is allowed.
+#[derive(Clone, Default, PartialEq, serde::Deserialize)]
+#[serde(from = "Option<Vec<Option<String>>>")]
+struct AllowedNames {
+    names: Option<Vec<String>>,
+    is_valueless: bool,
+}
+
+impl From<Option<Vec<Option<String>>>> for AllowedNames {
+    fn from(list: Option<Vec<Option<String>>>) -> AllowedNames {
+        let names = list.map(|names| names.into_iter().flatten().collect::<Vec<_>>());
+        AllowedNames { is_valueless: names.is_none(), names }
+    }
 }
 
 /// The loaded TLS configuration of the client port.
@@ -43,13 +62,46 @@ pub(crate) struct WebTls {
     pub(crate) verifies_clients: bool,
     pub(crate) certificate_expiry: Option<i64>,
     pub(crate) client_ca_expiry: Option<i64>,
-    /// Number of settings and list entries, used to detect a truncated file on reload.
-    pub(crate) setting_count: usize,
     /// Warnings about settings that do not have their apparent effect.
     pub(crate) warnings: Vec<&'static str>,
+    clients: Arc<ClientVerifier>,
+    /// With `identity` and `authorities`, what a reload falls back on.
+    settings: TlsServerConfig,
+    identity: CertifiedKey,
+    authorities: Vec<CertificateDer<'static>>,
+}
+
+impl WebTls {
+    /// Whether only clients with a verified certificate can connect.
+    pub(crate) fn authenticates_clients(&self) -> bool {
+        self.verifies_clients && self.clients.client_auth_mandatory()
+    }
+
+    /// Repeats the handshake's check of a client's certificates, for a connection that is open.
+    pub(crate) fn check_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        match chain.split_first() {
+            Some((leaf, rest)) if self.clients.offer_client_auth() => {
+                self.clients.verify_client_cert(leaf, rest, UnixTime::now()).map(drop)
+            }
+            None if self.clients.client_auth_mandatory() => {
+                Err(rustls::Error::NoCertificatesPresented)
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 impl TlsServerConfig {
+    /// Unsets empty strings, and returns whether no setting is left, which means no TLS.
+    pub(crate) fn is_empty(&mut self) -> bool {
+        for text in self.string_fields() {
+            text.take_if(|text| text.is_empty());
+        }
+        let valueless = AllowedNames::from(None);
+        let valueless = TlsServerConfig { client_allowed_sans: valueless, ..Self::default() };
+        *self == TlsServerConfig::default() || *self == valueless
+    }
+
     /// Loads the configuration, resolving paths against `dir`. Returns `None` for an empty section.
     /// With `alpn`, the server advertises HTTP/1.1 and HTTP/1.0 in the handshake.
     pub(crate) fn load(
@@ -58,32 +110,48 @@ impl TlsServerConfig {
         dir: &Path,
         alpn: bool,
     ) -> Result<Option<WebTls>, String> {
-        for text in self.string_fields() {
-            text.take_if(|text| text.is_empty());
-        }
-        if self == TlsServerConfig::default() {
-            return Ok(None);
-        }
-        let setting_count = self.count_settings();
-        let mut files = PemLoader { sources, dir };
+        if self.is_empty() { Ok(None) } else { self.build(sources, dir, alpn, None).map(Some) }
+    }
+
+    fn load_identity(&self, files: &mut PemLoader<'_>) -> Result<CertifiedKey, String> {
         let chain = files.read("cert", [&self.cert_file, &self.cert], pem::certificates)?;
         let chain = chain.ok_or("missing one of cert or cert_file")?;
         let key = files.read("key", [&self.key_file, &self.key], pem::private_key)?;
-        let key = pem::certified_key(chain, key.ok_or("missing one of key or key_file")?)?;
+        pem::certified_key(chain, key.ok_or("missing one of key or key_file")?)
+    }
+
+    fn build(
+        self,
+        sources: &mut Sources,
+        dir: &Path,
+        alpn: bool,
+        active: Option<&WebTls>,
+    ) -> Result<WebTls, String> {
+        let mut files = PemLoader { sources, dir };
+        let key = self.load_identity(&mut files);
+        let key = files.sources.recover(key, active.map(|tls| tls.identity.clone()))?;
         let given = [&self.client_ca_file, &self.client_ca];
-        let authorities = files.read("client_ca", given, pem::certificates)?.unwrap_or_default();
+        let authorities =
+            files.read("client_ca", given, pem::certificates).map(Option::unwrap_or_default);
+        let authorities =
+            sources.recover(authorities, active.map(|tls| tls.authorities.clone()))?;
 
         let mut warnings = Vec::new();
         let builder = algorithms::config_builder(&self, &mut warnings)?;
         let policy = Policy::from_name(self.client_auth_type.as_deref())?;
-        if self.client_allowed_sans.is_some() && !policy.verifies {
+        let AllowedNames { names, is_valueless } = self.client_allowed_sans.clone();
+        if is_valueless {
+            warnings
+                .push("client_allowed_sans has no value, which allows every name; [] allows none");
+        }
+        if names.is_some() && !policy.verifies {
             warnings.push("client_allowed_sans protects nothing: client_auth_type verifies no CA");
         }
-        let clients = ClientVerifier::new(policy, &authorities, self.client_allowed_sans)?;
+        let clients = Arc::new(ClientVerifier::new(policy, &authorities, names)?);
         let certificate_expiry = earliest_expiry(&key.cert);
         let mut config = builder
-            .with_client_cert_verifier(Arc::new(clients))
-            .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+            .with_client_cert_verifier(clients.clone())
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(key.clone())));
         if alpn {
             config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
         }
@@ -92,27 +160,22 @@ impl TlsServerConfig {
         if !policy.verifies {
             config.ticketer = Ticketer::new().map_err(|error| error.to_string())?;
         }
-        Ok(Some(WebTls {
+        Ok(WebTls {
             config: Arc::new(config),
             verifies_clients: policy.verifies,
             certificate_expiry,
             client_ca_expiry: earliest_expiry(&authorities),
-            setting_count,
             warnings,
-        }))
+            clients,
+            settings: self,
+            identity: key,
+            authorities,
+        })
     }
 
     fn string_fields(&mut self) -> [&mut Option<String>; 7] {
         let Self { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } = self;
         [cert, cert_file, key, key_file, client_ca, client_ca_file, &mut self.client_auth_type]
-    }
-
-    fn count_settings(&mut self) -> usize {
-        self.string_fields().into_iter().flatten().count()
-            + [self.min_version, self.max_version].iter().flatten().count()
-            + self.client_allowed_sans.as_ref().map_or(0, |names| 1 + names.len())
-            + self.cipher_suites.as_ref().map_or(0, Vec::len)
-            + self.curve_preferences.as_ref().map_or(0, Vec::len)
     }
 }
 

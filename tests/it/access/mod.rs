@@ -7,7 +7,9 @@ mod passwords;
 mod permissions;
 mod procedures;
 mod reload;
+mod revocation;
 mod scope;
+mod secret_file;
 mod startup;
 mod tls;
 

@@ -214,7 +214,7 @@ fn rules_and_tokens_are_reloaded() {
             .map(|principal| send_as(&gate, principal, "GET", "/metrics", "").status)
     };
     expect_log_after(&gate, "previous one remains active", || {
-        site.write("auth.yml", "principals:\n");
+        site.write("auth.yml", "principals: [\n");
     });
     assert_eq!(reads(), [200, 401, 403]);
     let open = auth_file("- {principals: [anonymous], verbs: [read]}");
@@ -232,7 +232,7 @@ fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
     let site = WebConfigDir::new("");
     let changed = |old: &str, new: &str| auth_file("").replace(old, new);
     for (text, part) in [
-        (String::new(), "`rules` is missing"),
+        (String::new(), "there are no rules"),
         ("rules: []".to_owned(), "there are no rules"),
         (auth_file("- {principals: [x], verbs: [read]}"), "rule 5: there is no principal \"x\""),
         (auth_file("- {principals: [read], verbs: []}"), "must not be empty"),

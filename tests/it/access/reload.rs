@@ -1,9 +1,5 @@
 //! Reloading configuration files while the server runs.
 
-use std::time::Instant;
-
-use quorumgate::limits::RELOAD_DOUBT;
-
 use super::{RELOADED, expect_log_after, login, probe};
 use crate::certs::Authority;
 use crate::harness::eventually;
@@ -26,7 +22,6 @@ fn users_are_reloaded_unless_the_file_is_invalid() {
     let gate = servers.last().unwrap();
     let with_tls = format!("{TLS}{}", users(&["a"]));
     for (file, message, pushgateway) in [
-        (Some("basic_auth_users: {a: $2y$04$cut}"), "not a bcrypt hash", [401, 401]),
         (Some("basic_auth"), "expected a mapping", [500, 500]),
         (None, "No such file", [500, 500]),
         (Some(""), "has become empty", [200, 200]),
@@ -53,49 +48,36 @@ fn users_are_reloaded_unless_the_file_is_invalid() {
     wait_for_reload_gauge(gate, 1.0);
 }
 
-/// Files are replaced atomically here, so only their content shows that they were truncated.
 #[test]
-fn a_truncated_file_never_disables_auth_and_otherwise_applies_after_a_delay() {
-    let (two, any) = (users(&["a", "b"]), "  client_auth_type: RequireAnyClientCert\n");
-    let one: String = two.split_inclusive('\n').take(2).collect();
-    let rule = |verb| format!("- {{principals: [anonymous], verbs: [{verb}]}}\n");
-    let rules = format!("rules:\n{}", rule("admin"));
-    let cases = [
-        ("web", format!("{TLS}{two}"), format!("{TLS}basic_auth_users:\n"), "", [401, 200]),
-        ("web", format!("{TLS}{two}"), format!("{TLS}{one}"), "-u b:open-sesame", [200, 401]),
-        ("web", format!("{TLS}{any}"), TLS.to_owned(), "", [0, 200]),
-        ("auth", format!("{rules}{}", rule("read")), rules, "", [200, 401]),
-    ];
-    std::thread::scope(|scope| {
-        for (config, complete, truncated, args, [before, after]) in cases {
-            scope.spawn(move || {
-                let (site, file) = (WebConfigDir::new(TLS), format!("{config}.yml"));
-                site.write(&file, &complete);
-                let auth = if config == "auth" {
-                    site.flag(config)
-                } else {
-                    "--auth.config.file=".to_owned()
-                };
-                let gate = site.start_server(&[&auth]);
-                let status = || site.curl(&gate, args, "/metrics").0;
-                let mut truncated = truncated;
-                if after == 200 {
-                    let in_place = || std::fs::write(site.path(&file), &truncated).unwrap();
-                    expect_log_after(&gate, "add a comment", in_place);
-                    assert_eq!(status(), before, "{truncated}");
-                    truncated.push_str("# meant\n");
-                }
-                let started = Instant::now();
-                expect_log_after(&gate, "may be partially written", || {
-                    site.write(&file, &truncated);
-                });
-                assert!(status() == before || started.elapsed() >= RELOAD_DOUBT, "{truncated}");
-                gate.wait_for_log(RELOADED);
-                assert!(started.elapsed() >= RELOAD_DOUBT);
-                assert_eq!(status(), after, "{truncated}");
-            });
+fn a_file_that_leaves_the_port_open_starts_with_a_warning() {
+    let (open, users) = ("any client can push", users(&["a"]));
+    let verified = "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.crt\n";
+    for (file, warnings) in [
+        (String::new(), &[open][..]),
+        (format!("---\nrate_limit:\n---\n{users}"), &["line 4 and the rest are ignored", open]),
+        (format!("{TLS}basic_auth_users:\n"), &[open]),
+        (format!("{TLS}{verified}  client_allowed_sans:\n"), &["allows every name"]),
+        (format!("---\n{users}---\n"), &[]),
+    ] {
+        let site = WebConfigDir::new(&file);
+        let gate = site.start_server(&[]);
+        gate.wait_for_log("loaded the web configuration");
+        for warning in warnings {
+            gate.wait_for_log(warning);
         }
-    });
+        let log = gate.stderr();
+        assert_eq!(log.contains(open), warnings.contains(&open), "{file}: {log}");
+        assert_eq!(log.contains("are ignored"), warnings.len() == 2, "{file}: {log}");
+    }
+}
+
+#[test]
+fn users_that_are_added_together_with_tls_wait_for_the_restart() {
+    let site = WebConfigDir::new("{}");
+    let gate = site.start_server(&[]);
+    let secured = format!("{TLS}{}", users(&["a"]));
+    expect_log_after(&gate, "requires a restart", || site.write("web.yml", &secured));
+    assert_eq!(gate.send("GET", "/-/healthy", "").status, 200);
 }
 
 #[test]
