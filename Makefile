@@ -114,6 +114,11 @@ api-test: test-deps ## check docs/openapi.yaml against running replicas, and doc
 	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
 	$(PYTHON) tests/openapi
 
+.PHONY: openmetrics-test
+openmetrics-test: test-deps ## push the OpenMetrics specification's test bodies in the directory BODIES
+	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
+	$(PYTHON) scripts/openmetrics-test $(BODIES)
+
 .PHONY: docs-test
 docs-test: test-deps ## run the shell examples of the manual, or of PAGES, and check its index and links
 	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))

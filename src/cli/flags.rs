@@ -85,6 +85,14 @@ pub(super) static FLAGS: &[Flag] = &[
     ),
     flag("push.enable-utf8-names", |s| Slot::Bool(&mut s.enable_utf8_names))
         .help("Accept any UTF-8 in metric and label names."),
+    flag("push.openmetrics", |s| Slot::Bool(&mut s.openmetrics)).help(
+        "Read the samples `_total`, `_created`, `_gsum` and `_gcount` as parts of their family, as \
+         OpenMetrics does, instead of as untyped metrics. Set it on all replicas.",
+    ),
+    flag("push.timestamps", |s| Slot::Choice(&mut s.timestamps, &["reject", "strip"])).help(
+        "What happens to a push whose samples have timestamps: `strip` stores it without them, \
+         with a warning. One of: [reject, strip]",
+    ),
     flag("storage.path", |s| Slot::Text(&mut s.storage_path))
         .help("Data directory; created if missing."),
     flag("storage.snapshot-entries", |s| Slot::Count((&mut s.snapshot_entries).into(), POSITIVE))

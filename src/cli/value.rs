@@ -17,6 +17,8 @@ pub(super) enum Slot<'a> {
     /// A repeatable flag: each use adds a value, and the first replaces the default.
     Texts(&'a mut Vec<String>),
     Url(&'a mut String),
+    /// One of the listed words.
+    Choice(&'a mut &'static str, &'static [&'static str]),
     /// Any Go duration, including negative ones; for the Pushgateway's flag.
     GoDuration(&'a mut GoDuration),
     /// A duration above zero and up to 24 hours.
@@ -103,6 +105,11 @@ impl Slot<'_> {
                 crate::config::url_path(value).map_err(|why| format!("invalid URL: {why}"))?;
                 value.clone_into(target);
             }
+            Slot::Choice(target, words) => {
+                let expected = || invalid(format!("expected {}", words.join(" or ")));
+                **target =
+                    words.iter().copied().find(|word| *word == value).ok_or_else(expected)?;
+            }
             Slot::GoDuration(target) => **target = parse_duration(value)?,
             Slot::Delay(target) | Slot::Period(target)
                 if parse_duration_with_days(value) == Ok(GoDuration(0)) =>
@@ -154,6 +161,7 @@ impl Slot<'_> {
             Slot::Bool(target) => target.to_string(),
             Slot::Text(target) => (**target).clone(),
             Slot::Url(target) => crate::config::mask_password(target),
+            Slot::Choice(target, _) => (**target).to_owned(),
             Slot::Texts(target) => target.join(","),
             Slot::GoDuration(target) => format_duration(**target),
             Slot::Ttl(target) if target.is_zero() => "never".to_owned(),

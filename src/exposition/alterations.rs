@@ -16,6 +16,11 @@ pub(crate) enum Alteration {
     RepeatedPart,
     InexactCount,
     MissingPart,
+    UntypedCounter,
+    UntypedGaugeHistogramPart,
+    MisplacedExemplar,
+    LongExemplar,
+    ExemplarTime,
     RepeatedFamily,
     ValueOfOtherType,
     OverflowingSpans,
@@ -42,6 +47,23 @@ impl Alteration {
                 "a series is incomplete: scrapes show a missing _sum or _count as 0, and a missing \
                  +Inf bucket as the count"
             }
+            Alteration::UntypedCounter => {
+                "stored as untyped, because the counter's TYPE line lacks _total, as in \
+                 OpenMetrics; add it there, or set --push.openmetrics"
+            }
+            Alteration::UntypedGaugeHistogramPart => {
+                "stored as untyped; as in OpenMetrics, --push.openmetrics makes it part of the \
+                 gauge histogram"
+            }
+            Alteration::MisplacedExemplar => {
+                "an exemplar is dropped, because only counters and buckets have one"
+            }
+            Alteration::LongExemplar => {
+                "an exemplar is dropped, because its labels exceed 128 characters"
+            }
+            Alteration::ExemplarTime => {
+                "an exemplar is dropped, because its timestamp is not in Unix seconds"
+            }
             Alteration::RepeatedFamily => {
                 "the body repeats this family, and only the last is stored; send its metrics in one"
             }
@@ -63,6 +85,8 @@ impl Alteration {
 pub(crate) struct Alterations {
     /// Up to one name more than a warning shows.
     names: BTreeMap<Alteration, BTreeSet<String>>,
+    /// The number of series whose timestamp was stripped.
+    pub(crate) stripped_timestamps: usize,
 }
 
 impl Alterations {
@@ -77,12 +101,20 @@ impl Alterations {
 
     /// One warning for each kind of alteration.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.names.iter().map(|(alteration, names)| {
+        let stripped = (self.stripped_timestamps > 0).then(|| {
+            format!(
+                "stripped the timestamps of {} series (--push.timestamps=strip); Prometheus \
+                 records the time of each scrape instead",
+                self.stripped_timestamps
+            )
+        });
+        let named = self.names.iter().map(|(alteration, names)| {
             let shown: Vec<_> =
                 names.iter().take(NAMES_MAX).map(|name| quote(name.as_bytes())).collect();
             let more = if names.len() > NAMES_MAX { " and others" } else { "" };
             format!("{}{more}: {}", shown.join(", "), alteration.text())
-        })
+        });
+        named.chain(stripped)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The Prometheus exposition formats: converts between bytes and metric families.
 //!
-//! Contains the parsers for pushes (text and delimited protobuf), the renderers for scrapes (text
+//! Contains the parsers for pushes (text, `OpenMetrics`, protobuf), the renderers for scrapes (text
 //! and three protobuf encodings), content negotiation, and a zero-copy reader for stored families.
 //!
 //! Parsing never panics, and its memory is bounded by the body size and the limits. The same
@@ -30,7 +30,9 @@ pub(crate) use meter::Meter;
 pub use meter::ReserveMemory;
 pub use protobuf::parse_protobuf;
 pub use prototext::FamilyHeader;
+pub(crate) use rules::ParseOptions;
 pub use rules::{ParseError, ParseRules};
+pub(crate) use text::parse::is_openmetrics_part;
 pub use text::parse::parse_text;
 
 #[deprecated(note = "a former name")]

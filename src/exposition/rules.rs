@@ -107,6 +107,15 @@ impl ParseRules {
     }
 }
 
+/// The flags that change what a pushed body means.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ParseOptions {
+    /// `--push.openmetrics`.
+    pub(crate) openmetrics: bool,
+    /// `--push.timestamps=strip`.
+    pub(crate) strip_timestamps: bool,
+}
+
 /// Why a body is rejected. Except for `NoRoom`, the message is the response body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {

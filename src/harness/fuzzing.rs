@@ -8,11 +8,14 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 
 use super::direct;
+use crate::exposition::alterations::Alterations;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::wire::take_delimited;
-use crate::exposition::{ParseRules, parse_body, parse_lenient, parse_protobuf, parse_text};
+use crate::exposition::{
+    ParseOptions, ParseRules, parse_body, parse_lenient, parse_protobuf, parse_push, parse_text,
+};
 use crate::group::{
     Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
@@ -50,7 +53,19 @@ pub fn text(data: &[u8]) {
     check_memory(BodyFormat::Text, data);
     check_direct_route(BodyFormat::Text, data);
     check_lenient_parsing(data);
-    if let Ok(families) = parse_text(data, &PARSE_RULES) {
+    let strict = parse_text(data, &PARSE_RULES).ok();
+    let options = ParseOptions { openmetrics: true, strip_timestamps: true };
+    let with_options = parse_push(
+        BodyFormat::Text,
+        data,
+        &PARSE_RULES,
+        options,
+        &mut |_| true,
+        &mut Alterations::default(),
+    );
+    let with_options = with_options.ok().map(|parsed| parsed.families);
+    let with_options = with_options.filter(|families| Some(families) != strict.as_ref());
+    for families in strict.into_iter().chain(with_options) {
         push_and_scrape(&families);
     }
 }

@@ -12,7 +12,6 @@ use super::request::cost::parsed_bytes;
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
-pub(crate) use super::request::warnings::openmetrics_body;
 use super::routes;
 use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::media::BodyFormat;

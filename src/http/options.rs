@@ -9,6 +9,7 @@ use super::access::AccessGuard;
 use super::request::consistency;
 use super::request::schedule::TtlRules;
 use super::response::error::ApiResult;
+use crate::exposition::ParseOptions;
 use crate::limits::Limits;
 use crate::raft::Consistency;
 use crate::telemetry::BuildInfo;
@@ -32,6 +33,10 @@ pub(crate) struct Options {
     pub(crate) enable_admin_api: bool,
     /// `--push.enable-utf8-names`.
     pub(crate) utf8_names: bool,
+    /// `--push.openmetrics`.
+    pub(crate) openmetrics: bool,
+    /// `--push.timestamps=strip`.
+    pub(crate) strip_timestamps: bool,
     /// `--ttl.default` and `--ttl.config.file`.
     pub(crate) ttl: TtlRules,
     /// False with `--push.disable-consistency-check`: pushes then get 202 even if inconsistent.
@@ -57,6 +62,10 @@ impl Options {
     /// The consistency that a read with this query gets.
     pub(super) fn consistency(&self, query: Option<&str>) -> ApiResult<Consistency> {
         consistency::from_query(query, self.stale_reads, self.max_staleness)
+    }
+
+    pub(super) fn parse_options(&self) -> ParseOptions {
+        ParseOptions { openmetrics: self.openmetrics, strip_timestamps: self.strip_timestamps }
     }
 
     /// The access guard that performs the TLS handshake, if TLS is enabled.

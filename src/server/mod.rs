@@ -441,6 +441,8 @@ fn http_options(
         self_metrics,
     } = web;
     let PushConfig { check_consistency, utf8_names, .. } = *push;
+    // `PushConfig` is public and exhaustive, so newer flags are read from their values.
+    let is_set = |flag: &str, value: &str| flags.get(flag).is_some_and(|set| set == value);
     http::Options {
         telemetry_path,
         route_prefix,
@@ -448,6 +450,8 @@ fn http_options(
         enable_lifecycle,
         enable_admin_api,
         utf8_names,
+        openmetrics: is_set("push.openmetrics", "true"),
+        strip_timestamps: is_set("push.timestamps", "strip"),
         consistency_check: check_consistency,
         inline_self_metrics: self_metrics == SelfMetrics::Inline,
         stale_reads: read.stale,

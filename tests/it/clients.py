@@ -4,18 +4,26 @@ import os
 import sys
 import urllib.request
 from functools import partial
+from urllib.request import Request, urlopen
 
 from prometheus_client import (
     CollectorRegistry,
     Counter,
+    Enum,
     Gauge,
     Histogram,
+    Info,
     Summary,
     delete_from_gateway,
     push_to_gateway,
     pushadd_to_gateway,
 )
+from prometheus_client.core import GaugeHistogramMetricFamily
 from prometheus_client.exposition import basic_auth_handler
+from prometheus_client.openmetrics.exposition import (
+    CONTENT_TYPE_LATEST,
+    generate_latest,
+)
 
 
 def registry(value):
@@ -78,6 +86,26 @@ def kinds(gateway):
     Summary("work_seconds", "Work", registry=fresh).observe(0.5)
     Histogram("size_bytes", "Size", buckets=[1, 10], registry=fresh).observe(5)
     push_to_gateway(gateway, job="batch", registry=fresh)
+
+
+def openmetrics(gateway):
+    """Pushes every type as OpenMetrics, and expects no warning."""
+
+    class Queue:
+        def collect(self):
+            yield GaugeHistogramMetricFamily("queue", "Queue", buckets=[("1", 1), ("+Inf", 2)], gsum_value=7)
+
+    fresh = CollectorRegistry()
+    Counter("requests", "Requests", ["code"], registry=fresh).labels("200").inc(3, {"trace_id": "a"})
+    Summary("work", "Work", unit="seconds", registry=fresh).observe(0.5)
+    Histogram("size_bytes", "Size", buckets=[1, 10], registry=fresh).observe(5, {"trace_id": "b"})
+    Info("build", "Build", registry=fresh).info({"version": "1"})
+    Enum("phase", "Phase", states=["idle", "busy"], registry=fresh)
+    fresh.register(Queue())
+    headers = {"Content-Type": CONTENT_TYPE_LATEST}
+    with urlopen(Request(f"http://{gateway}/metrics/job/j", generate_latest(fresh), headers)) as response:
+        warnings = response.read()
+    assert not warnings, warnings
 
 
 def default_registry(gateway):

@@ -85,6 +85,8 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("persistence.interval", "5m0s", "0s", "0s"),
     ("push.disable-consistency-check", "false", "true", "true"),
     ("push.enable-utf8-names", "false", "true", "true"),
+    ("push.openmetrics", "false", "true", "true"),
+    ("push.timestamps", "reject", "strip", "strip"),
     ("read.consistency", "linearizable", "stale", "stale"),
     ("read.max-staleness", "10s", "1m", "1m0s"),
     ("read.timeout", "8s", "3s", "3s"),

@@ -202,13 +202,11 @@ fn utf8_name(line: &str, rules: &ParseRules) -> Option<String> {
     })
 }
 
-/// Diagnoses a sample line with an exemplar, a literal `\n`, or a decimal comma.
+/// Diagnoses a sample line with a literal `\n` or a decimal comma.
 fn common_mistake(line: &str) -> Option<&'static str> {
     let value = line.rsplit([' ', '\t']).next()?;
     let is_number = |c: char| c.is_ascii_digit() || matches!(c, ',' | '.' | '-');
-    if line.contains(" # {") {
-        Some("an exemplar belongs to OpenMetrics and is not part of this format; leave it out")
-    } else if value.ends_with("\\n") || value.ends_with("`n") {
+    if value.ends_with("\\n") || value.ends_with("`n") {
         Some("a newline is spelt out as two characters, which the shell has not replaced")
     } else if value.contains(',') && value.chars().all(is_number) {
         Some("the value has a comma; write it with a decimal point, and without separators")

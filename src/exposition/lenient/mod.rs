@@ -16,7 +16,7 @@ use crate::exposition::media::BodyFormat;
 use crate::exposition::meter::ReserveMemory;
 use crate::exposition::protobuf::parse_protobuf_metered;
 use crate::exposition::text::parse::{ParseFailure, parse_text_metered};
-use crate::exposition::{ParseError, ParseRules};
+use crate::exposition::{ParseError, ParseOptions, ParseRules};
 use crate::pb::client::MetricFamily;
 
 const MAY_BE_TRUNCATED: &str =
@@ -45,24 +45,43 @@ pub fn parse_lenient<'a>(
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
 ) -> Result<ParsedBody<'a>, ParseError> {
-    parse_push(format, body, rules, reserve, &mut Alterations::default())
+    parse_push(format, body, rules, ParseOptions::default(), reserve, &mut Alterations::default())
 }
 
-/// Like [`parse_lenient`], and records where the families differ from the body.
+/// Like [`parse_lenient`], with options. Records where the families differ from the body.
 pub(crate) fn parse_push<'a>(
     format: BodyFormat,
     body: &'a [u8],
     rules: &ParseRules,
+    options: ParseOptions,
     reserve: ReserveMemory<'_>,
     alterations: &mut Alterations,
 ) -> Result<ParsedBody<'a>, ParseError> {
-    if format == BodyFormat::Protobuf {
-        return match parse_protobuf_metered(body, rules, reserve, alterations) {
-            Ok(families) => Ok(ParsedBody { families, clean: body.into(), warning: None }),
-            Err(error) => Err(error.with_cause(|| cause::diagnose_protobuf(body))),
-        };
+    let mut parsed = match format {
+        BodyFormat::Text => parse_any_text(body, rules, options, reserve, alterations)?,
+        BodyFormat::Protobuf => {
+            let families = parse_protobuf_metered(body, rules, reserve, alterations)
+                .map_err(|error| error.with_cause(|| cause::diagnose_protobuf(body)))?;
+            ParsedBody { families, clean: body.into(), warning: None }
+        }
+    };
+    if options.strip_timestamps {
+        let metrics = parsed.families.iter_mut().flat_map(|family| &mut family.metric);
+        let stripped = metrics.filter_map(|metric| metric.timestamp_ms.take());
+        alterations.stripped_timestamps = stripped.count();
     }
-    let failure = match parse_text_metered(body, rules, reserve, alterations) {
+    Ok(parsed)
+}
+
+/// Parses a text body as it is, or else normalized.
+fn parse_any_text<'a>(
+    body: &'a [u8],
+    rules: &ParseRules,
+    options: ParseOptions,
+    reserve: ReserveMemory<'_>,
+    alterations: &mut Alterations,
+) -> Result<ParsedBody<'a>, ParseError> {
+    let failure = match parse_text_metered(body, rules, options, reserve, alterations) {
         Ok(families) if !families.iter().any(has_cr_after_help) => {
             return Ok(text_result(families, body.into(), false));
         }
@@ -73,7 +92,7 @@ pub(crate) fn parse_push<'a>(
     if let (Some(failure), Some(cause)) = (&failure, cause::diagnose_format(body)) {
         return Err(failure.error.clone().with_cause(|| Some(cause)));
     }
-    parse_normalized(body, failure, rules, reserve, alterations)
+    parse_normalized(body, failure, rules, options, reserve, alterations)
 }
 
 /// Normalizes the body and parses it again. `first` is the error of the strict parse, if any.
@@ -81,6 +100,7 @@ fn parse_normalized(
     body: &[u8],
     first: Option<ParseFailure>,
     rules: &ParseRules,
+    options: ParseOptions,
     reserve: ReserveMemory<'_>,
     alterations: &mut Alterations,
 ) -> Result<ParsedBody<'static>, ParseError> {
@@ -105,7 +125,7 @@ fn parse_normalized(
         Some(first) if text == body => first,
         _ => {
             let reserve = &mut |bytes| reserve(copy.saturating_add(bytes));
-            let second = match parse_text_metered(&text, rules, reserve, alterations) {
+            let second = match parse_text_metered(&text, rules, options, reserve, alterations) {
                 Ok(families) => return Ok(text_result(families, text.into(), is_unterminated)),
                 Err(failure) => failure,
             };

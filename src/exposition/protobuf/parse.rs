@@ -16,7 +16,7 @@ use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
 
 /// Parses a delimited protobuf body. Families are in order of first appearance; a later family
-/// with the same name replaces the earlier one entirely.
+/// with the same name replaces the earlier one entirely, unless both have timestamps.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
     parse_protobuf_metered(body, rules, &mut |_| true, &mut Alterations::default())
 }
@@ -37,6 +37,11 @@ pub(in crate::exposition) fn parse_protobuf_metered(
         let family = parser.family(message)?;
         let existing = by_name.get(family.name()).copied();
         if let Some(slot) = existing.and_then(|index| families.get_mut(index)) {
+            // Samples at several times must not shrink to the last, even if times are stripped.
+            if has_timestamp(slot) && has_timestamp(&family) {
+                slot.metric.extend(family.metric);
+                continue;
+            }
             if !slot.metric.is_empty() {
                 alterations.add(Alteration::RepeatedFamily, family.name());
             }
@@ -49,6 +54,10 @@ pub(in crate::exposition) fn parse_protobuf_metered(
         }
     }
     Ok(families)
+}
+
+fn has_timestamp(family: &MetricFamily) -> bool {
+    family.metric.last().is_some_and(|metric| metric.timestamp_ms.is_some())
 }
 
 fn next_message<'a>(stream: &mut Fields<'a>) -> Result<&'a [u8], ParseError> {

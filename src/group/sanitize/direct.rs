@@ -10,7 +10,7 @@ use crate::exposition::flat::{FlatBody, Label, NUMBER_BYTES, Run, Series, Value,
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::bound_label;
 use crate::exposition::wire::put_delimited;
-use crate::exposition::{Meter, ParseRules, ReserveMemory, scan_body};
+use crate::exposition::{Meter, ParseRules, ReserveMemory, is_openmetrics_part, scan_body};
 use crate::group::model::labels::put_label;
 use crate::group::model::{FamilyRef, GroupingKey, INSTANCE, PackedFamilies, Packer, ShapeRef};
 use crate::pb::client::{Metric, MetricType};
@@ -214,9 +214,8 @@ fn check_family<'f, 'a>(
     let stem = name.strip_suffix("_count").or_else(|| name.strip_suffix("_sum"));
     let stem = stem.or_else(|| name.strip_suffix("_bucket"));
     let is_part = stem.and_then(declared).and_then(bound_label).is_some();
-    // OpenMetrics declares a counter without its suffix, which deserves a warning.
-    let is_openmetrics = kind == MetricType::Untyped
-        && name.strip_suffix("_total").and_then(declared) == Some(MetricType::Counter);
+    // These samples depend on `--push.openmetrics`, or deserve a warning.
+    let is_openmetrics = kind == MetricType::Untyped && is_openmetrics_part(name, declared);
     (!is_part && !is_openmetrics).then_some((first, kind))
 }
 

@@ -2,12 +2,12 @@
 
 use crate::exposition::alterations::Alterations;
 use crate::exposition::media::BodyFormat;
-use crate::exposition::{ParseRules, parse_push};
+use crate::exposition::{ParseOptions, ParseRules, parse_push};
 use crate::group::{
     Change, GroupingKey, PackedBody, Packer, PushMode, PushRules, find_alterations, pack_body,
     prepare_push,
 };
-use crate::http::fuzzing::{label_bytes, openmetrics_body};
+use crate::http::fuzzing::label_bytes;
 use crate::instrument::peak_memory::measure;
 
 /// What the direct route may use without a reservation: one step, and the first capacity of its lists.
@@ -24,8 +24,13 @@ pub(super) fn compare_routes(
     let Some(direct) = pack_body(format, body, key, parse, push, &mut |_| true) else {
         return false;
     };
-    let expected = parse_and_pack(format, body, key, parse, push);
-    assert_eq!(Ok(direct), expected, "{} to {key:?} with {parse:?}", body.escape_ascii());
+    // The direct route does not know the options, so its result must not depend on them.
+    for is_set in [false, true] {
+        let options = ParseOptions { openmetrics: is_set, strip_timestamps: is_set };
+        let expected = parse_and_pack(format, body, key, parse, options, push);
+        let body = body.escape_ascii();
+        assert_eq!(Ok(&direct), expected.as_ref(), "{body} to {key:?} with {parse:?}, {options:?}");
+    }
     true
 }
 
@@ -35,16 +40,15 @@ fn parse_and_pack(
     body: &[u8],
     key: &GroupingKey,
     parse: &ParseRules,
+    options: ParseOptions,
     push: &PushRules<'_>,
 ) -> Result<PackedBody, String> {
     let mut alterations = Alterations::default();
-    let parsed = parse_push(format, body, parse, &mut |_| true, &mut alterations)
+    let parsed = parse_push(format, body, parse, options, &mut |_| true, &mut alterations)
         .map_err(|error| error.to_string())?;
     find_alterations(&parsed.families, &mut alterations);
-    let openmetrics =
-        openmetrics_body(body, &parsed.families).filter(|_| format == BodyFormat::Text);
     if let Some(warning) =
-        parsed.warning.map(str::to_owned).or(openmetrics).or_else(|| alterations.warnings().next())
+        parsed.warning.map(str::to_owned).or_else(|| alterations.warnings().next())
     {
         return Err(warning);
     }

@@ -11,7 +11,9 @@ use tokio::time::Instant;
 
 use crate::exposition::alterations::Alterations;
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{ParseError, ParseRules, ParsedBody, ReserveMemory, parse_push};
+use crate::exposition::{
+    ParseError, ParseOptions, ParseRules, ParsedBody, ReserveMemory, parse_push,
+};
 use crate::group::{
     Change, GroupingKey, Outcome, PackedBody, PackedFamilies, PushMode, PushRules,
     find_alterations, is_valid_key, pack_body, prepare_push,
@@ -59,15 +61,17 @@ pub(crate) async fn push(
         mode,
         format: body_format(content_type),
         rules: ParseRules::new(&options.limits, options.utf8_names),
+        options: options.parse_options(),
         limits: options.limits.clone(),
         inline_self_metrics: options.inline_self_metrics,
         audit: LineHandle::current(),
     };
     let deadline = state.write_deadline(&ctx);
     // The change stays in memory until it is committed, so the lease is held until then.
-    let (mut change, _lease, mut warnings) = Box::pin(pushed.prepare(&state, encoded, deadline))
-        .await
-        .map_err(|error| protocol::explain(error, &ctx.head))?;
+    let (mut change, _lease, Notes { mut warnings, stripped_timestamps }) =
+        Box::pin(pushed.prepare(&state, encoded, deadline))
+            .await
+            .map_err(|error| protocol::explain(error, &ctx.head))?;
     if let Some(key) = change.key() {
         schedule.ttl_by_rule = options.ttl.ttl_for(key.job());
     }
@@ -82,17 +86,18 @@ pub(crate) async fn push(
     let success = if options.consistency_check { StatusCode::OK } else { StatusCode::ACCEPTED };
     let mut reply = match applied.outcome {
         Outcome::Applied => {
+            state.metrics.count_stripped_timestamps(stripped_timestamps);
             warnings.extend(escaped_name);
             warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
             ctx.accept(success, &warnings)
         }
         outcome if outcome.is_group_exists() => ApiError::GroupExists.into_response(),
         Outcome::Rejected(reason) if options.consistency_check || import.is_some() => {
-            ApiError::Rejected(reason).into_response()
+            ApiError::Rejected(warnings::explain_untyped_counter(reason)).into_response()
         }
         // The client gets a success status, as from the Pushgateway, but the layers log the error.
         Outcome::Rejected(reason) => {
-            let error = ApiError::Rejected(reason);
+            let error = ApiError::Rejected(warnings::explain_untyped_counter(reason));
             let reply = reply::accepted(success, &[not_stored(&error)]);
             (Extension(error), reply).into_response()
         }
@@ -115,14 +120,22 @@ struct PendingPush {
     mode: PushMode,
     format: BodyFormat,
     rules: ParseRules,
+    options: ParseOptions,
     limits: Limits,
     /// Whether scrapes include self-metrics, which pushed families can collide with.
     inline_self_metrics: bool,
     audit: LineHandle,
 }
 
-/// The change to commit, its lease on the memory budget, and warnings for the client.
-type Prepared = (Change, Lease, Vec<String>);
+/// The change to commit, its lease on the memory budget, and what to report.
+type Prepared = (Change, Lease, Notes);
+
+/// What is reported once a push is stored.
+#[derive(Default)]
+struct Notes {
+    warnings: Vec<String>,
+    stripped_timestamps: usize,
+}
 
 /// A body that waits to be parsed.
 enum Waiting {
@@ -175,9 +188,9 @@ impl PendingPush {
         let (len, budget) = (bytes.len(), self.limits.inflight_bytes);
         let reserve =
             &mut |more| lease.grow_leaving_reserve(len.saturating_add(more), budget).is_ok();
-        let (change, warnings) = match (self.pack(&bytes, reserve), self) {
+        let (change, notes) = match (self.pack(&bytes, reserve), self) {
             (Some(families), PendingPush { key: Ok(key), mode, .. }) => {
-                (Change::PackedPush { key, mode, families, schedule: None }, Vec::new())
+                (Change::PackedPush { key, mode, families, schedule: None }, Notes::default())
             }
             (_, push) if heavy || len <= BODY_BYTES_SMALL => push.parse(bytes, reserve)?,
             (_, push) => {
@@ -188,7 +201,7 @@ impl PendingPush {
             }
         };
         check_entry_size(&change)?;
-        Ok(ControlFlow::Break((change, lease, warnings)))
+        Ok(ControlFlow::Break((change, lease, notes)))
     }
 
     /// The direct route, which most pushes take: those that get neither an error nor a warning.
@@ -211,10 +224,16 @@ impl PendingPush {
         self,
         bytes: impl AsRef<[u8]>,
         reserve: ReserveMemory<'_>,
-    ) -> ApiResult<(Change, Vec<String>)> {
+    ) -> ApiResult<(Change, Notes)> {
         let mut alterations = Alterations::default();
-        let parsed =
-            parse_push(self.format, bytes.as_ref(), &self.rules, reserve, &mut alterations);
+        let parsed = parse_push(
+            self.format,
+            bytes.as_ref(),
+            &self.rules,
+            self.options,
+            reserve,
+            &mut alterations,
+        );
         let ParsedBody { families, clean, warning } = parsed.map_err(|error| match error {
             ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
@@ -240,12 +259,10 @@ impl PendingPush {
             find_alterations(&families, &mut alterations);
         }
         warnings.extend(alterations.warnings());
-        if self.format == BodyFormat::Text {
-            warnings.extend(warnings::openmetrics_body(&clean, &families));
-        }
         if self.inline_self_metrics {
             warnings.extend(warnings::self_metric_collision(&families));
         }
+        let notes = Notes { warnings, stripped_timestamps: alterations.stripped_timestamps };
         drop(clean);
         drop(bytes);
         let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
@@ -253,8 +270,8 @@ impl PendingPush {
             Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
                 Err(ApiError::Rejected(reason))
             }
-            change if self.is_import => Ok((change, warnings)),
-            change => Ok((change.packed(), warnings)),
+            change if self.is_import => Ok((change, notes)),
+            change => Ok((change.packed(), notes)),
         }
     }
 }

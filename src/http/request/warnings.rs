@@ -1,10 +1,8 @@
 //! Warnings about requests that are handled as the Pushgateway would, but probably not as intended.
 
-use std::collections::BTreeSet;
-
 use crate::group::PushRules;
 use crate::http::routing::url;
-use crate::pb::client::{MetricFamily, MetricType};
+use crate::pb::client::MetricFamily;
 use crate::telemetry;
 
 /// The error for a push or delete whose grouping key has an empty or dot path segment.
@@ -46,25 +44,21 @@ fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
     format!("{}@base64/...", name.trim_end_matches("@base64"))
 }
 
-/// The warning for an `OpenMetrics` body, if a counter became untyped because its `TYPE` line
-/// lacks the `_total` suffix of its samples.
-pub(crate) fn openmetrics_body(body: &[u8], families: &[MetricFamily]) -> Option<String> {
-    let untyped = families.iter().filter(|family| family.r#type() == MetricType::Untyped);
-    let names = untyped.filter_map(|family| family.name().strip_suffix("_total"));
-    let names: BTreeSet<&[u8]> = names.map(str::as_bytes).collect();
-    if names.is_empty() {
-        return None;
-    }
-    let declared = |line: &[u8]| {
-        let name = line.strip_prefix(b"# TYPE ")?.strip_suffix(b" counter")?;
-        names.contains(name).then(|| String::from_utf8_lossy(name).into_owned())
+/// Adds the remedy to a rejection of a counter that other groups store as untyped, which they do
+/// if they were pushed as `OpenMetrics` without `--push.openmetrics`.
+pub(crate) fn explain_untyped_counter(mut reason: String) -> String {
+    let is_conflict = |line: &str| {
+        line.ends_with(" is not a UNTYPED")
+            && line.contains("_total\" {")
+            && line.contains("counter:{")
     };
-    let name = body.split(|&byte| byte == b'\n').find_map(declared)?;
-    let name = if name.len() > NAME_BYTES_MAX { "NAME" } else { &name };
-    Some(format!(
-        "the body looks like OpenMetrics and is read as the Prometheus text format 0.0.4, where \
-         {name}_total is a counter only after \"# TYPE {name}_total counter\""
-    ))
+    if reason.lines().any(is_conflict) {
+        reason.push_str(
+            "\ncause: other groups store this counter as untyped, as OpenMetrics pushes do without \
+             --push.openmetrics; delete all groups that have the metric, then push again",
+        );
+    }
+    reason
 }
 
 /// The warning for a push that hides a self-metric from scrapes, if it does.
@@ -82,9 +76,6 @@ pub(crate) fn self_metric_collision(families: &[MetricFamily]) -> Option<String>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exposition::media::BodyFormat;
-    use crate::exposition::{ParseRules, parse_body};
-    use crate::limits::Limits;
 
     #[test]
     fn names_the_label_that_needs_base64() {
@@ -113,27 +104,6 @@ mod tests {
             let warning = escaped_slashes(path);
             assert_eq!(warning.is_some(), label.is_some(), "{path}");
             assert!(warning.is_none_or(|warning| warning.ends_with(label.unwrap())), "{path}");
-        }
-    }
-
-    #[test]
-    fn detects_openmetrics_by_an_untyped_counter() {
-        let warning_for = |body: &str| {
-            let rules = ParseRules::new(&Limits::default(), false);
-            let families = parse_body(BodyFormat::Text, body.as_bytes(), &rules).unwrap();
-            openmetrics_body(body.as_bytes(), &families)
-        };
-        let warning =
-            warning_for("# TYPE g gauge\ng 1\n# TYPE nom counter\nnom_total 2\n# EOF\n").unwrap();
-        assert!(warning.contains("OpenMetrics") && warning.contains("# TYPE nom_total counter"));
-        for fine in [
-            "# TYPE nom_total counter\nnom_total 2\n",
-            "nom_total 2\n",
-            "# TYPE nom counter\nnom 2\n",
-            "# TYPE other counter\nother 1\nnom_total 2\n",
-            "# TYPE g gauge\ng 1\n# EOF\n",
-        ] {
-            assert_eq!(warning_for(fine), None, "{fine}");
         }
     }
 }

@@ -111,6 +111,7 @@ struct Inner {
     in_flight: AtomicU64,
     rejected: [AtomicU64; RejectReason::ALL.len()],
     redirected_changes: AtomicU64,
+    stripped_timestamps: AtomicU64,
     /// Expired groups per job.
     expired: Mutex<BTreeMap<String, u64>>,
     failed_scrapes: AtomicU64,
@@ -157,6 +158,7 @@ impl Metrics {
             in_flight: AtomicU64::new(0),
             rejected: RejectReason::ALL.map(|_| AtomicU64::new(0)),
             redirected_changes: AtomicU64::new(0),
+            stripped_timestamps: AtomicU64::new(0),
             expired: Mutex::default(),
             failed_scrapes: AtomicU64::new(0),
             denied: ValuesByLabel::default(),
@@ -216,6 +218,13 @@ impl Metrics {
     /// Counts a push or delete that was rejected for a path that the Pushgateway redirects.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts the series of a stored push whose timestamps were stripped.
+    pub(crate) fn count_stripped_timestamps(&self, series: usize) {
+        if series > 0 {
+            self.inner.stripped_timestamps.fetch_add(series as u64, Ordering::Relaxed);
+        }
     }
 
     /// Counts an expired group. Jobs beyond `EXPIRED_JOBS_MAX` share an empty label value.

@@ -178,6 +178,10 @@ static TABLE: &[Family] = &[
     gauge("quorumgate_state_db_up", |s| flag(s.state.state_db_up)).help(
         "Whether the state database accepts writes (1) or is disabled until it is rebuilt (0).",
     ),
+    counter("quorumgate_stripped_timestamps_total", |s| {
+        int(s.inner.stripped_timestamps.load(Relaxed))
+    })
+    .help("Pushed series stored without their timestamp (--push.timestamps=strip)."),
     gauge("quorumgate_term", |s| int(s.state.term)).help("Current Raft term."),
     counter("quorumgate_trace_spans_dropped_total", spans_dropped)
         .help("Spans that the collector did not receive or accept, by reason."),

@@ -194,12 +194,8 @@ fn invisible_characters_are_located_in_the_error() {
 }
 
 #[test]
-fn exemplars_decimal_commas_and_escaped_newlines_are_explained() {
-    assert_rejected(&[
-        (b"a_total 1 # {trace_id=\"x\"} 1\n", "not part of this format"),
-        (b"a 3,14\n", "decimal point"),
-        (b"a 1\\n", "spelt out"),
-    ]);
+fn decimal_commas_and_escaped_newlines_are_explained() {
+    assert_rejected(&[(b"a 3,14\n", "decimal point"), (b"a 1\\n", "spelt out")]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod bodies;
 mod misbehaving_clients;
 mod nothing_stored;
+mod openmetrics;
 mod protocol;
 
 use std::io::{ErrorKind, Read as _, Write as _};

@@ -23,7 +23,7 @@ pub(super) type Labels<'a> = [(Cow<'a, str>, Cow<'a, str>)];
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target {
     family: usize,
-    role: Role,
+    pub(super) role: Role,
 }
 
 /// One sample line, without its timestamp.
@@ -44,24 +44,30 @@ pub(super) struct Position {
 }
 
 #[derive(Debug, Default)]
-struct Family {
-    name: String,
-    help: Option<String>,
-    kind: Option<MetricType>,
-    metrics: Vec<Metric>,
+pub(super) struct Family {
+    pub(super) name: String,
+    pub(super) help: Option<String>,
+    pub(super) kind: Option<MetricType>,
+    /// Whether its TYPE line says `info`. Its `kind` is then gauge.
+    pub(super) is_info: bool,
+    /// The family whose TYPE line gave this one its type, as `a` does for `a_total`.
+    pub(super) declared_by: Option<usize>,
+    pub(super) metrics: Vec<Metric>,
     /// Indexes into `metrics` by label hash; used only for summaries and histograms.
     by_labels: HashTable<usize>,
 }
 
 /// The families seen so far, in order of appearance.
 pub(super) struct Families<'r> {
-    meter: Meter<'r>,
+    pub(super) meter: Meter<'r>,
     rules: &'r ParseRules,
-    alterations: &'r mut Alterations,
-    list: Vec<Family>,
+    /// `--push.openmetrics`.
+    pub(super) openmetrics: bool,
+    pub(super) alterations: &'r mut Alterations,
+    pub(super) list: Vec<Family>,
     /// Indexes into `list` by name hash. Never iterated.
     by_name: HashTable<usize>,
-    hasher: DefaultHashBuilder,
+    pub(super) hasher: DefaultHashBuilder,
     series: usize,
     parts: usize,
 }
@@ -69,12 +75,14 @@ pub(super) struct Families<'r> {
 impl<'r> Families<'r> {
     pub(super) fn new(
         rules: &'r ParseRules,
+        openmetrics: bool,
         meter: Meter<'r>,
         alterations: &'r mut Alterations,
     ) -> Self {
         Families {
             meter,
             rules,
+            openmetrics,
             alterations,
             list: Vec::new(),
             by_name: HashTable::new(),
@@ -92,6 +100,9 @@ impl<'r> Families<'r> {
         }
         if let Some(target) = self.resolve_suffix(name) {
             return Ok(target);
+        }
+        if let Some((family, role)) = self.gauge_histogram_part(name) {
+            return Ok(Target { family, role });
         }
         let family = self.list.len();
         // Families cost memory even if no sample follows, so they are bounded as series are.
@@ -113,12 +124,12 @@ impl<'r> Families<'r> {
         Some(Target { family, role })
     }
 
-    fn find(&self, name: &str) -> Option<usize> {
+    pub(super) fn find(&self, name: &str) -> Option<usize> {
         let is_match = |index: &usize| self.list.get(*index).is_some_and(|f| f.name == name);
         self.by_name.find(self.hasher.hash_one(name), is_match).copied()
     }
 
-    fn get(&self, target: Target) -> Option<&Family> {
+    pub(super) fn get(&self, target: Target) -> Option<&Family> {
         self.list.get(target.family)
     }
 
@@ -130,15 +141,13 @@ impl<'r> Families<'r> {
         self.get(target)?.kind
     }
 
-    /// Makes the family untyped if no TYPE line preceded its first sample.
-    pub(super) fn default_to_untyped(&mut self, target: Target) {
+    /// Gives the family a type if no TYPE line of its own preceded its first sample.
+    pub(super) fn infer_kind(&mut self, target: Target) {
+        let Some(Family { kind: None, name, .. }) = self.get(target) else { return };
+        let (declared_by, kind) = self.declaring_family(name).unzip();
         if let Some(family) = self.list.get_mut(target.family) {
-            family.kind.get_or_insert(MetricType::Untyped);
+            (family.kind, family.declared_by) = (kind.or(Some(MetricType::Untyped)), declared_by);
         }
-    }
-
-    pub(super) fn has_help(&self, target: Target) -> bool {
-        self.get(target).is_some_and(|family| family.help.is_some())
     }
 
     pub(super) fn set_help(&mut self, target: Target, help: &[u8]) -> LineResult<()> {
@@ -149,17 +158,28 @@ impl<'r> Families<'r> {
         Ok(self.meter.charge(help.len())?)
     }
 
-    pub(super) fn set_kind(&mut self, target: Target, kind: MetricType) {
+    pub(super) fn set_kind(&mut self, target: Target, kind: MetricType, is_info: bool) {
         if let Some(family) = self.list.get_mut(target.family) {
-            family.kind = Some(kind);
+            (family.kind, family.is_info) = (Some(kind), is_info);
         }
     }
 
-    pub(super) fn set_timestamp(&mut self, position: Position, timestamp_ms: i64) {
-        let family = self.list.get_mut(position.family);
-        if let Some(metric) = family.and_then(|family| family.metrics.get_mut(position.metric)) {
-            metric.timestamp_ms = Some(timestamp_ms);
+    pub(super) fn metric_mut(&mut self, position: Position) -> Option<&mut Metric> {
+        self.list.get_mut(position.family)?.metrics.get_mut(position.metric)
+    }
+
+    /// Records an alteration of the family.
+    pub(super) fn alter(&mut self, target: Target, alteration: Alteration) {
+        if let Some(family) = self.list.get(target.family) {
+            self.alterations.add(alteration, &family.name);
         }
+    }
+
+    /// Counts parts other than samples against the limits.
+    pub(super) fn add_parts(&mut self, parts: usize, bytes: usize) -> LineResult<()> {
+        self.parts += parts;
+        self.rules.check_parts(self.parts)?;
+        Ok(self.meter.charge(bytes)?)
     }
 
     /// Adds a sample to the family it belongs to.
@@ -173,6 +193,14 @@ impl<'r> Families<'r> {
             !matches!(kind, MetricType::Counter | MetricType::Gauge | MetricType::Untyped);
         let existing =
             if is_folded { family.find_or_index(sample.labels, &self.hasher) } else { None };
+        let Sample { value, bound, target: Target { role, .. }, .. } = *sample;
+        let number = Number { value, role, bound };
+        // One series at two times is a duplicate, which must be rejected even if times are stripped.
+        let is_history = |it: &Metric| {
+            it.timestamp_ms.is_some()
+                && altered::of_sample(it, kind, number) == Some(Alteration::RepeatedPart)
+        };
+        let existing = existing.filter(|at| !family.metrics.get(*at).is_some_and(is_history));
         let metric = existing.unwrap_or(family.metrics.len());
         if existing.is_none() {
             self.series += 1;
@@ -190,8 +218,6 @@ impl<'r> Families<'r> {
         }
         let Family { name, metrics, .. } = family;
         if let Some(metric) = metrics.get_mut(metric) {
-            let Sample { value, bound, target: Target { role, .. }, .. } = *sample;
-            let number = Number { value, role, bound };
             if is_folded && let Some(alteration) = altered::of_sample(metric, kind, number) {
                 self.alterations.add(alteration, name);
             }
@@ -257,7 +283,7 @@ fn count_buckets(metric: &Metric) -> usize {
 }
 
 /// A hash that does not depend on the order of the labels.
-fn hash_labels<'l>(
+pub(super) fn hash_labels<'l>(
     labels: impl Iterator<Item = (&'l str, &'l str)>,
     hasher: &DefaultHashBuilder,
 ) -> u64 {
@@ -271,7 +297,7 @@ fn same_order(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
 }
 
 /// Whether both have the same labels. Neither has a name twice, so one direction is enough.
-fn same_labels(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
+pub(super) fn same_labels(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
     same_order(existing, labels)
         || existing.len() == labels.len()
             && labels.iter().all(|label| existing.iter().any(|existing| is_same(existing, label)))
@@ -282,7 +308,7 @@ fn is_same(existing: &LabelPair, (name, value): &(Cow<'_, str>, Cow<'_, str>)) -
 }
 
 /// Copies the labels, and returns them with their approximate size in memory.
-fn to_owned_labels(labels: &Labels<'_>) -> (Vec<LabelPair>, usize) {
+pub(super) fn to_owned_labels(labels: &Labels<'_>) -> (Vec<LabelPair>, usize) {
     let (mut pairs, mut bytes) = (Vec::with_capacity(labels.len()), 0);
     for (name, value) in labels {
         let (name, value): (&str, &str) = (name, value);

@@ -66,12 +66,12 @@ impl<'a> Parser<'a, '_> {
             return Err(format!("unexpected end of metric name {}", quote_byte(next)).into());
         }
         let target = self.resolve(name)?;
-        self.families.default_to_untyped(target);
+        self.families.infer_kind(target);
         Ok(target)
     }
 
     /// Parses a label from after its `=` up to the next comma or closing brace.
-    fn label(&mut self, name: Name<'a>, target: Option<Target>) -> LineResult<()> {
+    pub(super) fn label(&mut self, name: Name<'a>, target: Option<Target>) -> LineResult<()> {
         let name = self.label_name(name)?;
         let is_bound = target.is_some_and(|target| self.bound_label(target) == Some(&*name));
         if !is_bound && self.labels.iter().any(|(other, _)| *other == name) {
@@ -118,7 +118,7 @@ impl<'a> Parser<'a, '_> {
             return Err(format!("expected '\"' at start of label value, found {found}").into());
         }
         self.lexer.bump();
-        let value = into_utf8(self.lexer.label_value()?)
+        let value = into_utf8(self.lexer.label_value(self.unknown_escape)?)
             .map_err(|bytes| format!("invalid label value {}", quote(&bytes)))?;
         match self.rules.value_error(label, value.len()) {
             Some(error) => Err(error.into()),

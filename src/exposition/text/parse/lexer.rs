@@ -119,6 +119,15 @@ pub(super) enum Keyword {
     Type,
 }
 
+/// What a backslash means before a character that has no escape sequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum UnknownEscape {
+    /// An error, as in the text format 0.0.4.
+    Invalid,
+    /// Itself, as in `OpenMetrics`.
+    Literal,
+}
+
 /// A cursor over the body.
 #[derive(Debug, Clone)]
 pub(super) struct Lexer<'a> {
@@ -191,6 +200,8 @@ impl<'a> Lexer<'a> {
         let keyword = match self.rest.split_first_chunk() {
             Some((b"HELP", [b' ' | b'\t', ..])) => Keyword::Help,
             Some((b"TYPE", [b' ' | b'\t', ..])) => Keyword::Type,
+            // `OpenMetrics` needs no newline here, and the line shows that the body is complete.
+            None if self.rest == b"EOF" => return self.advance(Some("EOF".len())).map(|_| None),
             _ => return self.rest_of_line().map(|_| None),
         };
         self.advance(Some("HELP ".len()))?;
@@ -204,12 +215,12 @@ impl<'a> Lexer<'a> {
     }
 
     /// Returns the rest of a `# HELP` line, unescaped.
-    pub(super) fn help(&mut self) -> LineResult<Cow<'a, [u8]>> {
+    pub(super) fn help(&mut self, unknown: UnknownEscape) -> LineResult<Cow<'a, [u8]>> {
         let first = self.advance(memchr2(b'\\', b'\n', self.rest))?;
         let mut help = Cow::Borrowed(first);
         while self.peek()? == b'\\' {
             self.bump();
-            let escaped = self.escape()?;
+            let escaped = self.escape(unknown)?;
             help.to_mut().push(escaped);
             let plain = self.advance(memchr2(b'\\', b'\n', self.rest))?;
             help.to_mut().extend_from_slice(plain);
@@ -240,7 +251,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// A label value whose opening quote has been consumed; consumes the closing one.
-    pub(super) fn label_value(&mut self) -> LineResult<Cow<'a, [u8]>> {
+    pub(super) fn label_value(&mut self, unknown: UnknownEscape) -> LineResult<Cow<'a, [u8]>> {
         let mut value = Cow::Borrowed(self.quoted_text());
         loop {
             match self.peek()? {
@@ -249,7 +260,7 @@ impl<'a> Lexer<'a> {
                 _ => {}
             }
             self.bump();
-            let escaped = self.escape()?;
+            let escaped = self.escape(unknown)?;
             value.to_mut().push(escaped);
             let plain = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
             value.to_mut().extend_from_slice(plain);
@@ -258,15 +269,16 @@ impl<'a> Lexer<'a> {
         Ok(value)
     }
 
-    /// Consumes the byte after a backslash and returns the unescaped byte.
-    fn escape(&mut self) -> LineResult<u8> {
-        let byte = self.peek()?;
+    /// Consumes the rest of an escape sequence after its backslash, and returns the unescaped byte.
+    fn escape(&mut self, unknown: UnknownEscape) -> LineResult<u8> {
+        let unescaped = match self.peek()? {
+            byte @ (b'\\' | b'"') => byte,
+            b'n' => b'\n',
+            _ if unknown == UnknownEscape::Literal => return Ok(b'\\'),
+            byte => return Err(format!("invalid escape sequence '\\{}'", char::from(byte)).into()),
+        };
         self.bump();
-        match byte {
-            b'\\' | b'"' => Ok(byte),
-            b'n' => Ok(b'\n'),
-            _ => Err(format!("invalid escape sequence '\\{}'", char::from(byte)).into()),
-        }
+        Ok(unescaped)
     }
 
     /// Consumes and returns the bytes that an unquoted name may contain, even a leading digit.
@@ -303,7 +315,7 @@ impl<'a> Lexer<'a> {
                 _ => {}
             }
             self.bump();
-            let escaped = self.escape()?;
+            let escaped = self.escape(UnknownEscape::Invalid)?;
             name.to_mut().push(escaped);
             let more = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
             name.to_mut().extend_from_slice(more);

@@ -1,13 +1,16 @@
-//! Parses a body in the text format 0.0.4.
+//! Parses a body in the text format 0.0.4 or `OpenMetrics`.
 //!
 //! The parser follows the Pushgateway's byte by byte, so that the same input gives the same error
 //! text and line number. A line in braces without a metric name, on which the Pushgateway crashes
-//! or adds the sample to an unrelated family, is rejected.
+//! or adds the sample to an unrelated family, is rejected. Of what the Pushgateway rejects, it
+//! accepts the syntax of `OpenMetrics`, and repeated HELP and TYPE lines that agree.
 
 mod altered;
+mod exemplar;
 mod families;
 mod labels;
 mod lexer;
+mod openmetrics;
 mod scan;
 mod value;
 
@@ -15,7 +18,8 @@ use std::borrow::Cow;
 use std::str::from_utf8;
 
 use self::families::{Families, Labels, Sample, Target};
-use self::lexer::{Keyword, Lexer, LineError, LineResult, Name, NameKind};
+use self::lexer::{Keyword, Lexer, LineError, LineResult, Name, NameKind, UnknownEscape};
+pub(crate) use self::openmetrics::is_openmetrics_part;
 pub(in crate::exposition) use self::scan::scan_text;
 use self::value::parse_kind;
 use crate::exposition::alterations::Alterations;
@@ -23,13 +27,19 @@ use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::{Meter, ReserveMemory};
 use crate::exposition::name::is_metric_name;
-use crate::exposition::{ParseError, ParseRules};
-use crate::pb::client::MetricFamily;
+use crate::exposition::{ParseError, ParseOptions, ParseRules};
+use crate::pb::client::{MetricFamily, MetricType};
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
 pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_text_metered(body, rules, &mut |_| true, &mut Alterations::default())
-        .map_err(|failure| failure.error)
+    parse_text_metered(
+        body,
+        rules,
+        ParseOptions::default(),
+        &mut |_| true,
+        &mut Alterations::default(),
+    )
+    .map_err(|failure| failure.error)
 }
 
 /// A parse error and the number of its line.
@@ -42,28 +52,37 @@ pub(in crate::exposition) struct ParseFailure {
 pub(in crate::exposition) fn parse_text_metered(
     body: &[u8],
     rules: &ParseRules,
+    options: ParseOptions,
     reserve: ReserveMemory<'_>,
     alterations: &mut Alterations,
 ) -> Result<Vec<MetricFamily>, ParseFailure> {
+    let has_eof = openmetrics::ends_with_eof(body);
     let mut parser = Parser {
         lexer: Lexer::new(body),
         rules,
-        families: Families::new(rules, Meter::new(reserve), alterations),
+        unknown_escape: if has_eof { UnknownEscape::Literal } else { UnknownEscape::Invalid },
+        allows_seconds: has_eof || options.strip_timestamps,
+        families: Families::new(rules, options.openmetrics, Meter::new(reserve), alterations),
         labels: Vec::new(),
         bound: None,
         last_name: Cow::Borrowed(&[]),
         current: None,
     };
     let mut line = 1;
-    while parser.line().map_err(|error| ParseFailure { line, error: error.in_line(line) })? {
+    let failure = |error: LineError, line| ParseFailure { line, error: error.in_line(line) };
+    while parser.line().map_err(|error| failure(error, line))? {
         line += 1;
     }
+    parser.families.join_parts().map_err(|error| failure(error, line))?;
     Ok(parser.families.finish())
 }
 
 struct Parser<'a, 'r> {
     lexer: Lexer<'a>,
     rules: &'r ParseRules,
+    unknown_escape: UnknownEscape,
+    /// Whether a timestamp may be a float, as the seconds of `OpenMetrics` are.
+    allows_seconds: bool,
     families: Families<'r>,
     /// The labels of the current line, except `quantile` or `le`. Reused between lines.
     labels: Vec<(Cow<'a, str>, Cow<'a, str>)>,
@@ -114,26 +133,47 @@ impl<'a> Parser<'a, '_> {
         }
     }
 
+    /// Whether the line names the family itself, and not a part such as its `_sum`.
+    fn names_family(&self, target: Target) -> bool {
+        *self.last_name == *self.families.name(target).as_bytes()
+    }
+
     fn help(&mut self, target: Target) -> LineResult<()> {
-        if self.families.has_help(target) {
-            let name = quote(self.families.name(target).as_bytes());
-            return Err(format!("second HELP line for metric name {name}").into());
+        let help = self.lexer.help(self.unknown_escape);
+        let Some(first) = self.families.get(target).and_then(|it| it.help.as_deref()) else {
+            return self.families.set_help(target, &help?);
+        };
+        let is_equal = help.is_ok_and(|help| String::from_utf8_lossy(&help) == first);
+        if is_equal && self.names_family(target) {
+            return Ok(());
         }
-        let help = self.lexer.help()?;
-        self.families.set_help(target, &help)
+        Err(self.family_error("second HELP line for metric name"))
     }
 
     fn kind(&mut self, target: Target) -> LineResult<()> {
-        if self.families.kind(target).is_some() {
-            let name = quote(self.families.name(target).as_bytes());
-            let text = format!("second TYPE line for metric name {name}");
-            return Err((text + ", or TYPE reported after samples").into());
+        let declared = self.declared_kind();
+        let Some(first) = self.families.get(target).and_then(|it| Some((it.kind?, it.is_info)))
+        else {
+            let (kind, is_info) = declared?;
+            self.families.set_kind(target, kind, is_info);
+            return Ok(());
+        };
+        if declared.is_ok_and(|declared| declared == first) && self.names_family(target) {
+            return Ok(());
         }
+        let name = quote(self.families.name(target).as_bytes());
+        let text = format!("second TYPE line for metric name {name}");
+        Err((text + ", or TYPE reported after samples").into())
+    }
+
+    /// Parses the rest of a TYPE line. Returns the type, and whether it is `info`.
+    fn declared_kind(&mut self) -> LineResult<(MetricType, bool)> {
         let word = without_backslashes(self.lexer.rest_of_line()?);
-        let kind =
-            parse_kind(&word).ok_or_else(|| format!("unknown metric type {}", quote(&word)))?;
-        self.families.set_kind(target, kind);
-        Ok(())
+        if word.eq_ignore_ascii_case(b"info") {
+            return Ok((MetricType::Gauge, true));
+        }
+        let unknown = || format!("unknown metric type {}", quote(&word));
+        Ok((parse_kind(&word).ok_or_else(unknown)?, false))
     }
 
     /// Reads a line that begins with a metric name.
@@ -143,7 +183,7 @@ impl<'a> Parser<'a, '_> {
             return Err("invalid metric name".to_owned().into());
         }
         let target = self.resolve(name)?;
-        self.families.default_to_untyped(target);
+        self.families.infer_kind(target);
         self.lexer.skip_blanks();
         if self.lexer.peek()? == b'{' {
             self.lexer.bump();
@@ -172,7 +212,7 @@ impl<'a> Parser<'a, '_> {
         Ok(target)
     }
 
-    /// Parses the value and the optional timestamp, through the end of the line.
+    /// Parses the value, and the optional timestamp and exemplar, through the end of the line.
     fn value(&mut self, target: Target) -> LineResult<()> {
         self.lexer.skip_blanks();
         let token = self.lexer.until_whitespace()?;
@@ -185,17 +225,34 @@ impl<'a> Parser<'a, '_> {
             self.lexer.bump();
             return Ok(());
         }
+        if self.exemplar(target, position)? {
+            return Ok(());
+        }
         self.lexer.skip_blanks();
         let token = self.lexer.until_whitespace()?;
-        let Some(timestamp_ms) = from_utf8(token).ok().and_then(|text| text.parse().ok()) else {
+        let Some(timestamp_ms) = self.timestamp(token) else {
             return Err(format!("expected integer as timestamp, got {}", quote(token)).into());
         };
-        self.families.set_timestamp(position, timestamp_ms);
+        if let Some(metric) = self.families.metric_mut(position) {
+            metric.timestamp_ms = Some(timestamp_ms);
+        }
+        if self.exemplar(target, position)? {
+            return Ok(());
+        }
         let rest = without_backslashes(self.lexer.rest_of_line()?);
         if rest.is_empty() {
             return Ok(());
         }
         Err(format!("spurious string after timestamp: {}", quote(&rest)).into())
+    }
+
+    /// Parses a timestamp. An integer counts as milliseconds even in `OpenMetrics`: no push stores it.
+    #[expect(clippy::cast_possible_truncation, reason = "saturation is intended")]
+    fn timestamp(&self, token: &[u8]) -> Option<i64> {
+        from_utf8(token).ok()?.parse().ok().or_else(|| {
+            let seconds = parse_float_bytes(token).filter(|it| it.is_finite())?;
+            self.allows_seconds.then_some((seconds * 1e3) as i64)
+        })
     }
 
     /// Builds an error that names this line's family, or the previous one if it is not known yet.

@@ -10,7 +10,7 @@ use std::str::from_utf8;
 use memchr::memchr;
 
 use super::altered;
-use super::lexer::{Keyword, Lexer, Name, NameKind};
+use super::lexer::{Keyword, Lexer, Name, NameKind, UnknownEscape};
 use super::value::{Number, Role, make_uniform, parse_kind, set_value, suffix_role};
 use crate::exposition::ParseRules;
 use crate::exposition::flat::{FlatBuilder, Label, Value};
@@ -68,8 +68,9 @@ impl<'a> Scanner<'a, '_, '_, '_> {
         let run = self.out.body.runs.last_mut()?;
         match keyword {
             Keyword::Help if run.help.is_none() => {
+                let help = self.lexer.help(UnknownEscape::Invalid).ok()?;
                 // A CR may be part of a line end.
-                let help = self.lexer.help().ok().filter(|help| memchr(b'\r', help).is_none())?;
+                memchr(b'\r', &help).is_none().then_some(())?;
                 let bytes = run.help.insert(help).len();
                 self.out.charge(bytes)
             }
@@ -241,7 +242,7 @@ fn label<'a>(lexer: &mut Lexer<'a>, rules: &ParseRules) -> Option<Label<'a>> {
         return Label::within(rules, name, plain.into());
     }
     *lexer = start;
-    Label::within(rules, name, lexer.label_value().ok()?)
+    Label::within(rules, name, lexer.label_value(UnknownEscape::Invalid).ok()?)
 }
 
 /// Declines a second bound, and `NaN`, which makes the parser ignore the line's value.

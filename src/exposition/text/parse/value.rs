@@ -33,9 +33,9 @@ pub(super) fn suffix_role(kind: MetricType, suffix: &[u8]) -> Option<Role> {
     }
 }
 
-/// Parses the last word of a TYPE line.
+/// Parses the last word of a TYPE line, except `info`, which also changes the name of the samples.
 pub(super) fn parse_kind(word: &[u8]) -> Option<MetricType> {
-    const KINDS: [(&[u8], MetricType); 7] = [
+    const KINDS: [(&[u8], MetricType); 9] = [
         (b"gauge", MetricType::Gauge),
         (b"counter", MetricType::Counter),
         (b"histogram", MetricType::Histogram),
@@ -43,6 +43,8 @@ pub(super) fn parse_kind(word: &[u8]) -> Option<MetricType> {
         (b"untyped", MetricType::Untyped),
         (b"gauge_histogram", MetricType::GaugeHistogram),
         (b"gaugehistogram", MetricType::GaugeHistogram),
+        (b"unknown", MetricType::Untyped),
+        (b"stateset", MetricType::Gauge),
     ];
     KINDS.iter().find(|(name, _)| word.eq_ignore_ascii_case(name)).map(|(_, kind)| *kind)
 }

@@ -11,7 +11,7 @@ use crate::exposition::{ParseRules, parse_text};
 use crate::pb::client::{BucketSpan, Exemplar, Metric};
 
 const FAMILIES: &[&str] =
-    &["a", "a_created", "ab", "b_total", "c:d", "e_count", "Z", "long_name_of_a_family"];
+    &["a", "b_created", "ab", "b_total", "c:d", "e_count", "Z", "long_name_of_a_family"];
 const LABELS: &[&str] = &["a", "b", "id", "k", "method", "zone"];
 /// Labels that a key may override. Their values never tell series apart.
 const SHADOWED: &[&str] = &["job", "instance", "g"];

@@ -20,6 +20,8 @@ fn options() -> Options {
         enable_lifecycle: false,
         enable_admin_api: false,
         utf8_names: true,
+        openmetrics: false,
+        strip_timestamps: false,
         ttl: crate::http::TtlRules::default(),
         consistency_check: true,
         inline_self_metrics: false,

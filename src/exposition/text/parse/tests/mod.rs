@@ -1,6 +1,7 @@
 //! Shared helpers of the text parser's tests.
 
 mod limits;
+mod openmetrics;
 mod properties;
 mod syntax;
 mod types;

@@ -68,7 +68,7 @@ fn rejected_lines() {
             ("a{} \n", r#"expected float as value, got """#),
             ("a 1 \n", r#"expected integer as timestamp, got """#),
             ("a 1 1.5\n", r#"expected integer as timestamp, got "1.5""#),
-            ("a 1 # {} 1\n", "expected integer as timestamp, got \"#\""),
+            ("a 1 # c\n", "expected integer as timestamp, got \"#\""),
             (
                 "a 1 9223372036854775808\n",
                 "expected integer as timestamp, got \"9223372036854775808\"",
@@ -87,12 +87,9 @@ fn rejected_comments() {
         &[
             ("# TYPE a counter\r\n", r#"unknown metric type "counter\r""#),
             ("# TYPE a foo\n", r#"unknown metric type "foo""#),
-            ("# TYPE a unknown\n", r#"unknown metric type "unknown""#),
-            ("# TYPE a info\n", r#"unknown metric type "info""#),
-            ("# TYPE a stateset\n", r#"unknown metric type "stateset""#),
             ("# TYPE a gauge \n", r#"unknown metric type "gauge ""#),
             (
-                "# TYPE a gauge\n# TYPE a gauge\n",
+                "# TYPE a gauge\n# TYPE a counter\n",
                 "2: second TYPE line for metric name \"a\", or TYPE reported after samples",
             ),
             (
@@ -100,6 +97,14 @@ fn rejected_comments() {
                 "2: second TYPE line for metric name \"a\", or TYPE reported after samples",
             ),
             ("# HELP a b\n\n# HELP a c\n", "3: second HELP line for metric name \"a\""),
+            (
+                "# TYPE a summary\n# TYPE a_sum summary\n",
+                "2: second TYPE line for metric name \"a\", or TYPE reported after samples",
+            ),
+            (
+                "# TYPE a summary\n# HELP a b\n# HELP a_sum b\n",
+                "3: second HELP line for metric name \"a\"",
+            ),
             ("# HELP a x\\ty\n", r"invalid escape sequence '\t'"),
             ("# HELP a x\\é\n", "invalid escape sequence '\\Ã'"),
             ("# HELP a\u{a0} x\n", "invalid metric name in comment"),
