@@ -165,13 +165,12 @@ impl Running {
         let committer = new_committer(&recovered, &options, &raft, &peers, &peer_table, stored);
         let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
 
-        let (leader, disk_space) = (committer.leader.clone(), Arc::clone(&committer.disk_space));
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
         let transfer = LeaderTransfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
         let members = Members::new(
             raft.clone(),
             &peers,
-            leader.clone(),
+            committer.leader.clone(),
             transfer.clone(),
             proposer.clone(),
             voters,
@@ -179,7 +178,7 @@ impl Running {
         let (candidacy, stall) = (ElectionTimer::new(timing.election), StallMonitor::default());
         let tasks = [
             autopilot::start(members.clone(), clean_up, ticks),
-            step_down::start(transfer.clone(), Arc::clone(&disk_space), ticks),
+            step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
             candidacy.start(raft.clone()),
             heartbeat::start(raft.clone(), ticks, timing.heartbeat, timing.election),
             stall.start(raft.clone(), ticks),
@@ -194,13 +193,13 @@ impl Running {
             tail,
             snapshots: Arc::clone(&snapshots),
             machine: Arc::clone(&machine),
-            disk_space: Arc::clone(&disk_space),
+            disk_space: Arc::clone(&committer.disk_space),
             policy: options.snapshots,
             followers: Arc::clone(&followers),
         };
         Ok(Running {
             identity,
-            reader: Reader::start(raft.clone(), leader, Arc::clone(&followers)),
+            reader: Reader::start(raft.clone(), committer.leader.clone(), Arc::clone(&followers)),
             raft,
             peers,
             proposer,
@@ -222,7 +221,7 @@ impl Running {
             started_at: Instant::now(),
             timing,
             ticks,
-            disk_space,
+            disk_space: Arc::clone(&committer.disk_space),
             housekeeping: housekeeper.start(ticks),
             tasks,
             join_error: Mutex::default(),
