@@ -2,13 +2,16 @@
 
 use axum::response::IntoResponse as _;
 use http::StatusCode;
-use http::header::{ALLOW, CONNECTION};
+use http::header::{ALLOW, CONNECTION, LOCATION};
 
+use crate::group::shorten;
+use crate::http::client_log::warn_about_client;
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::{self, GroupPath, Miss, Paths};
 use crate::http::state::{AppState, RequestContext};
+use crate::limits::REFUSAL_BYTES_LOGGED;
 
 pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
@@ -23,10 +26,8 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
         None => reply::text_line(status, text),
     };
     match paths.miss(method, uri) {
-        // Some clients treat a redirect as success. Others follow it without the body, and an
-        // empty PUT clears its group.
-        Some(Miss::Redirect(_, location)) if routing::is_change(method) => {
-            misspelled_path(state, uri.path(), &location).into_response()
+        Some(Miss::Redirect(status, location)) if routing::is_change(method) => {
+            redirected_change(state, ctx, status, &location)
         }
         Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
         Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),
@@ -46,10 +47,38 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
     }
 }
 
-/// The error for a change that the Pushgateway would redirect to `location`.
-fn misspelled_path(state: &AppState, raw_path: &str, location: &str) -> ApiError {
+/// The response to a change that the Pushgateway redirects to `location`.
+///
+/// Clients follow a 307 with the body, so it stays unless its target lacks the job. They follow a 301
+/// without the body, and an empty PUT clears its group.
+fn redirected_change(
+    state: &AppState,
+    ctx: &RequestContext,
+    status: StatusCode,
+    location: &str,
+) -> Reply {
+    let (method, path) = (&ctx.head.method, ctx.head.uri.path());
+    let group = GroupPath::split(&state.options.route_prefix, path);
+    if status != StatusCode::TEMPORARY_REDIRECT || group.is_some() {
+        return misspelled_path(state, group, path, location).into_response();
+    }
+    let (logged_source, path) = (ctx.exchange.peer, &*shorten(path, REFUSAL_BYTES_LOGGED / 4));
+    warn_about_client!(logged_source, path, "request redirected", %method, %logged_source, path);
+    let text = "nothing was changed; repeat the request at its Location\n\
+                cause: the path has the wrong letter case or a wrong trailing slash";
+    let mut reply = reply::text_line(status, text);
+    reply::set_text(reply.headers_mut(), LOCATION, location);
+    reply
+}
+
+/// The error for a change whose redirect would lose or empty a group.
+fn misspelled_path(
+    state: &AppState,
+    group: Option<GroupPath>,
+    raw_path: &str,
+    location: &str,
+) -> ApiError {
     let prefix = &state.options.route_prefix;
-    let group = GroupPath::split(prefix, raw_path);
     let is_for_group = group.is_some() || location.contains("/metrics/job");
     if is_for_group {
         state.metrics.observe_redirected_change();
@@ -63,10 +92,8 @@ fn misspelled_path(state: &AppState, raw_path: &str, location: &str) -> ApiError
         Some(_) => ApiError::GroupingKey(warnings::unclean_grouping_key(raw_path)),
         None => {
             let expected = if is_for_group { expected.as_str() } else { "correct the URL" };
-            let text = format!(
-                "the path is not canonical\ncause: it has //, /./ or /../, the wrong letter case, \
-                 or a wrong trailing slash; {expected}"
-            );
+            let text =
+                format!("the path is not canonical\ncause: it has //, /./ or /../; {expected}");
             ApiError::NoRoute(StatusCode::BAD_REQUEST, text)
         }
     }

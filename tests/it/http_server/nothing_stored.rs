@@ -55,7 +55,6 @@ fn a_push_to_a_wrong_path_shows_the_right_one_and_is_logged() {
     for (path, status) in [
         ("/metrics/job/", 400),
         ("/metrics/job//instance/a", 400),
-        ("/Metrics/job/j", 400),
         ("/job/j", 404),
         ("/metrics/metrics/job/j", 404),
         ("/metrics/jobs/j", 404),
@@ -65,6 +64,10 @@ fn a_push_to_a_wrong_path_shows_the_right_one_and_is_logged() {
         assert_response(&server.send("POST", path, "a 1\n"), status, " /metrics/job/JOB");
         server.wait_for_log(&format!("path={path}\n"));
     }
+    let redirect = server.send("PUT", "/Metrics/job/j", "a 1\n");
+    assert_response(&redirect, 307, "nothing was changed");
+    assert_eq!(redirect.header("location"), Some("/metrics/job/j"));
+    server.wait_for_log("path=/Metrics/job/j\n");
     assert_response(&server.send("PUT", "/metrics/job/100%", "a 1\n"), 400, "%25");
     assert_eq!(stored(&server).matches("\na{").count(), 0);
 
