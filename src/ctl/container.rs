@@ -10,8 +10,9 @@ use serde::Deserialize;
 use crate::cli::{self, Command};
 use crate::config::{Config, split_host_port};
 use crate::reload::Sources;
+use crate::tls::files;
 use crate::tls::peers::{Mode, PeerCredentials};
-use crate::tls::{files, pem};
+use crate::tls::pem::Pem;
 
 /// The names of the server binary in container images.
 const BINARY_NAMES: [&str; 2] = ["quorumgate", "pushgateway"];
@@ -80,9 +81,9 @@ impl ContainerServer {
             [Some(file), _] => {
                 files::certificates(&mut sources, &path.with_file_name("").join(file))?
             }
-            [_, Some(text)] => {
-                pem::certificates(&text).map_err(|why| format!("{}: cert {why}", path.display()))?
-            }
+            [_, Some(text)] => Pem::new(text.as_bytes())
+                .and_then(|pem| pem.certificates())
+                .map_err(|why| format!("{}: cert {why}", path.display()))?,
             [None, None] => Vec::new(),
         };
         Ok(chain.into_iter().next())

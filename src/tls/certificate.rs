@@ -1,10 +1,15 @@
 //! Reads fields of a certificate without verifying it.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CertificateError, Error};
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
+use x509_parser::time::ASN1Time;
+
+use super::explain;
 
 /// The subject alternative names: DNS, e-mail, IP and URI. The common name is not included.
 pub(crate) fn subject_alt_names(certificate: &CertificateDer<'_>) -> Vec<String> {
@@ -28,4 +33,28 @@ pub(crate) fn subject_alt_names(certificate: &CertificateDer<'_>) -> Vec<String>
 pub(crate) fn earliest_expiry(certificates: &[CertificateDer<'_>]) -> Option<i64> {
     let parsed = certificates.iter().filter_map(|der| parse_x509_certificate(der).ok());
     parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp()).min()
+}
+
+/// Describes the leaf of `chain` if it has expired or is not valid yet.
+pub(super) fn date_problem(chain: &[CertificateDer<'_>]) -> Option<String> {
+    explain(&check_validity_period(chain.first()?, UnixTime::now()).err()?)
+}
+
+pub(super) fn check_validity_period(
+    leaf: &CertificateDer<'_>,
+    time: UnixTime,
+) -> Result<(), Error> {
+    let (_, leaf) = parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
+    let unix = |at: ASN1Time| {
+        UnixTime::since_unix_epoch(Duration::from_secs(at.timestamp().try_into().unwrap_or(0)))
+    };
+    match (unix(leaf.validity().not_before), unix(leaf.validity().not_after)) {
+        (not_before, _) if time < not_before => {
+            Err(CertificateError::NotValidYetContext { time, not_before }.into())
+        }
+        (_, not_after) if time > not_after => {
+            Err(CertificateError::ExpiredContext { time, not_after }.into())
+        }
+        _ => Ok(()),
+    }
 }

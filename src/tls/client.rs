@@ -3,9 +3,8 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-use rustls::CertificateError::{self, BadSignature, NotValidForNameContext, UnknownIssuer};
+use rustls::CertificateError::{BadSignature, NotValidForNameContext, UnknownIssuer};
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -14,8 +13,8 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
 use tokio_rustls::TlsConnector;
 use x509_parser::parse_x509_certificate;
-use x509_parser::time::ASN1Time;
 
+use super::certificate::{check_validity_period, date_problem};
 use super::duplex::{BoxedIo, Duplex};
 use super::signatures::verify_signatures;
 use super::{explain, files, provider, subject_alt_names};
@@ -64,10 +63,8 @@ impl ClientTls {
             (cert, key) => {
                 let identity = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
                 // Check locally, because the server's alert would not include the date.
-                if let Some(leaf) = identity.cert.first()
-                    && let Err(err) = check_validity_period(leaf, UnixTime::now())
-                {
-                    return Err(format!("{cert}: {}", explain(&err).unwrap_or_default()));
+                if let Some(why) = date_problem(&identity.cert) {
+                    return Err(format!("{cert}: {why}"));
                 }
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
             }
@@ -97,8 +94,15 @@ impl ClientTls {
 pub(crate) fn explain_with_hint(err: &io::Error) -> Option<String> {
     let remedy = match err.get_ref()?.downcast_ref()? {
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => " (--tls.ca-file)",
-        Error::InvalidCertificate(NotValidForNameContext { .. }) => " (--tls.server-name)",
+        Error::InvalidCertificate(NotValidForNameContext { presented, .. })
+            if !presented.is_empty() =>
+        {
+            " (--tls.server-name)"
+        }
         Error::AlertReceived(AlertDescription::CertificateRequired) => " (--tls.cert-file)",
+        Error::AlertReceived(
+            AlertDescription::BadCertificate | AlertDescription::CertificateUnknown,
+        ) => "; the server's log has the reason",
         Error::InvalidMessage(_) => " (try http:// instead of https://)",
         _ => "",
     };
@@ -150,20 +154,4 @@ impl ServerCertVerifier for ServerVerifier {
 fn is_self_signed_ca(leaf: &CertificateDer<'_>) -> bool {
     parse_x509_certificate(leaf)
         .is_ok_and(|(_, leaf)| leaf.is_ca() && leaf.issuer() == leaf.subject())
-}
-
-fn check_validity_period(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
-    let (_, leaf) = parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
-    let unix = |at: ASN1Time| {
-        UnixTime::since_unix_epoch(Duration::from_secs(at.timestamp().try_into().unwrap_or(0)))
-    };
-    match (unix(leaf.validity().not_before), unix(leaf.validity().not_after)) {
-        (not_before, _) if time < not_before => {
-            Err(CertificateError::NotValidYetContext { time, not_before }.into())
-        }
-        (_, not_after) if time > not_after => {
-            Err(CertificateError::ExpiredContext { time, not_after }.into())
-        }
-        _ => Ok(()),
-    }
 }

@@ -3,6 +3,25 @@
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription as Alert, CertificateError, Error};
 
+/// Errors of webpki that rustls passes on by name, each with its cause and remedy.
+const WEBPKI_ERRORS: [(&str, &str); 4] = [
+    (
+        "UnsupportedCertVersion",
+        "is X.509 version 1; reissue it with an extension such as subjectAltName \
+         (`openssl x509 -req -extfile FILE`)",
+    ),
+    (
+        "CaUsedAsEndEntity",
+        "is a CA certificate (CA:TRUE), the default of `openssl req -x509`; reissue it with \
+         `-addext basicConstraints=critical,CA:FALSE`",
+    ),
+    (
+        "EndEntityUsedAsCa",
+        "is signed by an intermediate that is not a CA; reissue the intermediate with CA:TRUE",
+    ),
+    ("UnsupportedCriticalExtension", "has an unknown critical extension; reissue it without one"),
+];
+
 /// Describes the rustls error in `error`'s source chain, if there is one.
 pub(crate) fn explain(error: &(dyn std::error::Error + 'static)) -> Option<String> {
     if let Some(error) = error.downcast_ref::<Error>() {
@@ -57,11 +76,34 @@ fn problem(error: &CertificateError) -> String {
         CertificateError::NotValidYetContext { not_before, .. } => {
             format!("is not valid before {}", date(*not_before))
         }
+        CertificateError::NotValidForNameContext { expected, presented }
+            if presented.is_empty() =>
+        {
+            format!(
+                "has no subject alternative name, and the common name does not count; reissue it \
+                 with a subjectAltName for {}",
+                expected.to_str()
+            )
+        }
         CertificateError::NotValidForNameContext { expected, presented } => {
             format!("has the wrong name: not {}, but [{}]", expected.to_str(), presented.join(", "))
         }
-        CertificateError::NotValidForName => "has none of the allowed names".to_owned(),
-        CertificateError::Other(other) => format!("is rejected: {other}"),
+        CertificateError::NotValidForName => {
+            "has none of the allowed names (client_allowed_sans); \
+            only subject alternative names count, not the common name"
+                .to_owned()
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            "has an unsupported signature, such as SHA-1 or P-521; reissue it with SHA-256, from \
+             a CA with an RSA, P-256, P-384 or Ed25519 key"
+                .to_owned()
+        }
+        CertificateError::Other(other) => {
+            let name = other.to_string();
+            let known = WEBPKI_ERRORS.iter().find(|(known, _)| name == *known);
+            known.map_or_else(|| format!("is rejected: {name}"), |(_, text)| (*text).to_owned())
+        }
         other => format!("is rejected: {other}"),
     }
 }

@@ -5,15 +5,32 @@ use std::path::Path;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 
-use super::pem;
+use super::key::certified_key;
+use super::pem::Pem;
 use crate::reload::{Sources, with_path};
+
+pub(super) fn pem(files: &mut Sources, path: &Path) -> Result<Pem, String> {
+    Pem::new(&files.bytes(path)?).map_err(with_path(path))
+}
 
 /// Loads all certificates of a PEM file.
 pub(crate) fn certificates(
     files: &mut Sources,
     path: &Path,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
-    pem::certificates(&files.text(path)?).map_err(with_path(path))
+    pem(files, path)?.certificates().map_err(with_path(path))
+}
+
+/// Loads a CA file, and warns of parts that are ignored.
+pub(super) fn authorities(
+    files: &mut Sources,
+    path: &Path,
+) -> Result<Vec<CertificateDer<'static>>, String> {
+    let (authorities, warning) = pem(files, path)?.authorities().map_err(with_path(path))?;
+    if let Some(warning) = warning {
+        files.warn(with_path(path)(warning));
+    }
+    Ok(authorities)
 }
 
 /// Loads a certificate chain and its private key.
@@ -23,6 +40,7 @@ pub(super) fn identity(
     key: &Path,
 ) -> Result<CertifiedKey, String> {
     let chain = certificates(files, cert)?;
-    let private_key = pem::private_key(&files.text(key)?).map_err(with_path(key))?;
-    pem::certified_key(chain, private_key).map_err(with_path(key))
+    let private_key = pem(files, key)?.private_key().map_err(with_path(key))?;
+    certified_key(chain, &private_key)
+        .map_err(|why| format!("{} and {}: {why}", cert.display(), key.display()))
 }

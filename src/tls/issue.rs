@@ -7,6 +7,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::UnixTime;
 
+use super::key::pkcs8;
 use super::{earliest_expiry, files};
 use crate::reload::{Sources, with_path};
 
@@ -64,14 +65,15 @@ pub(crate) fn new_certificate(
 ) -> Result<Issued, String> {
     let mut sources = Sources::default();
     let chain = files::identity(&mut sources, ca, ca_key)?.cert;
+    let ca_cert = chain.first().ok_or("the CA has no certificate")?;
     let ca_expiry = chain.get(..1).and_then(earliest_expiry).and_then(|end| end.try_into().ok());
     let ca_expiry = ca_expiry.map(Duration::from_secs).filter(|end| *end > now());
     let ca_expiry = ca_expiry.ok_or_else(|| {
         format!("{}: the CA has expired; create a new one in an empty directory", ca.display())
     })?;
-    let key = KeyPair::from_pem(&sources.text(ca_key)?);
-    let key = key.map_err(|err| format!("{}: not a PKCS #8 key: {err}", ca_key.display()))?;
-    let issuer = Issuer::from_ca_cert_pem(&sources.text(ca)?, key);
+    let key = files::pem(&mut sources, ca_key)?.private_key().map_err(with_path(ca_key))?;
+    let key = KeyPair::try_from(&pkcs8(&key, ca_cert)).map_err(with_path(ca_key))?;
+    let issuer = Issuer::from_ca_cert_der(ca_cert, key);
     let signed = issuer.and_then(|issuer| sign(&issuer, role, ca_expiry.min(now() + DAY * days)));
     signed.map_err(with_path(ca))
 }

@@ -8,6 +8,7 @@ mod duplex;
 mod explain;
 pub(crate) mod files;
 pub(crate) mod issue;
+mod key;
 pub(crate) mod peers;
 pub(crate) mod pem;
 mod signatures;

@@ -39,7 +39,13 @@ impl Authority {
 
     /// Issues a certificate valid from 1975 until January 1 of `year`.
     pub(crate) fn issue_until(&self, names: &[&str], year: i32) -> Identity {
-        let mut params = params("common-name", year);
+        self.issue_between(names, 1975, year)
+    }
+
+    /// Issues a certificate valid from January 1 of `from` until January 1 of `until`.
+    pub(crate) fn issue_between(&self, names: &[&str], from: i32, until: i32) -> Identity {
+        let mut params = params("common-name", until);
+        params.not_before = date_time_ymd(from, 1, 1);
         params.subject_alt_names = names.iter().copied().map(alternative_name).collect();
         params.use_authority_key_identifier_extension = true;
         params.extended_key_usages =

@@ -10,10 +10,12 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::AccessGuard;
+use super::auth_file::Credential;
 use crate::http::client_log::warn_about_client;
 use crate::http::listener::Peer;
 use crate::http::response::denial::HANDSHAKE;
 use crate::limits::{BODY_LINGER, Limits};
+use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 use crate::tls;
 use crate::tls::web::WebTls;
@@ -91,6 +93,12 @@ impl AccessGuard {
                 Ok(stream) => {
                     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
                     let tls_info = TlsInfo::new(&settings, &chain);
+                    if settings.verifies_clients
+                        && tls_info.has_certificate
+                        && tls_info.names.is_empty()
+                    {
+                        self.warn_of_nameless_certificate(peer);
+                    }
                     let accepted = Mutex::new((settings, tls_info));
                     return Some((Box::new(stream), TlsClient { chain, accepted }));
                 }
@@ -105,6 +113,21 @@ impl AccessGuard {
         let mut sink = tokio::io::sink();
         drop(tokio::time::timeout(BODY_LINGER, tokio::io::copy(&mut rest, &mut sink)).await);
         None
+    }
+
+    /// Explains why a verified certificate gets 401, if the auth file identifies callers by them.
+    fn warn_of_nameless_certificate(&self, peer: Peer) {
+        let Some(auth) = self.auth.as_ref().map(Reloaded::current) else { return };
+        let is_certificate = |credential| matches!(credential, &Credential::Certificate(_));
+        if auth.callers.keys().any(is_certificate) {
+            warn_about_client!(
+                peer,
+                "",
+                "a client certificate has no subject alternative name, so it identifies no \
+                 principal; reissue it with a subjectAltName",
+                source = %peer
+            );
+        }
     }
 }
 

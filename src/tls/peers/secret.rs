@@ -12,7 +12,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
 use super::MEMBER_NAME;
-use crate::tls::{issue, pem};
+use crate::tls::issue;
+use crate::tls::key::certified_key;
 
 const CHARACTERS_MIN: usize = 32;
 /// Minimum number of distinct characters. Any random secret passes; a repeated letter does not.
@@ -93,7 +94,7 @@ pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, Certif
     let first =
         authorities.first().ok_or("holds no secret; generate one with `quorumgate ctl secret`")?;
     let (certificate, key) = issue_member_certificate(first).map_err(|err| err.to_string())?;
-    let identity = pem::certified_key(vec![certificate], key)?;
+    let identity = certified_key(vec![certificate], &key)?;
     Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), identity))
 }
 

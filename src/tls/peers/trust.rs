@@ -55,7 +55,7 @@ impl Trust {
             }
             PeerCredentials::Certificate { cert, key, ca, names } => {
                 let identity = files::identity(sources, cert, key);
-                let authorities = files::certificates(sources, ca)?;
+                let authorities = files::authorities(sources, ca)?;
                 let pair_with = |identity| verifier_for(identity, &authorities, names, [cert, ca]);
                 let loaded = identity.and_then(pair_with).and_then(|(verifier, identity)| {
                     active.map_or(Ok(()), |active| active.check_successor(&verifier, &identity))?;

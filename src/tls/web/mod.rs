@@ -16,7 +16,9 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use self::algorithms::{Curve, Version};
 use self::clients::{ClientVerifier, Policy};
-use super::{earliest_expiry, pem};
+use super::certificate::{date_problem, earliest_expiry};
+use super::key::certified_key;
+use super::pem::Pem;
 use crate::reload::Sources;
 
 /// The `tls_server_config` section of the web configuration file. Empty strings count as unset.
@@ -113,11 +115,28 @@ impl TlsServerConfig {
         if self.is_empty() { Ok(None) } else { self.build(sources, dir, alpn, None).map(Some) }
     }
 
-    fn load_identity(&self, files: &mut PemLoader<'_>) -> Result<CertifiedKey, String> {
-        let chain = files.read("cert", [&self.cert_file, &self.cert], pem::certificates)?;
+    /// Loads the certificate and key. Invalid dates are an error only while `active` has valid ones.
+    fn load_identity(
+        &self,
+        files: &mut PemLoader<'_>,
+        active: Option<&WebTls>,
+    ) -> Result<CertifiedKey, String> {
+        let chain = files.read("cert", [&self.cert_file, &self.cert], Pem::certificates)?;
         let chain = chain.ok_or("missing one of cert or cert_file")?;
-        let key = files.read("key", [&self.key_file, &self.key], pem::private_key)?;
-        pem::certified_key(chain, key.ok_or("missing one of key or key_file")?)
+        let key = files.read("key", [&self.key_file, &self.key], Pem::private_key)?;
+        let identity = certified_key(chain, &key.ok_or("missing one of key or key_file")?)?;
+        if let Some(why) = date_problem(&identity.cert) {
+            let name = self.cert_file.as_deref().unwrap_or("cert");
+            if active.is_some_and(|active| date_problem(&active.identity.cert).is_none()) {
+                return Err(format!(
+                    "{name}: {why}, so the previous one stays active; replace it, or correct the clock"
+                ));
+            }
+            files.sources.warn(format!(
+                "{name}: {why}, so clients reject it; replace it, or correct the clock"
+            ));
+        }
+        Ok(identity)
     }
 
     fn build(
@@ -128,11 +147,16 @@ impl TlsServerConfig {
         active: Option<&WebTls>,
     ) -> Result<WebTls, String> {
         let mut files = PemLoader { sources, dir };
-        let key = self.load_identity(&mut files);
+        let key = self.load_identity(&mut files, active);
         let key = files.sources.recover(key, active.map(|tls| tls.identity.clone()))?;
         let given = [&self.client_ca_file, &self.client_ca];
-        let authorities =
-            files.read("client_ca", given, pem::certificates).map(Option::unwrap_or_default);
+        let authorities = files.read("client_ca", given, Pem::authorities).map(|loaded| {
+            let (authorities, warning) = loaded.unwrap_or_default();
+            if let Some(warning) = warning {
+                files.sources.warn(format!("client_ca: {warning}"));
+            }
+            authorities
+        });
         let authorities =
             sources.recover(authorities, active.map(|tls| tls.authorities.clone()))?;
 
@@ -191,17 +215,19 @@ impl PemLoader<'_> {
         &mut self,
         key: &str,
         [file, inline]: [&Option<String>; 2],
-        parse: fn(&str) -> Result<T, String>,
+        parse: fn(&Pem) -> Result<T, String>,
     ) -> Result<Option<T>, String> {
+        let parse = |bytes: &[u8]| parse(&Pem::new(bytes)?);
         let Some(file) = file else {
-            return inline.as_deref().map(parse).transpose().map_err(|why| format!("{key} {why}"));
+            let parsed = inline.as_deref().map(str::as_bytes).map(parse);
+            return parsed.transpose().map_err(|why| format!("{key} {why}"));
         };
         // Otherwise the "file not found" error would write a private key to the log.
         if file.contains("-----BEGIN") {
             return Err(format!("{key}_file must be a path; put inline PEM under `{key}`"));
         }
         let path = self.dir.join(file);
-        let text = self.sources.text(&path).map_err(|why| format!("{key}_file {why}"))?;
-        parse(&text).map(Some).map_err(|why| format!("{key}_file {} {why}", path.display()))
+        let bytes = self.sources.bytes(&path).map_err(|why| format!("{key}_file {why}"))?;
+        parse(&bytes).map(Some).map_err(|why| format!("{key}_file {} {why}", path.display()))
     }
 }

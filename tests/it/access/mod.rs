@@ -1,5 +1,6 @@
 //! `--web.config.file`, compared with the Pushgateway where possible, and `--auth.config.file`.
 
+mod certificates;
 mod challenges;
 mod clients;
 mod limits;
