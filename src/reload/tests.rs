@@ -74,7 +74,7 @@ fn reports_a_failure_once_and_keeps_the_old_value() {
 fn only_a_line_that_ends_within_its_previous_value_is_truncated() {
     let previous = "- ab # cd\n- ef\n- gh\n";
     for length in 0..=previous.len() {
-        let text = &previous[..length];
+        let text = previous.split_at(length).0;
         let expected = match text {
             "- a" => Some(""),
             "- ab # cd\n- e" => Some("- ab # cd\n"),

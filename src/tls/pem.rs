@@ -67,11 +67,13 @@ impl Pem {
             }
             _ if self.is_legacy_encrypted() => ENCRYPTED,
             Err(_) => CORRUPT,
-            Ok(_) => self.other_block().unwrap_or(if self.has("PRIVATE KEY") {
-                "holds a private key and no certificate; are the two swapped?"
-            } else {
-                "holds no certificate in PEM (-----BEGIN CERTIFICATE-----)"
-            }),
+            Ok(_) => match self.other_block() {
+                Some(problem) => problem,
+                None if self.has("PRIVATE KEY") => {
+                    "holds a private key and no certificate; are the two swapped?"
+                }
+                None => "holds no certificate in PEM (-----BEGIN CERTIFICATE-----)",
+            },
         };
         Err(problem.to_owned())
     }
@@ -82,11 +84,13 @@ impl Pem {
             Some(Ok(key)) => return Ok(key),
             _ if self.has("ENCRYPTED PRIVATE KEY") || self.is_legacy_encrypted() => ENCRYPTED,
             Some(Err(_)) => CORRUPT,
-            None => self.other_block().unwrap_or(if self.has("CERTIFICATE") {
-                "holds a certificate and no private key; are the two swapped?"
-            } else {
-                "holds no private key in PEM (-----BEGIN PRIVATE KEY-----)"
-            }),
+            None => match self.other_block() {
+                Some(problem) => problem,
+                None if self.has("CERTIFICATE") => {
+                    "holds a certificate and no private key; are the two swapped?"
+                }
+                None => "holds no private key in PEM (-----BEGIN PRIVATE KEY-----)",
+            },
         };
         Err(problem.to_owned())
     }

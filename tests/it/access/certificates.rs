@@ -275,7 +275,7 @@ fn an_expired_peer_certificate_replaces_no_valid_one_and_delays_no_ca_change() {
     for (from, until) in [(2000, 2001), (2080, 2081)] {
         let identity = site.ca.issue_between(&[MEMBER], from, until);
         expect_log_after(g1, "expired, or not valid yet", || {
-            site.write_identity("peer", &identity)
+            site.write_identity("peer", &identity);
         });
         let next = Authority::new("next");
         site.write_identity("tool", &next.issue(&[MEMBER]));

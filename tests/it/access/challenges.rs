@@ -95,7 +95,10 @@ fn python_logs_in_after_the_challenge() {
             .output()
             .unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr);
-        assert!(error.map_or(output.status.success(), |part| stderr.contains(part)), "{stderr}");
+        assert!(
+            error.map_or_else(|| output.status.success(), |part| stderr.contains(part)),
+            "{stderr}"
+        );
     }
     let scrape = gate.send_with("GET", "/metrics", &[("Authorization", "Bearer read-token")]);
     assert_eq!(scrape.metric("after_challenge"), Some(1.0));

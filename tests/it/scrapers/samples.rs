@@ -25,7 +25,7 @@ pub(super) fn by_job(prometheus: &Prometheus, via: &str) -> BTreeMap<String, Sam
         {
             *bound = bound.parse::<f64>().unwrap().to_string();
         }
-        let value = found.get("histograms").unwrap_or(&found["values"])[0][1].clone();
+        let value = found.get("histograms").unwrap_or_else(|| &found["values"])[0][1].clone();
         jobs.entry(job.unwrap()).or_default().insert((name.unwrap(), labels), value);
     }
     jobs
