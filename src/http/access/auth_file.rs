@@ -1,6 +1,7 @@
 //! `--auth.config.file`: principals, their credentials, and authorization rules.
 //!
-//! Rules only allow, and an omitted key never means "all", so a truncated file grants no extra access.
+//! Rules only allow, so a truncated file grants no extra access, unless it ends between `admin` and
+//! the `jobs` of its rule.
 //! A reload leaves out invalid entries, because deleting a principal or a right often creates them.
 
 use std::collections::btree_map::Entry;

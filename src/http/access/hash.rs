@@ -27,6 +27,12 @@ impl BcryptHash {
         Ok(BcryptHash(format!("$2b${cost:02}${salt}{digest}")))
     }
 
+    /// Whether `text` continues after its hash. As in Go, the rest has no effect.
+    pub(super) fn has_suffix(text: &str) -> bool {
+        let encoded = text.trim_end().splitn(4, '$').nth(3);
+        parts(text).is_some() && encoded.is_some_and(|it| it.len() > SALT_LEN + DIGEST_LEN)
+    }
+
     pub(super) fn as_bytes(&self) -> &[u8] {
         self.0.as_bytes()
     }

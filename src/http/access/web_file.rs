@@ -74,8 +74,15 @@ impl WebFile {
         let headers = headers.map_err(in_section("http_server_config"));
         let headers = sources.recover(headers, active.map(|file| file.headers.clone()))?;
         let mut users = BTreeMap::new();
-        for user in raw.basic_auth_users.into_iter().flatten().map(parse_user) {
-            users.extend(sources.skip_invalid(user.map_err(in_section("basic_auth_users")))?);
+        for (name, hash) in raw.basic_auth_users.into_iter().flatten() {
+            if hash.as_deref().is_some_and(BcryptHash::has_suffix) {
+                sources.warn(in_section("basic_auth_users")(format!(
+                    "the text after the hash of {name:?} is ignored, so the password still works; \
+                     to disable the user, remove the line"
+                )));
+            }
+            let user = parse_user((name, hash)).map_err(in_section("basic_auth_users"));
+            users.extend(sources.skip_invalid(user)?);
         }
         let rate = parse_rate(raw.rate_limit.unwrap_or_default()).map_err(in_section("rate_limit"));
         let rate = sources.recover(rate, active.map(|file| file.rate))?;

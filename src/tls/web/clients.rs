@@ -56,7 +56,9 @@ impl ClientVerifier {
     ) -> Result<ClientVerifier, String> {
         if !policy.requests && !authorities.is_empty() {
             return Err(
-                "client_ca needs a client_auth_type, such as RequireAndVerifyClientCert".to_owned()
+                "client_ca needs a client_auth_type other than NoClientCert; set one, such as \
+                 RequireAndVerifyClientCert, or remove client_ca and client_ca_file"
+                    .to_owned(),
             );
         }
         let roots = Arc::new(pem::roots(authorities).map_err(|why| format!("client_ca {why}"))?);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rustls::server::danger::ClientCertVerifier as _;
 
-use super::{AllowedNames, Policy, TlsServerConfig, WebTls};
+use super::{AllowedNames, Policy, TlsServerConfig, WebTls, algorithms};
 use crate::reload::Sources;
 
 impl TlsServerConfig {
@@ -19,8 +19,11 @@ impl TlsServerConfig {
     ) -> Result<WebTls, String> {
         if self.is_empty() {
             self = active.settings.clone();
-        } else if active.clients.offer_client_auth() {
-            self.keep_restrictions(&active.settings, sources);
+        } else {
+            self.keep_valid_settings(&active.settings, sources);
+            if active.clients.offer_client_auth() {
+                self.keep_restrictions(&active.settings, sources);
+            }
         }
         let names = self.client_allowed_sans.names.clone();
         self.build(sources, dir, alpn, Some(active)).or_else(|why| {
@@ -33,11 +36,25 @@ impl TlsServerConfig {
         })
     }
 
+    /// Replaces each invalid setting by itself, so that it does not hold back a change of the CAs.
+    fn keep_valid_settings(&mut self, active: &TlsServerConfig, sources: &mut Sources) {
+        if let Err(why) = algorithms::config_builder(self, &mut Vec::new()) {
+            sources.report(format!("tls_server_config: {why}"));
+            (self.min_version, self.max_version) = (active.min_version, active.max_version);
+            self.cipher_suites.clone_from(&active.cipher_suites);
+            self.curve_preferences.clone_from(&active.curve_preferences);
+        }
+        if let Err(why) = Policy::from_name(self.client_auth_type.as_deref()) {
+            sources.report(format!("tls_server_config: {why}"));
+            self.client_auth_type.clone_from(&active.client_auth_type);
+        }
+    }
+
     fn keep_restrictions(&mut self, active: &TlsServerConfig, sources: &mut Sources) {
         if self.client_auth_type.is_none() {
             sources.report(
                 "client_auth_type was removed, but stays in effect; to stop checking client \
-                 certificates, set it to NoClientCert or restart",
+                 certificates, set it to NoClientCert, without client_ca or client_ca_file",
             );
             self.client_auth_type.clone_from(&active.client_auth_type);
             if self.client_ca.is_none() && self.client_ca_file.is_none() {
@@ -46,7 +63,7 @@ impl TlsServerConfig {
             }
         }
         let policy = Policy::from_name(self.client_auth_type.as_deref());
-        if policy.ok().is_none_or(|policy| policy.requests)
+        if policy.is_ok_and(|policy| policy.requests)
             && self.client_allowed_sans.names.is_none()
             && active.client_allowed_sans.names.is_some()
         {

@@ -66,6 +66,9 @@ fn a_removed_user_is_denied_and_the_last_one_leaves_the_port_closed() {
     ];
     assert_edits(&site, ("web.yml", &both), statuses, &cases);
     gate.wait_for_log("no user is left");
+    assert!(!gate.stderr().contains("still works"));
+    let suffixed = format!("{}DISABLED\n", both.trim_end());
+    expect_log_after(&gate, "still works", || site.write("web.yml", &suffixed));
 }
 
 #[test]
@@ -119,6 +122,26 @@ fn a_removed_name_is_rejected_and_the_last_one_leaves_the_port_closed() {
     let open = format!("{TLS}  client_auth_type: NoClientCert\n");
     expect_log_after(&gate, RELOADED, || site.write("web.yml", &open));
     assert_eq!(probe(&site, &gate, "", ""), 200);
+}
+
+#[test]
+fn an_invalid_setting_does_not_hold_back_a_new_client_ca() {
+    let web = format!("{TLS}{VERIFIED}");
+    let (site, other) = (WebConfigDir::new(&web), Authority::new("other"));
+    site.write("cas.crt", &site.ca.pem());
+    site.write("other.crt", &other.pem());
+    site.write_identity("old", &site.ca.issue(&["old"]));
+    site.write_identity("new", &other.issue(&["new"]));
+    let gate = site.start_server(&[]);
+    let statuses = || ["old", "new"].map(|name| probe(&site, &gate, name, ""));
+    let moved = web.replace("cas.crt", "other.crt");
+    let cases = [
+        (format!("{moved}  cipher_suites: [typo]\n"), [0, 200]),
+        (moved.replace("RequireAnd", "Typo"), [0, 200]),
+    ];
+    assert_edits(&site, ("web.yml", &web), statuses, &cases);
+    let unused_ca = web.replace("RequireAndVerify", "No");
+    expect_log_after(&gate, "or remove client_ca", || site.write("web.yml", &unused_ca));
 }
 
 /// Opens a connection with the certificate `name`. The result sends a request on it, and returns
