@@ -18,7 +18,7 @@ use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_n
 use crate::exposition::prototext::FamilyHeader;
 use crate::exposition::wire::{Fields, LabelsIter, MetricsIter, write_metric};
 use crate::pb::client::LabelPair;
-pub(super) use parse::parse_protobuf_metered;
+pub(super) use parse::{count_parts, parse_protobuf_metered};
 pub(super) use scan::scan_protobuf;
 
 /// Encoded keys of the fields of `MetricFamily`.

@@ -178,7 +178,7 @@ pub(super) fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseE
 
 /// Counts the parts of an encoded metric: quantiles, buckets, spans, exemplars and their labels,
 /// and native buckets.
-pub(super) fn count_parts(metric: &[u8]) -> usize {
+pub(in crate::exposition) fn count_parts(metric: &[u8]) -> usize {
     let count = |message: &[u8], per_field: fn(u32, &[u8]) -> usize| -> usize {
         let parts = Fields::new(message)
             .filter_map(|(number, value)| Some(per_field(number, value.bytes()?)));

@@ -1,5 +1,7 @@
 //! Parses the `OpenMetrics` exemplar at the end of a sample line: `# {trace_id="a"} 0.5 1700000000`.
 
+use prost::Message as _;
+
 use super::Parser;
 use super::families::{Position, Target, to_owned_labels};
 use super::lexer::{LineResult, NameKind};
@@ -8,7 +10,9 @@ use super::value::Role;
 use crate::exposition::alterations::Alteration;
 use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
-use crate::pb::client::{Exemplar, Metric};
+use crate::exposition::protobuf::count_parts;
+use crate::exposition::{ParseError, ParseRules};
+use crate::pb::client::{Exemplar, Metric, MetricFamily};
 
 /// The most characters in the label names and values of an exemplar. Prometheus drops longer ones.
 const LABEL_CHARACTERS_MAX: usize = 128;
@@ -80,6 +84,20 @@ impl Parser<'_, '_> {
         let invalid = || format!("expected float as exemplar {what}, got {}", quote(token)).into();
         parse_float_bytes(token).ok_or_else(invalid)
     }
+}
+
+/// Counts each series that has exemplars against its limit, exactly as in a protobuf body.
+pub(super) fn check_limit(families: &[MetricFamily], rules: &ParseRules) -> Result<(), ParseError> {
+    let metrics = families.iter().flat_map(|family| &family.metric);
+    metrics
+        .filter(|metric| has_exemplar(metric))
+        .try_for_each(|metric| rules.check_buckets(count_parts(&metric.encode_to_vec())))
+}
+
+fn has_exemplar(metric: &Metric) -> bool {
+    let mut buckets = metric.histogram.iter().flat_map(|histogram| &histogram.bucket);
+    metric.counter.as_ref().is_some_and(|counter| counter.exemplar.is_some())
+        || buckets.any(|bucket| bucket.exemplar.is_some())
 }
 
 /// Where the exemplar of the line that was just added to `metric` is stored, if anywhere.

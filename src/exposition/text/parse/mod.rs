@@ -74,7 +74,9 @@ pub(in crate::exposition) fn parse_text_metered(
         line += 1;
     }
     parser.families.join_parts().map_err(|error| failure(error, line))?;
-    Ok(parser.families.finish())
+    let families = parser.families.finish();
+    exemplar::check_limit(&families, rules).map_err(|error| ParseFailure { line, error })?;
+    Ok(families)
 }
 
 struct Parser<'a, 'r> {

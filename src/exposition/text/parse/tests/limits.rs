@@ -61,3 +61,18 @@ fn each_limit_is_enforced() {
         ))
     );
 }
+
+#[test]
+fn exemplars_count_toward_the_limit_of_their_series() {
+    let bucket = |le| format!("h_bucket{{le=\"{le}\"}} 1 # {{a=\"b\"}} 1\n");
+    for (body, parts) in [
+        ("# TYPE c counter\nc 1 # {a=\"b\",c=\"d\"} 1 17\n".to_owned(), 3),
+        (format!("# TYPE h histogram\n{}{}", bucket("1"), bucket("+Inf")), 6),
+    ] {
+        let with_limit =
+            |buckets_max| parse_text(body.as_bytes(), &ParseRules { buckets_max, ..rules() });
+        assert!(with_limit(parts).is_ok(), "{body}");
+        let Err(ParseError::TooLarge(text)) = with_limit(parts - 1) else { panic!("{body}") };
+        assert!(text.ends_with("(--limits.buckets-per-series)"), "{text}");
+    }
+}
