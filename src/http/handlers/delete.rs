@@ -36,10 +36,7 @@ pub(crate) async fn delete(
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &route);
     let deadline = state.write_deadline(&ctx);
     let commit = state.replica.propose(id, Change::Delete { key: key.clone() }, deadline);
-    // A retry must return the first result, and the first attempt may have deleted the group.
-    let may_warn =
-        ctx.caller.may_read() && !ctx.head.headers.contains_key(request_id::IDEMPOTENCY_KEY);
-    let (applied, has_missed) = if may_warn {
+    let (applied, has_missed) = if ctx.caller.may_read() {
         commit_and_detect_miss(&state.replica, &key, deadline, commit).await?
     } else {
         (commit.await?, false)
@@ -85,5 +82,7 @@ async fn commit_and_detect_miss(
     // A state that includes the delete proves nothing.
     let has_missed =
         local_index + 1 == applied.index || confirmed_index.is_some_and(|at| at < applied.index);
+    // If this is a retry, the first attempt may have deleted the group.
+    let has_missed = has_missed && !applied.repeat;
     Ok((applied, has_missed))
 }

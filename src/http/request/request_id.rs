@@ -10,7 +10,7 @@ use crate::http::access::Principal;
 use crate::http::routing::GroupPath;
 use crate::telemetry::audit;
 
-pub(crate) const IDEMPOTENCY_KEY: &str = "idempotency-key";
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The id of a push or delete. Equal only for the same principal, idempotency key, method and group.
 pub(crate) fn for_group_change(head: &Parts, principal: &Principal, path: &GroupPath) -> RequestId {

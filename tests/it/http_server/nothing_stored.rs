@@ -22,31 +22,46 @@ fn an_escaped_label_name_in_the_path_names_the_flag() {
 fn a_delete_that_misses_the_groups_of_its_job_warns_at_every_replica() {
     let cluster = Cluster::start_all(THREE, &[]);
     cluster.until_ready(THREE);
-    let succeed = |name: &str, method: &str, path: &str, headers: &[(&str, &str)]| {
+    let succeed = |name: &str, method: &str, path: &str| {
         eventually(WAIT_TIMEOUT, "a change to succeed", || {
-            let response = cluster.server(name).send_with(method, path, headers);
+            let response = cluster.server(name).send(method, path, "");
             (response.status < 300).then(|| response.text())
         })
     };
     let job = "/metrics/job/j";
-    succeed(THREE[0], "PUT", "/metrics/job/j/instance/a", &[]);
+    succeed(THREE[0], "PUT", "/metrics/job/j/instance/a");
     for (n, name) in THREE.iter().enumerate() {
         eventually(WAIT_TIMEOUT, "the warning", || {
-            succeed(name, "DELETE", job, &[]).contains("/api/v1/groups").then_some(())
+            succeed(name, "DELETE", job).contains("/api/v1/groups").then_some(())
         });
-        assert_eq!(succeed(name, "DELETE", "/metrics/job/other", &[]), "");
+        assert_eq!(succeed(name, "DELETE", "/metrics/job/other"), "");
         let other = THREE[(n + 1) % THREE.len()];
         // This replica may not have applied the push when the delete arrives.
         for _ in 0..5 {
-            succeed(other, "PUT", job, &[]);
+            succeed(other, "PUT", job);
             let response = cluster.server(name).send("DELETE", job, "");
             assert!(!response.text().contains("nothing was deleted"));
         }
-        succeed(other, "PUT", job, &[]);
-        for attempt in ["first", "retry"] {
-            assert_eq!(succeed(name, "DELETE", job, &[("Idempotency-Key", name)]), "", "{attempt}");
-        }
     }
+}
+
+/// The load balancer of the Compose deployment gives every change a key.
+#[test]
+fn a_delete_with_an_idempotency_key_warns_of_a_miss_but_not_of_a_retry() {
+    let server = Server::start(&[]);
+    let job = "/metrics/job/j";
+    for path in [job, "/metrics/job/j/instance/a"] {
+        assert_eq!(server.send("PUT", path, "a 1\n").status, 200);
+    }
+    let delete = |key: &str| server.send_with("DELETE", job, &[("Idempotency-Key", key)]);
+    for attempt in ["first", "retry"] {
+        let response = delete("hit");
+        assert_eq!((response.status, &*response.text()), (202, ""), "{attempt}");
+    }
+    let mut keys = (0_u64..).map(|n| n.to_string());
+    eventually(WAIT_TIMEOUT, "the warning", || {
+        delete(&keys.next()?).text().contains("nothing was deleted").then_some(())
+    });
 }
 
 #[test]
