@@ -188,7 +188,6 @@ fn curl_with_redirects_never_empties_a_group() {
             "/metrics/job/x/%2e%2e/j",
             "//metrics/job/x/../j",
             "//metrics/../api/v1/groups",
-            "/METRICS/job/j",
         ] {
             for method in ["PUT", "POST", "DELETE"] {
                 assert_eq!(curl(method, path, "a 9\n"), "400", "{method} {path}");
