@@ -47,12 +47,18 @@ pub(super) async fn read(
     }
     // The limit may be shorter than the time between two heartbeats of a healthy leader.
     let (started, timeout) = (Instant::now(), running.timing.election);
-    if age.is_some_and(|age| age <= timeout)
+    if age.is_some_and(|age| may_have_healthy_leader(age, timeout))
         && let Ok(term) = catch_up(running, deadline.min(started + timeout)).await
     {
         return Ok(read_local(running, term, Some(Duration::ZERO)));
     }
     Err(Unavailable::TooStale { age, max })
+}
+
+/// Whether a state of this age is normal under an idle leader. A heartbeat reports the quorum of the
+/// one before, so the age reaches two idle intervals, up to an election timeout, plus any delay.
+fn may_have_healthy_leader(age: Duration, election_timeout: Duration) -> bool {
+    age <= 2 * election_timeout
 }
 
 /// Waits until this replica has applied every acknowledged change, and returns the leader's term.
@@ -71,4 +77,17 @@ async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailab
 fn read_local(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
     let (view, last_applied) = running.machine.view_at();
     ReadResult { view, index: last_applied.index().unwrap_or(0), term, age }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_leader_is_asked_while_an_idle_heartbeat_is_slightly_late() {
+        let ms = Duration::from_millis;
+        let (idle_interval, election_timeout) = (ms(100), ms(200));
+        assert!(may_have_healthy_leader(2 * idle_interval + ms(80), election_timeout));
+        assert!(!may_have_healthy_leader(ms(1000), election_timeout));
+    }
 }

@@ -69,6 +69,12 @@ struct Peer {
     format: Option<u32>,
 }
 
+impl Peer {
+    fn is_older(&self) -> bool {
+        self.format.is_some_and(|format| format < BatchFormat::NEWEST.number())
+    }
+}
+
 impl FormatSelector {
     pub(in crate::raft) fn new(
         machine: &Arc<Machine>,
@@ -147,9 +153,8 @@ impl FormatSelector {
             return finished;
         }
         let peers = self.peers();
-        let is_older = |peer: &&Peer| peer.format.is_some_and(|it| it < finished.format.number());
         let silent = peers.iter().find(|peer| peer.format.is_none());
-        let phase = match (peers.iter().find(is_older), silent, written) {
+        let phase = match (peers.iter().find(|peer| peer.is_older()), silent, written) {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
             (None, _, None) if self.created_with_newest => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
@@ -161,6 +166,11 @@ impl FormatSelector {
         // Every member has to read the format already in use, whether or not it responds.
         let known = || common_format(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
         UpgradeStatus { format: written.unwrap_or_else(known), phase }
+    }
+
+    /// Whether a member is known to run an older version.
+    pub(in crate::raft) fn has_older_member(&self) -> bool {
+        self.peers().iter().any(Peer::is_older)
     }
 
     /// Whether a member's first report of its version may come any moment.

@@ -5,12 +5,14 @@
 //!
 //! Heartbeats are most of the CPU time of an idle cluster, so an idle leader sends only every second one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use super::format::FormatSelector;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::store::Raft;
 
@@ -20,6 +22,7 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 /// Spawns the task that sends heartbeats while this replica is the leader.
 pub(in crate::raft) fn start(
     raft: Raft,
+    formats: Arc<FormatSelector>,
     ticks: Ticks,
     interval: Duration,
     election_timeout: Duration,
@@ -37,7 +40,8 @@ pub(in crate::raft) fn start(
             if is_leader && raft.trigger().heartbeat().await.is_err() {
                 return;
             }
-            let period = pace.period(last_index, Instant::now());
+            let has_older_follower = is_leader && formats.has_older_member();
+            let period = pace.period(last_index, has_older_follower, Instant::now());
             if period != timer.period() {
                 timer = ticks.every(period);
             }
@@ -61,11 +65,17 @@ impl Pace {
         Pace { busy: interval, idle, last_index: None, changed_at: Instant::now() }
     }
 
-    fn period(&mut self, last_index: Option<u64>, now: Instant) -> Duration {
+    /// An older follower gets every heartbeat: it fails a stale read instead of asking the leader.
+    fn period(
+        &mut self,
+        last_index: Option<u64>,
+        has_older_follower: bool,
+        now: Instant,
+    ) -> Duration {
         if std::mem::replace(&mut self.last_index, last_index) != last_index {
             self.changed_at = now;
         }
-        if now < self.changed_at + IDLE_AFTER { self.busy } else { self.idle }
+        if has_older_follower || now < self.changed_at + IDLE_AFTER { self.busy } else { self.idle }
     }
 }
 
@@ -81,8 +91,13 @@ mod tests {
             for (at, index, period) in
                 [(0, 7, 50), (999, 7, 50), (1000, 7, idle), (5000, 8, 50), (6000, 8, idle)]
             {
-                assert_eq!(pace.period(Some(index), start + ms(at)), ms(period), "{election} {at}");
+                assert_eq!(
+                    pace.period(Some(index), false, start + ms(at)),
+                    ms(period),
+                    "{election} {at}"
+                );
             }
+            assert_eq!(pace.period(Some(8), true, start + ms(7000)), ms(50), "an older follower");
         }
     }
 }

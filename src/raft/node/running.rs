@@ -176,11 +176,12 @@ impl Running {
             voters,
         );
         let (candidacy, stall) = (ElectionTimer::new(timing.election), StallMonitor::default());
+        let formats = Arc::clone(&committer.formats);
         let tasks = [
             autopilot::start(members.clone(), clean_up, ticks),
             step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
             candidacy.start(raft.clone()),
-            heartbeat::start(raft.clone(), ticks, timing.heartbeat, timing.election),
+            heartbeat::start(raft.clone(), formats, ticks, timing.heartbeat, timing.election),
             stall.start(raft.clone(), ticks),
             expiry::start(Arc::clone(&committer), proposer.clone(), ticks),
             upkeep::start(Arc::clone(&committer), proposer.clone(), ticks),
