@@ -167,16 +167,10 @@ impl Running {
 
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
         let transfer = LeaderTransfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
-        let members = Members::new(
-            raft.clone(),
-            &peers,
-            committer.leader.clone(),
-            transfer.clone(),
-            proposer.clone(),
-            voters,
-        );
+        let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
+        let members =
+            Members::new(raft.clone(), &peers, leader, transfer.clone(), proposer.clone(), voters);
         let (candidacy, stall) = (ElectionTimer::new(timing.election), StallMonitor::default());
-        let formats = Arc::clone(&committer.formats);
         let tasks = [
             autopilot::start(members.clone(), clean_up, ticks),
             step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
