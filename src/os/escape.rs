@@ -14,7 +14,7 @@ pub(crate) fn line(text: &str) -> Cow<'_, str> {
     replace(text, is_control)
 }
 
-/// Like [`line`], but keeps newlines. Serialized JSON still decodes to the same values, because it has
+/// Like [`line()`], but keeps newlines. Serialized JSON still decodes to the same values, because it has
 /// other controls only inside strings.
 pub(crate) fn lines(text: &str) -> Cow<'_, str> {
     replace(text, |c| c != '\n' && is_control(c))
