@@ -63,11 +63,11 @@ impl<'r> Body<'r> {
         }
     }
 
-    /// Appends a piece from `cache`, calling `render` on a miss. The piece shows `families`, and `groups`
+    /// Appends the piece of a part from `cache`, calling `render` on a miss. The piece shows `families`, and `groups`
     /// is the sum of the stamps of their groups.
     pub(crate) fn append_cached<'f, F: Iterator<Item = &'f StoredFamily>>(
         &mut self,
-        (cache, encoding): (&RenderCache, CachedEncoding),
+        (cache, part, encoding): (&RenderCache, usize, CachedEncoding),
         (groups, families): (u64, impl Fn() -> F),
         render: impl Fn(&mut Vec<u8>),
     ) {
@@ -75,7 +75,7 @@ impl<'r> Body<'r> {
         if self.is_compressed() || self.keep {
             self.flush_pending();
         }
-        let key = PieceKey { groups, encoding, is_compressed: self.is_compressed() };
+        let key = PieceKey { part, groups, encoding, is_compressed: self.is_compressed() };
         let stamp = || families().map(|it| it.content.digest.stamp()).fold(0, u64::wrapping_add);
         let cached = cache.get_or_render(key, stamp, || {
             self.keep.then(|| {

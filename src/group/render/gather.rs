@@ -4,7 +4,7 @@
 //! cached per chunk, so a scrape renders only what has changed and copies the rest:
 //!
 //! * Small families share a chunk of the family list, which caches them as one piece.
-//! * A large family has its own chunk. Its samples are cached in the chunks of its members.
+//! * A large family has its own chunk. Its samples are cached in the chunks of its members, in parts.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::group::chunked::Chunk;
 use crate::group::render::body::{Body, Exposition};
 use crate::group::render::families::{FamilyWriter, SelfMetric, encode_self_metrics};
 use crate::group::render_cache::{CachedEncoding, ChunkInfo, RenderCache};
-use crate::group::state::{FamilyEntry, View};
+use crate::group::state::{FamilyEntry, View, parts};
 use crate::pb::client::MetricFamily;
 
 impl View {
@@ -139,7 +139,7 @@ impl<'v> Gatherer<'_, 'v> {
         let slots = families.iter().flat_map(|family| family.members.iter()).map(|it| it.slot);
         let stored = || families.iter().flat_map(move |family| writer.of_entry(Some(family)));
         let content = (writer.groups.stamp(slots), stored);
-        self.body.append_cached((cache, encoding), content, |out| {
+        self.body.append_cached((cache, 0, encoding), content, |out| {
             for family in families {
                 writer.write_family(out, Some(family), None);
             }
@@ -182,17 +182,20 @@ impl<'v> Gatherer<'_, 'v> {
             if !self.body.try_reserve(0) {
                 return;
             }
-            let families = || writer.of_members(entry, chunk.entries());
-            let content = (writer.groups.stamp(chunk.entries().iter().map(|it| it.slot)), families);
-            let render = |out: &mut _| writer.write_samples(out, entry, families());
             let needs_escaping =
                 entry.needs_escaping() && writer.chunk_info(entry, chunk).needs_escaping;
-            match self.cacheable_encoding(needs_escaping).filter(|_| !is_copy) {
-                Some(encoding) => {
-                    self.body.append_cached((chunk.cache(), encoding), content, render);
+            let encoding = self.cacheable_encoding(needs_escaping).filter(|_| !is_copy);
+            for (part, members) in parts(chunk.entries()).enumerate() {
+                let families = || writer.of_members(entry, members);
+                let content = (writer.groups.stamp(members.iter().map(|it| it.slot)), families);
+                let render = |out: &mut _| writer.write_samples(out, entry, families());
+                match encoding {
+                    Some(encoding) => {
+                        self.body.append_cached((chunk.cache(), part, encoding), content, render);
+                    }
+                    None if self.body.try_reserve_for(families()) => render(self.body.buffer()),
+                    None => return,
                 }
-                None if self.body.try_reserve_for(families()) => render(self.body.buffer()),
-                None => return,
             }
         }
     }

@@ -18,12 +18,13 @@ pub(crate) enum CachedEncoding {
 
 /// The cache of one chunk. It is cleared when the chunk's entries or their shapes change.
 ///
-/// New values do not touch it. Instead, a scrape compares the stamps of the chunk's groups with those for
-/// which the pieces were rendered. If they differ, the hashes of the chunk's families decide.
+/// New values do not touch it. Instead, a scrape compares the stamps of a part's groups with those for
+/// which its pieces were rendered. If they differ, the hashes of the part's families decide.
 #[derive(Debug, Default)]
 pub(crate) struct RenderCache {
     info: OnceLock<ChunkInfo>,
-    pieces: Mutex<Pieces>,
+    /// By part of the chunk.
+    parts: Mutex<Vec<Pieces>>,
 }
 
 #[derive(Debug, Default)]
@@ -34,7 +35,7 @@ struct Pieces {
     list: Vec<(CachedEncoding, Piece)>,
 }
 
-/// The output for one chunk.
+/// The output for one part of a chunk.
 #[derive(Debug, Clone)]
 pub(crate) enum Piece {
     Plain(Bytes),
@@ -52,7 +53,9 @@ impl Piece {
 /// Identifies a cached piece of a chunk.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PieceKey {
-    /// The sum of the stamps of the chunk's groups.
+    /// The position of the part in the chunk.
+    pub(crate) part: usize,
+    /// The sum of the stamps of the part's groups.
     pub(crate) groups: u64,
     pub(crate) encoding: CachedEncoding,
     pub(crate) is_compressed: bool,
@@ -73,14 +76,19 @@ impl RenderCache {
     }
 
     /// The cached piece, or else the one that `render` returns, which is then cached. Other scrapes wait
-    /// for it instead of rendering it, too. `families` returns the sum of the stamps of the chunk's families.
+    /// for it instead of rendering it, too. `families` returns the sum of the stamps of the part's families.
     pub(crate) fn get_or_render(
         &self,
         key: PieceKey,
         families: impl FnOnce() -> u64,
         render: impl FnOnce() -> Option<Piece>,
     ) -> Option<Piece> {
-        let mut pieces = self.pieces.lock();
+        let mut parts = self.parts.lock();
+        if let Some(missing) = (key.part + 1).checked_sub(parts.len()) {
+            parts.reserve_exact(missing);
+            parts.resize_with(key.part + 1, Pieces::default);
+        }
+        let pieces = parts.get_mut(key.part)?;
         if std::mem::replace(&mut pieces.groups, key.groups) != key.groups {
             let families = families();
             if std::mem::replace(&mut pieces.families, families) != families {
@@ -101,7 +109,7 @@ impl RenderCache {
 
     /// The size of the cached output in bytes. A piece that is being rendered does not count.
     pub(crate) fn bytes(&self) -> usize {
-        let bytes = |pieces: &Pieces| pieces.list.iter().map(|(_, it)| it.bytes().len()).sum();
-        self.pieces.try_lock().map_or(0, |pieces| bytes(&pieces))
+        let Some(parts) = self.parts.try_lock() else { return 0 };
+        parts.iter().flat_map(|part| &part.list).map(|(_, piece)| piece.bytes().len()).sum()
     }
 }

@@ -12,19 +12,21 @@ use crate::group::model::{GroupingKey, Hashes, Slot, StoredFamily};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
-/// The average weight of a chunk: the bytes of its packed values, about 12 per sample line. A chunk is
-/// the unit of rendering and compression: smaller chunks mean less work after a change, larger ones
+/// The weight of a part of a chunk: the bytes of its packed values, about 12 per sample line. A part is
+/// the unit of rendering and compression: smaller parts mean less work after a change, larger ones
 /// compress better.
-const CHUNK_WEIGHT: u16 = 24 * 12;
-/// The average number of groups in a chunk, at least: most repetition is between groups.
-const CHUNK_MEMBERS_MIN: u16 = 8;
+const PART_WEIGHT: u16 = 24 * 12;
+/// The average weight of a chunk.
+const CHUNK_WEIGHT: u16 = 2 * PART_WEIGHT;
+/// The average number of groups in a chunk or a part, at least: most repetition is between groups.
+const MEMBERS_MIN: u16 = 8;
 /// The bytes of packed values from which one group's family is a chunk of its own.
 const OWN_CHUNK_BYTES: usize = 16 << 10;
 
 /// The weight of one group's family. It is 0 only if the family has no series.
 pub(crate) fn weight(values: &[u8]) -> u16 {
     match u16::try_from(values.len()) {
-        Ok(bytes) if values.len() < OWN_CHUNK_BYTES => bytes.min(CHUNK_WEIGHT / CHUNK_MEMBERS_MIN),
+        Ok(bytes) if values.len() < OWN_CHUNK_BYTES => bytes.min(CHUNK_WEIGHT / MEMBERS_MIN),
         _ => CHUNK_WEIGHT,
     }
 }
@@ -33,6 +35,14 @@ pub(crate) fn weight(values: &[u8]) -> u16 {
 /// weight, so chunks average [`CHUNK_WEIGHT`] whatever the size of their entries.
 fn opens_chunk(mark: u32, weight: u64) -> bool {
     u64::from(mark % u32::from(CHUNK_WEIGHT)) < weight
+}
+
+/// Splits the members of a chunk into parts of equal length. The lengths of chunks vary widely, and a
+/// change is most likely to hit a long one.
+pub(crate) fn parts(members: &[FamilyMember]) -> impl Iterator<Item = &[FamilyMember]> {
+    let weights = members.iter().map(|it| usize::from(it.weight.min(PART_WEIGHT / MEMBERS_MIN)));
+    let count = (weights.sum::<usize>() + usize::from(PART_WEIGHT / 2)) / usize::from(PART_WEIGHT);
+    members.chunks(members.len().div_ceil(count.max(1)).max(1))
 }
 
 /// One group that has a metric name.

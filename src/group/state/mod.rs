@@ -17,7 +17,7 @@ mod view;
 pub(crate) use deadline_queue::DeadlineQueue;
 pub use dirty::Dirty;
 pub(crate) use dirty::DirtyKeys;
-pub(crate) use families::{Families, FamilyEntry, FamilyMember, weight};
+pub(crate) use families::{Families, FamilyEntry, FamilyMember, parts, weight};
 pub(crate) use group_items::LoadedFamilies;
 pub(crate) use groups::Groups;
 pub(crate) use index::SeriesIndex;
