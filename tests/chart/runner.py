@@ -9,6 +9,7 @@ import access
 import cluster_label
 import community
 import manual
+import migration
 import monitoring
 import objects
 import scaling
@@ -23,6 +24,7 @@ from rendering import Chart, CheckFailed, helm
 MODULES = (
     validity,
     community,
+    migration,
     manual,
     scaling,
     cluster_label,

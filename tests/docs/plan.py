@@ -63,6 +63,7 @@ RUN = {
         skip={
             "systemctl": SYSTEMD,
             'helm upgrade "$OLD"': KUBERNETES,
+            "kubectl label": KUBERNETES,
             "helm uninstall": KUBERNETES,
             "helm install": KUBERNETES,
             "helm upgrade pushgateway": KUBERNETES,

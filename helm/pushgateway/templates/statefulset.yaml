@@ -1,7 +1,8 @@
 {{- include "pushgateway.aliases" . }}
 {{- include "pushgateway.refuse" . }}
 {{- $volume := .Values.persistentVolume }}
-{{- $old := include "pushgateway.filesVolume" .Values.restore | fromYaml }}
+{{- $restores := include "pushgateway.filesVolume" .Values.restore }}
+{{- $old := include "pushgateway.restoreVolume" . | fromYaml }}
 {{- $claims := and $volume.enabled (not $volume.existingClaim) }}
 {{- $files := include "pushgateway.files" (dict "root" .) | fromJson }}
 apiVersion: apps/v1
@@ -49,12 +50,12 @@ spec:
             matchLabels:
               {{- include "pushgateway.selectorLabels" . | nindent 14 }}
         {{- end }}
-      {{- if or $old .Values.extraInitContainers }}
+      {{- if or $restores .Values.extraInitContainers }}
       initContainers:
         {{- with .Values.extraInitContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-        {{- if $old }}
+        {{- if $restores }}
         - {{ include "pushgateway.restoreContainer" . | nindent 10 | trim }}
         {{- end }}
       {{- end }}
