@@ -44,6 +44,11 @@ peerPort: 9092
 resizeHook:
   enabled: true
 
+# A hook that rejects an upgrade or rollback whose restarts would lose the quorum. Disable it for an upgrade that
+# repairs the replica that is down. resizeHook.enabled=false also disables it.
+rolloutGuard:
+  enabled: true
+
 ## Storage
 
 persistentVolume:
@@ -335,7 +340,7 @@ extraVolumeMounts: []
 
 # How long a new pod is ready before the next one is replaced, so that one with an empty disk counts again.
 minReadySeconds: 10
-# Longer than handing over, finishing requests and writing to the disk take together.
+# A terminating replica that the quorum needs keeps running until 10 s before this ends. Others exit within seconds.
 terminationGracePeriodSeconds: 60
 
 startup:

@@ -12,6 +12,7 @@ import manual
 import migration
 import monitoring
 import objects
+import rollout
 import scaling
 import security
 import stale_reads
@@ -27,6 +28,7 @@ MODULES = (
     migration,
     manual,
     scaling,
+    rollout,
     cluster_label,
     access,
     objects,

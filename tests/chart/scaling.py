@@ -63,8 +63,10 @@ def resolved(release: Release, argument: str, pod: str, namespace: str = "defaul
     fields = {"metadata.name": pod, "metadata.namespace": namespace}
     values = {}
     for variable in replica(release)["env"]:
-        source = variable["valueFrom"]
-        if "fieldRef" in source:
+        source = variable.get("valueFrom")
+        if not source:
+            values[variable["name"]] = variable["value"]
+        elif "fieldRef" in source:
             values[variable["name"]] = fields[source["fieldRef"]["fieldPath"]]
         else:
             reference = source["configMapKeyRef"]
@@ -104,7 +106,8 @@ def resize_jobs(release: Release) -> Iterator[tuple[str, list[str]]]:
     """The hook events and the arguments of each resize Job."""
     for job in release.of("Job"):
         command = job["spec"]["template"]["spec"]["containers"][0]["args"]
-        yield job["metadata"]["annotations"]["helm.sh/hook"], command
+        if job["metadata"]["name"].endswith("-resize"):
+            yield job["metadata"]["annotations"]["helm.sh/hook"], command
 
 
 @check(

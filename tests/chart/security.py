@@ -79,7 +79,7 @@ def mounted(chart: Chart) -> None:
         release = chart.render(merged(values, BACKUP))
         for name, pod in release.pods():
             expect(not (missing := list(missing_files(release, pod["spec"]))), f"{values}: {name} lacks {missing}")
-        hook = release.one("Job")["spec"]["template"]["spec"]
+        hook = release.one("Job", "-resize")["spec"]["template"]["spec"]
         expect("envFrom" in hook["containers"][0], f"{values}: the hook has no credentials")
         expect(all(volume["secret"]["optional"] for volume in hook.get("volumes", [])), f"{values}: the hook waits")
 

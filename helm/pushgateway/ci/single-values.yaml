@@ -11,5 +11,7 @@ backup:
     limits: {memory: 256Mi}
 restore:
   existingClaim: backups
+rolloutGuard:
+  enabled: false
 resizeHook:
   enabled: false

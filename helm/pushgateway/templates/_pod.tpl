@@ -40,12 +40,16 @@ tolerations:
 {{- end }}
 {{- end }}
 
-{{- /* A container that runs `quorumgate ctl`: its `name`, `args`, and optionally `mounts` and `resources`. */}}
+{{- /* A container that runs `quorumgate ctl`: its `name`, `args`, and optionally `env`, `mounts` and `resources`. */}}
 {{- define "pushgateway.ctl" -}}
 name: {{ .name }}
 {{ include "pushgateway.container" .root }}
 args:
   {{- concat (list "ctl") .args | toYaml | nindent 2 }}
+{{- with .env }}
+env:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- with .resources | default .root.Values.resources }}
 resources:
   {{- toYaml . | nindent 2 }}

@@ -83,6 +83,9 @@ spec:
                 configMapKeyRef:
                   name: {{ include "pushgateway.fullname" . }}-cluster
                   key: expect
+            {{- with include "pushgateway.quorumWait" . }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- /* For `kubectl exec ... quorumgate ctl`. */}}
             {{- range $name, $value := include "pushgateway.toolVariables" . | fromYaml }}
             - name: {{ $name }}

@@ -1,0 +1,14 @@
+{{- /*
+The variable that keeps a terminating replica running while the quorum needs it. It leaves 10 s to finish requests and flush.
+An older image ignores a variable, but would reject a flag.
+*/}}
+{{- define "pushgateway.quorumWait" -}}
+{{- $name := "QUORUMGATE_SHUTDOWN_QUORUM_WAIT" }}
+{{- $seconds := sub (int .Values.terminationGracePeriodSeconds) 10 }}
+{{- $given := false }}
+{{- range .Values.extraVars }}{{ $given = or $given (eq (toString .name) $name) }}{{ end }}
+{{- if and (gt $seconds 0) (not $given) -}}
+- name: {{ $name }}
+  value: {{ $seconds }}s
+{{- end }}
+{{- end }}
