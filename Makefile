@@ -51,6 +51,14 @@ test-all: test-deps build-optimised ## run the tests that `make test` leaves out
 package-test: ## install the program as from elsewhere, by the packaged crate and by the repository
 	scripts/test-package
 
+.PHONY: release
+release: ## build the archives, SBOMs, chart and checksums of a release, in target/dist or DIST
+	scripts/release
+
+.PHONY: release-test
+release-test: ## check the files of `make release`, and run both binaries (needs qemu-user)
+	tests/release/run
+
 .PHONY: lint-scripts
 lint-scripts: test-deps ## look for mistakes in bash, Python, JavaScript and CSS
 	scripts/lint-scripts

@@ -1,0 +1,131 @@
+"""Checks the files of a release in the given directory. Called by `run`."""
+
+import json
+import os
+import platform
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from replicas import ROOT, Site, await_ready, conda_tool, get, new_site, request, run
+
+DIST = Path(sys.argv[1]).resolve()
+VERSION = run(ROOT / "scripts/version").strip()
+CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
+NAMES = {arch: f"quorumgate-{VERSION}-linux-{arch}" for arch in CPUS}
+CHART = DIST / f"pushgateway-{VERSION}.tgz"
+LIMIT_MB = 30
+# That of Debian 12, whose libraries the image uses.
+NEWEST_GLIBC = 36
+
+
+def check_checksums() -> None:
+    subprocess.run(["sha256sum", "--check", "--strict", "--quiet", "SHA256SUMS"], cwd=DIST, check=True)
+    listed = set((DIST / "SHA256SUMS").read_text("utf-8").split()[1::2])
+    expected = {name + suffix for name in NAMES.values() for suffix in (".tar.gz", ".debug", ".spdx.json")}
+    assert listed == expected | {CHART.name}, listed
+
+
+def check_contents(unpacked: Path) -> None:
+    expected = ("LICENSE", "man/quorumgate.1", "man/quorumgate-ctl.1", "systemd/quorumgate.service")
+    for name in (*expected, "completions/quorumgate.bash", "completions/_quorumgate", "completions/quorumgate.fish"):
+        assert (unpacked / name).stat().st_size > 500, name
+
+
+def check_debug_information(binary: Path, debug: Path) -> None:
+    assert binary.stat().st_size < LIMIT_MB * 1e6, f"{binary} is larger than {LIMIT_MB} MB"
+    sections = run("readelf", "--wide", "--sections", binary)
+    assert ".debug_info" not in sections and ".symtab" not in sections, f"{binary} is not stripped"
+    assert ".debug_line" in run("readelf", "--wide", "--sections", debug), f"{debug} has no line tables"
+    assert debug.name in run("readelf", "--string-dump=.gnu_debuglink", binary)
+    ids = [re.findall(r"Build ID: (\w+)", run("readelf", "--notes", file)) for file in (binary, debug)]
+    assert ids[0] and ids[0] == ids[1], f"{debug} belongs to another binary: {ids}"
+
+
+def check_glibc(binary: Path) -> None:
+    needed = max(map(int, re.findall(r"GLIBC_2\.(\d+)", run("readelf", "--version-info", binary))))
+    assert needed <= NEWEST_GLIBC, f"{binary} needs glibc 2.{needed}: build it on Debian 12 or Ubuntu 22.04"
+
+
+def check_crates(unpacked: Path, debug: Path, sbom: Path) -> None:
+    """Each crate with code in the binary, according to its line tables, has a notice and is in the SBOM."""
+    tables = run("readelf", "--debug-dump=rawline", debug)
+    linked = set(re.findall(r"/registry/src/[^/\s]+/([^/\s]+)", tables))
+    assert len(linked) > 100, f"found only {linked}"
+    notices = (unpacked / "THIRD-PARTY-NOTICES").read_text("utf-8")
+    noticed = {f"{name}-{version}" for name, version in re.findall(r"(?m)^=== (\S+) v(\S+)$", notices)}
+    assert linked <= noticed, f"no notice for {linked - noticed}"
+    assert "Jason Evans" in notices, "no notice for jemalloc"
+    packages = json.loads(sbom.read_text("utf-8"))["packages"]
+    listed = {f"{package['name']}-{package.get('versionInfo')}" for package in packages}
+    assert linked <= listed, f"the SBOM lacks {linked - listed}"
+
+
+def check_push_and_scrape(site: Site, arch: str, binary: Path) -> None:
+    cpu = CPUS[arch]
+    emulator = [] if cpu == platform.machine() else [f"qemu-{cpu}", "-L", f"/usr/{cpu}-linux-gnu"]
+    version = run(*emulator, binary, "--version")
+    assert f"version {VERSION} " in version and f"linux/{arch}" in version, version
+    web = site.address()
+    process = site.replica(arch, web, launcher=[*emulator, binary])
+    await_ready(web)
+    assert request(web, "PUT", "/metrics/job/release", "released 1.5\n")[0] == 200
+    assert 'released{instance="",job="release"} 1.5' in get(web, "/metrics")
+    process.terminate()
+    assert process.wait() == 0
+
+
+def check_drill(site: Site, binary: Path) -> None:
+    """The time limits are wide, for a busy machine. A lost push still fails the drill."""
+    limits = ("--max-gap=60s", "--timeout=60s", "--wait=120s", "--rate=50")
+    subprocess.run([binary, "drill", "--local=3", "--quiet", *limits], cwd=site.folder, check=True)
+
+
+def check_chart(site: Site, package: Path) -> Path:
+    """Returns the unpacked chart."""
+    helm = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
+    assert f"quorumgate:{VERSION}" in run(helm, "template", "pushgateway", package, "--kube-version=1.34.0")
+    run("tar", "-C", site.folder, "-xf", package)
+    chart = site.folder / "pushgateway"
+    assert (chart / "LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
+    for page in chart.rglob("*.md"):
+        for target in re.findall(r"\]\(([^)#]+)", page.read_text("utf-8")):
+            file = (page.parent / target).resolve()
+            assert "://" in target or (file.exists() and file.is_relative_to(chart.resolve())), f"{page}: {target}"
+    assert "docs/migration.md)" in (chart / "README.md").read_text("utf-8")
+    return chart
+
+
+def check_chart_addresses(url: str) -> None:
+    """A release has only one of the two kinds of links, so this packages the chart again."""
+    helm = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
+    with new_site() as site:
+        variables = (f"HELM={helm}", f"REPOSITORY_URL={url}", "IMAGE=registry.example.com/team/quorumgate")
+        run("env", *variables, ROOT / "scripts/package-chart", site.folder)
+        chart = check_chart(site, site.folder / CHART.name)
+        rendered = run(helm, "template", "gate", chart, "--kube-version=1.34.0", "--set=prometheusRule.enabled=true")
+        assert f"registry.example.com/team/quorumgate:{VERSION}" in rendered
+        if url:
+            assert re.search(rf"runbook_url: {url}/blob/\w+/docs/runbooks.md#", rendered)
+            paths = re.findall(rf"\({url}/blob/\w+/([^)#]+)", (chart / "README.md").read_text("utf-8"))
+            assert paths and all((ROOT / path).exists() for path in paths), paths
+
+
+check_checksums()
+with new_site() as outside:
+    check_chart(outside, CHART)
+    check_chart_addresses("")
+    check_chart_addresses("https://git.example.com/team/quorumgate")
+    print("ok: checksums and chart", flush=True)
+    for architecture, stem in NAMES.items():
+        run("tar", "-C", outside.folder, "-xf", DIST / f"{stem}.tar.gz")
+        program = outside.folder / stem / "quorumgate"
+        check_contents(program.parent)
+        check_debug_information(program, DIST / f"{stem}.debug")
+        check_glibc(program)
+        check_crates(program.parent, DIST / f"{stem}.debug", DIST / f"{stem}.spdx.json")
+        check_push_and_scrape(outside, architecture, program)
+        if CPUS[architecture] == platform.machine():
+            check_drill(outside, program)
+        print(f"ok: {stem}", flush=True)
