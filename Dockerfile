@@ -1,30 +1,50 @@
-# The program, the libraries that it links to, and nothing else. docs/containers.md says how to use it.
-# Builds without a network, too, where the base image and the crates are at hand: there is no `# syntax=` line,
-# and nothing is installed.
+# The binary, the libraries that it links to, and their licences. docs/containers.md describes the image.
+# Every command runs on the build machine's architecture, so a build for another one needs no emulation.
+# There is no `# syntax=` line, so that a native build works offline if the base images and the crates are cached.
 
 ARG RUST_VERSION=1.95.0
 # That of Cargo.toml, for the label.
 ARG VERSION=0.2.0
-# Where the program comes from: `build` compiles it, `ready` takes ./quorumgate of the build context as it is.
+# Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
+# Provides the C libraries. Those of the cross compiler get no security updates.
+ARG LIBRARIES_IMAGE=debian:bookworm-slim
+
+FROM ${LIBRARIES_IMAGE} AS libraries
 
 # Not rust:*-slim, which lacks the make that jemalloc is built with.
-FROM rust:${RUST_VERSION}-bookworm AS toolchain
+FROM --platform=$BUILDPLATFORM rust:${RUST_VERSION}-bookworm AS native
 
-# The dependencies by themselves, for an empty program, so that a change in src/ does not compile them again.
+FROM native AS auditable
+RUN cargo install --locked --root /auditable cargo-auditable@0.7.7
+
+FROM native AS for-amd64
+ENV CPU=x86_64
+
+FROM native AS for-arm64
+ENV CPU=aarch64
+
+FROM for-${TARGETARCH} AS toolchain
+ARG TARGETARCH
+RUN command -v "$CPU-linux-gnu-gcc" || { apt-get update \
+ && apt-get install -y --no-install-recommends "gcc-$(echo "$CPU" | tr _ -)-linux-gnu" "libc6-dev-$TARGETARCH-cross"; }
+
+# Compiles the dependencies for an empty binary, so that a change in src/ does not compile them again.
 FROM toolchain AS dependencies
+ARG TARGETARCH
+RUN [ -d "$(rustc --print target-libdir --target "$CPU-unknown-linux-gnu")" ] || rustup target add "$CPU-unknown-linux-gnu"
+COPY --from=auditable /auditable/bin /usr/local/bin
 WORKDIR /src
-# Optimised as a whole, the program takes longer to compile and is smaller.
+# Optimised as a whole, the binary takes longer to compile and is smaller.
 ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
-# Machines with ARM processors have pages of 4, 16 or 64 KiB, and jemalloc runs on no larger ones than it was built for.
-RUN [ "$(uname -m)" != aarch64 ] || printf '[env]\nJEMALLOC_SYS_WITH_LG_PAGE = "16"\n' > "$CARGO_HOME/config.toml"
 COPY Cargo.toml Cargo.lock ./
 COPY build/base2histogram build/base2histogram
+COPY scripts/build-release scripts/notices scripts/
 # Without the tables of tests and benchmarks, whose files are not here.
 RUN sed -i '/^\[\[/,/^$/d' Cargo.toml \
  && mkdir src && touch src/lib.rs && echo 'fn main() {}' | tee build.rs > src/main.rs \
- && cargo build --release --locked --features jemalloc \
- && cargo clean --release --package quorumgate
+ && mkdir /out && scripts/notices > /out/THIRD-PARTY-NOTICES \
+ && scripts/build-release "$TARGETARCH"
 
 FROM dependencies AS build
 COPY build.rs ./
@@ -32,33 +52,46 @@ COPY build build
 COPY proto proto
 COPY templates templates
 COPY src src
+COPY LICENSE /out/
+ARG TARGETARCH
 # Shown by `quorumgate --version`.
 ARG QUORUMGATE_REVISION
-RUN cargo build --release --locked --features jemalloc && cp target/release/quorumgate /
+# The copied files are older than the empty ones that cargo has compiled.
+RUN touch build.rs src/lib.rs src/main.rs && binary=$(scripts/build-release "$TARGETARCH") && cp "$binary" /out/
 
+# An unpacked release archive has all three files.
 FROM scratch AS ready
-COPY quorumgate /
+COPY quorumgate LICENSE* THIRD-PARTY-NOTICES* /out/
 
 FROM ${SOURCE} AS program
 
 # The root of the image.
 FROM toolchain AS root
+COPY --from=libraries / /debian
 WORKDIR /image
-COPY --from=program /quorumgate bin/quorumgate
-# If it is there: the folder of a ready program may have none.
-COPY LICENSE* ./
-# Manifests that were written for the original name its program.
-RUN strip bin/quorumgate && ln -s quorumgate bin/pushgateway \
- && ldd bin/quorumgate | grep -o '/[^ ]*' | xargs cp --dereference --parents --target-directory=. \
+COPY --from=program /out ./
+# Manifests that were written for the Pushgateway name its binary.
+RUN mkdir bin && install --strip --strip-program="$CPU-linux-gnu-strip" quorumgate bin/ && rm quorumgate \
+ && ln -s quorumgate bin/pushgateway \
+ && find . -maxdepth 1 -type f -exec chmod 644 {} + \
  && mkdir etc && echo 'hosts: files dns' > etc/nsswitch.conf \
  && echo 'nobody:x:65534:65534:nobody:/:/bin/false' > etc/passwd && echo 'nobody:x:65534:' > etc/group
-# Fails if a library is missing, or if the label of the image would name another version.
+# readelf, because ldd cannot read another architecture's binary.
+RUN lib=lib/$CPU-linux-gnu && loader=$(readelf -l bin/quorumgate | sed -n 's/.*interpreter: \(.*\)]/\1/p') \
+ && install -D "/debian/$lib/${loader##*/}" ".$loader" \
+ && for name in $(readelf -d bin/quorumgate | sed -n 's/.*(NEEDED).*\[\(.*\)]/\1/p' | grep -v '^ld-'); do \
+      install -D "/debian/$lib/$name" "$lib/$name" || exit; \
+    done \
+ && cd /debian && cp --parents usr/share/doc/libc6/copyright usr/share/doc/gcc-*-base/copyright \
+      usr/share/common-licenses/LGPL-2.1 usr/share/common-licenses/GPL-3 /image
+# A native build fails here if a library is missing, or if the image's label would name another version.
 ARG VERSION
-RUN chroot . /bin/quorumgate --version | tee /dev/stderr | grep -qF "version $VERSION " \
- || { echo "VERSION=$VERSION, in the Dockerfile, is not the program's"; exit 1; }
-# A new volume takes its owner from the folder that it covers. /pushgateway is where the original runs, so
-# that a relative --persistence.file stays where it was; the server's default folder, `data`, leads to /data there.
-RUN install --directory --owner=65534 --group=65534 data pushgateway && ln -s /data pushgateway/data \
+RUN [ "$CPU" != "$(uname -m)" ] || chroot . /bin/quorumgate --version | tee /dev/stderr | grep -qF "version $VERSION " \
+ || { echo "VERSION=$VERSION, in the Dockerfile, is not the binary's"; exit 1; }
+# A new volume takes its owner and mode from the directory that it covers. An arbitrary UID is in group 0.
+# /pushgateway is the Pushgateway's working directory, so a relative --persistence.file stays where it was;
+# the default data directory, `data`, links to /data there.
+RUN install --directory --owner=65534 --group=0 --mode=775 data pushgateway && ln -s /data pushgateway/data \
  && install --directory --mode=1777 tmp
 
 FROM scratch

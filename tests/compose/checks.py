@@ -21,6 +21,9 @@ def build(program: str | None) -> None:
     settings = ("--build-arg=SOURCE=ready", "--build-arg=RUST_VERSION", "--build-arg=QUORUMGATE_REVISION")
     with tempfile.TemporaryDirectory() as context:
         shutil.copy(program, f"{context}/quorumgate")
+        shutil.copy("LICENSE", context)
+        with open(f"{context}/THIRD-PARTY-NOTICES", "wb") as notices:
+            subprocess.run(["scripts/notices"], stdout=notices, check=True)
         command = ["docker", "build", "--quiet", "--file=Dockerfile", f"--tag={image.IMAGE}", *settings, context]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 

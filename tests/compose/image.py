@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from harness import docker, eventually, inspect, request, same
 
 IMAGE = "quorumgate"
-LIMIT_MB = 25
+LIMIT_MB = 30
 PUSHGATEWAY_FILE = "tests/data/persistence/pushgateway-1.11.2.data"
 CONFINED = ("--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges")
 
@@ -61,13 +61,15 @@ def is_small() -> str:
 
 
 def holds_only_what_it_needs() -> str:
-    """the image has no shell and no other binary"""
+    """the image has its licences, but no shell and no other binary"""
     with container() as name:
         exported = subprocess.Popen(["docker", "export", name], stdout=subprocess.PIPE)
         files = subprocess.check_output(["tar", "--list"], stdin=exported.stdout, text=True).split()
     same(sorted(file for file in files if file.startswith("bin/")), ["bin/", "bin/pushgateway", "bin/quorumgate"])
-    others = {file.split("/")[0] for file in files if not file.endswith("/")}
-    same(others - {"bin", "lib", "lib64", "etc", "pushgateway", "LICENSE", ".dockerenv", "dev"}, set())
+    licences = {"LICENSE", "THIRD-PARTY-NOTICES", "usr/share/doc/libc6/copyright"}
+    same(licences - set(files), set())
+    others = {file.split("/")[0] for file in set(files) - licences if not file.endswith("/") and "/share/" not in file}
+    same(others - {"bin", "lib", "lib64", "etc", "pushgateway", ".dockerenv", "dev"}, set())
     return f"{len(files)} files and directories"
 
 
@@ -134,6 +136,15 @@ def keeps_its_data() -> None:
             has_been_pushed()
 
 
+def runs_under_any_uid() -> None:
+    """an arbitrary UID in group 0, as on OpenShift, can write to a new volume and read it after a restart"""
+    for path, flags in (("/data", ()), ("/pushgateway", ("--persistence.file=metrics",))):
+        with volume() as data:
+            for act in (push, has_been_pushed):
+                with container(*flags, options=("--user=1000680000:0", f"--volume={data}:{path}", *CONFINED)):
+                    act()
+
+
 def takes_the_originals_flags() -> None:
     """the Pushgateway's flags, entrypoint and volume work, and its data is imported"""
     flags = ("--persistence.file=/data/metrics", "--persistence.interval=5m", "--web.enable-lifecycle")
@@ -166,6 +177,7 @@ CHECKS = (
     reports_its_health,
     stops_in_order,
     keeps_its_data,
+    runs_under_any_uid,
     takes_the_originals_flags,
     keeps_data_beside_the_originals_file,
 )
