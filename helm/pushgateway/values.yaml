@@ -180,13 +180,20 @@ istioGateway:
   gateway: ""
   hosts: []
 
-# The port between replicas is always closed to other pods than the chart's own.
-networkPolicy:
-  enabled: true
-  # Lets everybody push and scrape, unless there are selectors.
-  allowAll: true
-  # `namespaceSelector` and `podSelector` of those who may push and scrape.
-  customSelectors: []
+# The chart's NetworkPolicy closes the peer port to other pods; see "Network policies" in README.md.
+# The key is unset here, so that the chart can recognize the community chart's `networkPolicy: {}`.
+# networkPolicy:
+#   enabled: true
+#   # Whether every address may push and scrape, unless there are selectors. When unset it may, but the chart
+#   # stops if that would override the namespace's policies.
+#   allowAll: true
+#   # `namespaceSelector` and `podSelector` of the clients that may push and scrape.
+#   customSelectors: []
+#   # The ports that clients may reach. When empty, all but the peer port.
+#   ports: []
+#   # Limits egress to the replicas, DNS and extraEgress. When unset, only for pods whose egress is already restricted.
+#   egress: true
+#   extraEgress: []
 
 ## Security; README.md says how these work together
 
@@ -238,6 +245,9 @@ tools:
   # Has the `password` of that user, or without one a `token`.
   existingSecret: ""
   user: ""
+  # For the pods of hooks, tests and jobs only. They override podLabels and podAnnotations.
+  podLabels: {}
+  podAnnotations: {}
 
 audit:
   enabled: false
@@ -329,7 +339,7 @@ podAntiAffinityTopologyKey: kubernetes.io/hostname
 # When empty, replicas spread over zones where possible.
 topologySpreadConstraints: []
 # When empty, or when it would let a majority go, one replica at a time may be evicted. Takes minAvailable or
-# maxUnavailable.
+# maxUnavailable; `enabled: false` creates no budget.
 podDisruptionBudget: {}
 hostAliases: []
 lifecycle: {}

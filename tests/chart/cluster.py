@@ -1,4 +1,4 @@
-"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets and Secrets."""
+"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets, Secrets and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from typing import Any
 from rendering import Manifest, helm
 
 VERSION = "apps/v1"
+NETWORKING = "networking.k8s.io/v1"
 
 
 def responses(objects: list[Manifest]) -> dict[str, Manifest]:
@@ -29,6 +30,13 @@ def responses(objects: list[Manifest]) -> dict[str, Manifest]:
         },
         f"/apis/{VERSION}": {"kind": "APIResourceList", "groupVersion": VERSION, "resources": [kind]},
         "/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [secrets]},
+    }
+    policies = {**kind, "name": "networkpolicies", "kind": "NetworkPolicy"}
+    found[f"/apis/{NETWORKING}"] = {"kind": "APIResourceList", "groupVersion": NETWORKING, "resources": [policies]}
+    found[f"/apis/{NETWORKING}/namespaces/default/networkpolicies"] = {
+        "apiVersion": NETWORKING,
+        "kind": "NetworkPolicyList",
+        "items": [one for one in objects if one["kind"] == "NetworkPolicy"],
     }
     for one in objects:
         metadata = one["metadata"]

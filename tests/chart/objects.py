@@ -71,7 +71,7 @@ def closed(chart: Chart) -> None:
 
 
 @check(
-    "the headless Service also publishes unready replicas, and has no scrape port",
+    "the headless Service also publishes unready replicas, and has no port that a ServiceMonitor names",
     ("templates/service-headless.yaml", "name: peers", "name: http"),
     ("templates/service-headless.yaml", "publishNotReadyAddresses: true", ""),
 )
@@ -80,7 +80,7 @@ def headless(chart: Chart) -> None:
         service = release.one("Service", "-headless")
         spec = service["spec"]
         expect(spec["clusterIP"] == "None" and spec.get("publishNotReadyAddresses"), f"{name}: {spec}")
-        ports = [(port["name"], port["port"]) for port in spec["ports"]]
+        ports = [(port["name"], port["port"]) for port in spec["ports"] if not port["name"].startswith("tcp-")]
         expect(ports in ([("peers", 9092)], [("peers", 9192)]), f"{name}: its ports are {ports}")
         expect("annotations" not in service["metadata"], f"{name}: Prometheus may discover it as a target")
         service_name = release.one("StatefulSet")["spec"]["serviceName"]

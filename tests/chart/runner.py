@@ -11,7 +11,9 @@ import community
 import manual
 import migration
 import monitoring
+import network
 import objects
+import platforms
 import rollout
 import scaling
 import security
@@ -34,6 +36,8 @@ MODULES = (
     objects,
     tools,
     security,
+    network,
+    platforms,
     monitoring,
     stale_reads,
 )

@@ -133,7 +133,7 @@ def kept(chart: Chart) -> None:
     values = merged(TLS, RULES)
     before = chart.render(values)
     with cluster_with(before.of("Secret")) as cluster:
-        expect(chart.render(values, cluster=cluster).text == before.text, "the upgrade regenerates a Secret")
+        expect(chart.render(values, cluster=cluster).manifests == before.manifests, "the upgrade regenerates a Secret")
         after = secrets(chart.render(merged(values, {"webTLS": {"dnsNames": ["new.example"]}}), cluster=cluster))
     changed = [name for name, data in secrets(before).items() if after[name] != data]
     expect(changed == ["gate-pushgateway-web-tls"], f"with another name these change: {changed}")

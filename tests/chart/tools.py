@@ -42,13 +42,9 @@ def asked(chart: Chart) -> None:
 @check(
     "tool pods inherit the replicas' resources, labels and annotations, so that quotas and meshes accept them",
     ("templates/_pod.tpl", ".resources | default .root.Values.resources", ".resources"),
-    ("templates/_pod.tpl", "with .root.Values.podAnnotations", "with dict"),
-    (
-        "templates/_names.tpl",
-        "merge $own (.Values.podLabels | default dict)",
-        "merge (.Values.podLabels | default dict) $own",
-    ),
-    ("templates/tests/push.yaml", "merge $hook (.Values.podAnnotations | default dict)", "$hook"),
+    ("templates/_pod.tpl", '(list .root "podAnnotations")', '(list .root "none")'),
+    ("templates/_names.tpl", "merge $own (include", "mergeOverwrite $own (include"),
+    ("templates/tests/push.yaml", '(list . "podAnnotations")', '(list . "none")'),
 )
 def like_replicas(chart: Chart) -> None:
     resources = {"requests": {"memory": "77Mi"}}

@@ -1,4 +1,9 @@
 # A route of Istio's with all that it can have.
+networkPolicy:
+  ports: [9091]
+  egress: true
+  extraEgress:
+    - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: istio-system}}}]
 istioGateway:
   enabled: true
   annotations: {example.com/owner: batch}

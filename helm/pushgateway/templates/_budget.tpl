@@ -3,10 +3,24 @@
 {{ div (sub (int .Values.replicaCount) 1) 2 | max 1 }}
 {{- end }}
 
+{{- define "pushgateway.budgetEnabled" -}}
+{{- $given := .Values.podDisruptionBudget | default dict }}
+{{- if not (has "false" (list (toString $given.enabled) (toString $given.create))) }}true{{ end }}
+{{- end }}
+
+{{- /* The fields of podDisruptionBudget that belong in the spec, as YAML. Other charts leave the unused limit empty. */}}
+{{- define "pushgateway.budget" -}}
+{{- $budget := dict }}
+{{- range $key, $value := pick (.Values.podDisruptionBudget | default dict) "minAvailable" "maxUnavailable" "unhealthyPodEvictionPolicy" }}
+{{- if and (include "pushgateway.budgetEnabled" $) (not (has $value (list nil ""))) }}{{ $_ := set $budget $key $value }}{{ end }}
+{{- end }}
+{{- hasKey $budget "maxUnavailable" | ternary (omit $budget "minAvailable") $budget | toYaml }}
+{{- end }}
+
 {{- /* How many replicas podDisruptionBudget lets be evicted at once. */}}
 {{- define "pushgateway.evictable" -}}
 {{- $count := int .Values.replicaCount }}
-{{- $budget := .Values.podDisruptionBudget | default dict }}
+{{- $budget := include "pushgateway.budget" . | fromYaml }}
 {{- if hasKey $budget "maxUnavailable" }}
 {{- include "pushgateway.share" (list $count $budget.maxUnavailable) }}
 {{- else if hasKey $budget "minAvailable" }}

@@ -41,7 +41,7 @@ app.kubernetes.io/component: gateway
 
 {{- define "pushgateway.toolLabels" -}}
 {{- $own := merge (dict "app.kubernetes.io/component" "tool") (include "pushgateway.releaseLabels" . | fromYaml) }}
-{{- merge $own (.Values.podLabels | default dict) | toYaml }}
+{{- merge $own (include "pushgateway.toolMetadata" (list . "podLabels") | fromYaml) | toYaml }}
 {{- end }}
 
 {{- /* For objects, never for pods or claims: the versions change. */}}

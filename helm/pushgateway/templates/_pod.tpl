@@ -84,12 +84,20 @@ volumes:
 {{- end }}
 {{- end }}
 
+{{- /* The replicas' podLabels or podAnnotations, overridden by those in `tools`. Takes a list of the root and that key. */}}
+{{- define "pushgateway.toolMetadata" -}}
+{{- $values := (first .).Values }}
+{{- $all := deepCopy (get $values (last .) | default dict) }}
+{{- range $key, $value := get ($values.tools | default dict) (last .) | default dict }}{{ $_ := set $all $key $value }}{{ end }}
+{{- toYaml $all }}
+{{- end }}
+
 {{- /* The same as the template of a job. */}}
 {{- define "pushgateway.toolPod" -}}
 metadata:
   labels:
     {{- include "pushgateway.toolLabels" .root | nindent 4 }}
-  {{- with .root.Values.podAnnotations }}
+  {{- with include "pushgateway.toolMetadata" (list .root "podAnnotations") | fromYaml }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -28,6 +28,7 @@
 {{- if and (.Values.webTLS).enabled (or .Values.ingress.enabled ((.Values.route).main).enabled (.Values.istioGateway).enabled) }}
 - With webTLS, your ingress or gateway must speak TLS to the Service; each has its own setting for that.
 {{- end }}
+{{- include "pushgateway.platformWarnings" . }}
 {{- $scrape := "prometheus.io/scrape" }}
 {{- if has "true" (list (get (.Values.podAnnotations | default dict) $scrape | toString) (get (.Values.serviceAnnotations | default dict) $scrape | toString)) }}
 - The annotation {{ $scrape }} has each replica scraped, and each has everything that was pushed. Delete it.

@@ -14,6 +14,11 @@
   "peer-tls" (dict "given" (or $peers.existingSecret $peers.sharedSecret) "issuer" $peers.issuerRef "usages" (list "server auth" "client auth")
     "names" (list ($peers.allowedName | default (printf "peers.%s" $service))))
 }}
+{{- $hints := dict
+  "web-tls" "webTLS.issuerRef or webTLS.existingSecret"
+  "client-tls" "webTLS.issuerRef or webTLS.clientSecret"
+  "peer-tls" "peerTLS.issuerRef, peerTLS.existingSecret or peerTLS.sharedSecret"
+}}
 {{- $days := 3650 }}
 {{- $ca := "" }}
 {{- $made := dict }}
@@ -51,6 +56,9 @@ spec:
 {{- $_ := set $made $volume (dict "ca.crt" $ca.Cert "tls.crt" $pair.Cert "tls.key" $pair.Key) }}
 {{- include "pushgateway.secret" (dict "root" $ "name" $secret "type" "kubernetes.io/tls"
   "annotations" (dict "checksum/names-and-ca" $terms) "data" (get $made $volume)) }}
+{{- if not $kept }}
+{{- include "pushgateway.randomSecret" (dict "root" $ "name" $secret "hint" (get $hints $volume)) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

@@ -18,12 +18,25 @@
 {{- if and $security.login $monitor.enabled (not (or $monitor.basicAuth $monitor.authorization)) }}
 {{- $_ := set $own "scrape" (dict "namespace" $monitor.namespace "rules" (list (dict "verbs" (list "read")))) }}
 {{- end }}
+{{- /*
+Without `lookup`, passwords are derived from those of the users, who have the same rights. derivePassword is scrypt.
+Tokens are not, because their rights differ; nor is anything derived from hashes, which may be public.
+*/}}
+{{- $seed := "" }}
+{{- if and $own (eq $security.login "password") $web.basicAuthUsers (include "pushgateway.offline" .) }}
+{{- $seed = derivePassword 1 "maximum" (toJson $web.basicAuthUsers) (include "pushgateway.namespace" .) (include "pushgateway.fullname" .) }}
+{{- end }}
+{{- $hints := dict "tools" "tools.existingSecret" "scrape" (eq $security.login "token" | ternary "serviceMonitor.authorization" "serviceMonitor.basicAuth") }}
 {{- range $who, $about := $own }}
 {{- $name := printf "%s-%s" (include "pushgateway.fullname" $) $who }}
 {{- $user := printf "chart-%s" $who }}
 {{- $kept := lookup "v1" "Secret" ($about.namespace | default (include "pushgateway.namespace" $)) $name }}
-{{- $secret := dig "data" $security.login "" $kept | b64dec | default (randAlphaNum 40) }}
+{{- $new := $seed | empty | ternary (randAlphaNum 40) (print $seed $who | sha256sum | trunc 40) }}
+{{- $secret := dig "data" $security.login "" $kept | b64dec | default $new }}
 {{- include "pushgateway.secret" (dict "root" $ "name" $name "namespace" $about.namespace "data" (dict "username" $user $security.login $secret)) }}
+{{- if not (or $kept $seed) }}
+{{- include "pushgateway.randomSecret" (dict "root" $ "name" $name "hint" (get $hints $who)) }}
+{{- end }}
 {{- if eq $security.login "password" }}
 {{- $_ := set $users $user $secret }}
 {{- else }}

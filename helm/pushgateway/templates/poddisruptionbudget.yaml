@@ -1,4 +1,5 @@
 {{- include "pushgateway.aliases" . }}
+{{- if include "pushgateway.budgetEnabled" . }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -9,7 +10,7 @@ spec:
       {{- include "pushgateway.selectorLabels" . | nindent 6 }}
   # A pod that is not ready may go, unless its data would go with it.
   {{- $policy := .Values.persistentVolume.enabled | ternary "AlwaysAllow" "IfHealthyBudget" }}
-  {{- $budget := deepCopy (.Values.podDisruptionBudget | default dict) }}
+  {{- $budget := include "pushgateway.budget" . | fromYaml }}
   {{- if include "pushgateway.evictable" . | int | lt (include "pushgateway.minority" . | int) }}
   # podDisruptionBudget would let a majority go, and nothing be stored.
   {{- $budget = omit $budget "minAvailable" "maxUnavailable" }}
@@ -18,3 +19,4 @@ spec:
   {{- $_ := set $budget "maxUnavailable" 1 }}
   {{- end }}
   {{- merge $budget (dict "unhealthyPodEvictionPolicy" $policy) | toYaml | nindent 2 }}
+{{- end }}

@@ -1,4 +1,4 @@
-# Names for the replicas. It has no port for requests, or a ServiceMonitor could scrape the same data from each.
+# Names for the replicas. No port has the name of the client Service's, or a ServiceMonitor could scrape each replica.
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,3 +14,14 @@ spec:
       port: {{ .Values.peerPort }}
       targetPort: peers
       protocol: TCP
+    # Hooks and jobs call these ports of each replica. A service mesh routes only the ports that are declared.
+    - name: tcp-replica
+      port: 9091
+      targetPort: {{ include "pushgateway.portName" . }}
+      protocol: TCP
+    {{- with (include "pushgateway.security" . | fromJson).internal }}
+    - name: tcp-internal
+      port: {{ . }}
+      targetPort: internal
+      protocol: TCP
+    {{- end }}

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-  {{- $annotations := merge $hook (.Values.podAnnotations | default dict) }}
+  {{- $annotations := merge $hook (include "pushgateway.toolMetadata" (list . "podAnnotations") | fromYaml) }}
   {{- include "pushgateway.metadata" (dict "root" . "suffix" "-test" "labels" (include "pushgateway.toolLabels" . | fromYaml) "annotations" $annotations) | nindent 2 }}
 spec:
   {{- $endpoints := include "pushgateway.endpoints" . }}

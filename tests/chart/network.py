@@ -1,0 +1,126 @@
+"""The chart's NetworkPolicies beside those of the namespace."""
+
+from __future__ import annotations
+
+from cluster import cluster_with
+from platforms import CASES, under_argo_cd
+from registry import check
+from rendering import Chart, Manifest, Release, Values, expect, helm, merged, read
+
+COMMUNITY: Values = read(CASES / "own-network-policy.yaml")
+CLOSED: Values = {"networkPolicy": {"allowAll": False}}
+
+
+def policy(selector: Manifest, *types: str) -> Manifest:
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": {"name": "theirs", "namespace": "default"},
+        "spec": {"podSelector": selector, "policyTypes": list(types)},
+    }
+
+
+def term(key: str, operator: str, *values: str) -> Manifest:
+    return {"matchExpressions": [{"key": key, "operator": operator, "values": list(values)}]}
+
+
+def beside(chart: Chart, values: Values, policies: list[Manifest]) -> Release:
+    with cluster_with(policies) as cluster:
+        return chart.render(values, cluster=cluster)
+
+
+def public_ports(release: Release) -> list[int]:
+    """The ports that every address may reach."""
+    rules = release.one("NetworkPolicy", "pushgateway")["spec"]["ingress"]
+    return [port["port"] for rule in rules if "from" not in rule for port in rule["ports"]]
+
+
+def outcome(chart: Chart, values: Values, policies: list[Manifest]) -> list[int] | str:
+    """The public ports, or the first value that the rejection asks for."""
+    try:
+        return public_ports(beside(chart, values, policies))
+    except helm.HelmError as error:
+        return str(error).partition("Set ")[2].partition(" ")[0] or str(error)
+
+
+@check(
+    "an installation never overrides the namespace's policies unless a value says so, and an upgrade stays reachable",
+    ("templates/_network.tpl", "(not $found.open)", "true"),
+)
+def ingress(chart: Chart) -> None:
+    deny, rejected = policy({}, "Ingress"), "networkPolicy.allowAll"
+    cases: list[tuple[Values, list[Manifest], list[int] | str]] = [
+        (COMMUNITY, [deny], rejected),
+        ({}, [deny, chart.render().one("NetworkPolicy")], [9091]),
+        ({}, [deny, chart.render(CLOSED).one("NetworkPolicy")], rejected),
+        (COMMUNITY, [], [9091]),
+        (CLOSED, [deny], []),
+        ({"networkPolicy": {"allowAll": True}}, [deny], [9091]),
+        ({}, [policy({"matchLabels": {"app.kubernetes.io/instance": "old-pushgateway"}}, "Ingress")], rejected),
+        ({"podLabels": {"tier": "a"}}, [policy(term("tier", "In", "a"), "Ingress")], rejected),
+        ({}, [policy(term("tier", "DoesNotExist"), "Ingress")], rejected),
+        ({"podLabels": {"tier": "a"}}, [policy(term("tier", "NotIn", "a"), "Ingress")], [9091]),
+        ({}, [policy({"matchLabels": {"app": "grafana"}}, "Ingress"), policy({}, "Egress")], [9091]),
+        ({}, chart.render(name="second").of("NetworkPolicy"), [9091]),
+    ]
+    for values, policies, wanted in cases:
+        found = outcome(chart, values, policies)
+        expect(found == wanted, f"{values} beside {[one['spec'] for one in policies]}: {found}")
+    expect("overrides theirs" in beside(chart, *cases[1][:2]).notes, "no warning that the gateway is open")
+
+
+@check(
+    "Argo CD rejects community values that leave access open, and renders other values as before",
+    ("templates/_network.tpl", "and $implicit $argoCD $community", "and $implicit $argoCD"),
+)
+def without_lookup(chart: Chart) -> None:
+    argo = under_argo_cd(chart)
+    for values in (COMMUNITY, {"runAsStatefulSet": False}, {"fullnameOverride": "a-prometheus-pushgateway"}):
+        argo.refuses(values, "Set networkPolicy.allowAll")
+    expect(public_ports(argo.render(merged(COMMUNITY, CLOSED))) == [], "allowAll=false admits every address")
+    expect(argo.renders({}) and public_ports(argo.render()) == [9091], "an existing release is not reachable")
+    expect("# WARNING: this rule admits" in chart.render(COMMUNITY).text, "`helm template` does not warn")
+    expect(not chart.render({"networkPolicy": None}).of("NetworkPolicy"), "networkPolicy=null renders a policy")
+
+
+@check("a migration does not open a way around a login proxy that the community's policy enforced")
+def login_proxy(chart: Chart) -> None:
+    values: Values = {
+        "fullnameOverride": "prometheus-pushgateway",
+        "service": {"targetPort": 4180},
+        "extraContainers": [{"name": "login", "image": "login", "ports": [{"containerPort": 4180}]}],
+        "networkPolicy": {"allowAll": True},
+    }
+    expect(outcome(chart, values, []) == "networkPolicy.ports", "port 9091 is opened")
+    expect(outcome(chart, merged(values, {"networkPolicy": {"ports": [4180]}}), []) == [4180], "ports has no effect")
+    expect(outcome(chart, values, chart.render(values).of("NetworkPolicy")) == [9091, 4180], "an upgrade closes a port")
+
+
+@check(
+    "pods whose egress is denied reach the replicas and DNS, and no other pod loses its egress",
+    ("templates/_network.tpl", '(has "Egress" $types)', "true"),
+)
+def egress(chart: Chart) -> None:
+    forced: Values = {"networkPolicy": {"egress": True, "extraEgress": [{"ports": [{"port": 4318}]}]}}
+    cases: list[tuple[Values, list[Manifest], list[str]]] = [
+        (CLOSED, [policy({}, "Ingress")], []),
+        (CLOSED, [policy({}, "Ingress", "Egress")], ["gateway", "tool"]),
+        ({}, [policy({"matchLabels": {"app.kubernetes.io/component": "tool"}}, "Egress")], ["tool"]),
+        ({}, chart.render(forced).of("NetworkPolicy"), []),
+        ({"networkPolicy": {"egress": False}}, [policy({}, "Egress")], []),
+        (forced, [], ["gateway", "tool"]),
+    ]
+    for values, policies, wanted in cases:
+        release = beside(chart, values, policies)
+        specs = [one["spec"] for one in release.of("NetworkPolicy") if "Egress" in one["spec"]["policyTypes"]]
+        found = [spec["podSelector"]["matchLabels"]["app.kubernetes.io/component"] for spec in specs]
+        expect(found == wanted, f"{values} beside {[one['spec'] for one in policies]}: egress of {found}")
+    for owner, pod in release.pods():
+        labels = pod["metadata"]["labels"].items()
+        chosen = [spec for spec in specs if spec["podSelector"]["matchLabels"].items() <= labels]
+        expect(len(chosen) == 1, f"{len(chosen)} egress policies select {owner}")
+        replicas, dns, *extra = chosen[0]["egress"]
+        selector = release.one("StatefulSet")["spec"]["selector"]
+        expect(replicas == {"to": [{"podSelector": selector}]}, f"{owner} reaches {replicas}")
+        expect({"port": 53, "protocol": "UDP"} in dns["ports"], f"{owner} cannot resolve names")
+        expect(extra == forced["networkPolicy"]["extraEgress"], f"{owner} also reaches {extra}")
