@@ -147,8 +147,9 @@ dashboards: test-deps ## write the dashboards for Grafana anew, from scripts/das
 	$(PYTHON) scripts/dashboards helm/pushgateway/files/dashboards
 
 .PHONY: kube-test
-kube-test: ## install the chart on a throw-away Kubernetes and break it (as root)
-	tests/kube/run
+kube-test: test-deps ## install the chart on a temporary Kubernetes and run all fault scenarios, or STORIES (as root)
+	$(if $(QUORUMGATE_BIN),,$(CARGO) build $(UNDER_LOAD))
+	QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),$(QUICK_BIN)) $(PYTHON) tests/kube/run $(STORIES)
 
 .PHONY: manifests
 manifests: test-deps ## write the plain manifests and the jsonnet's objects in deploy/ anew, from the chart

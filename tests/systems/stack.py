@@ -3,39 +3,16 @@
 import base64
 from typing import Any
 
+from operator_crds import GROUP, KINDS, definitions
 from place import Gateway
 from replicas import eventually
 from shell import apply, sh
 
-GROUP = "monitoring.coreos.com"
-KINDS = {
-    "Prometheus": ("prometheuses", "v1"),
-    "PrometheusRule": ("prometheusrules", "v1"),
-    "PodMonitor": ("podmonitors", "v1"),
-    "ServiceMonitor": ("servicemonitors", "v1"),
-    "ScrapeConfig": ("scrapeconfigs", "v1alpha1"),
-}
 SELECTORS = ("ruleSelector", "podMonitorSelector", "scrapeConfigSelector")
 
 
-def definition(kind: str, plural: str, version: str) -> Any:
-    """A CRD that accepts any field; files.py validates the objects against the operator's schemas."""
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.{GROUP}"},
-        "spec": {
-            "group": GROUP,
-            "scope": "Namespaced",
-            "names": {"kind": kind, "plural": plural, "categories": ["prometheus-operator"]},
-            "versions": [{"name": version, "served": True, "storage": True, "schema": schema}],
-        },
-    }
-
-
 def define_kinds() -> None:
-    apply(*(definition(kind, *names) for kind, names in KINDS.items()))
+    apply(*definitions())
     eventually(lambda: sh(f"kubectl get {','.join(KINDS)}"))
 
 

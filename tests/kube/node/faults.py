@@ -17,6 +17,7 @@ def serve(nodes: Nodes, names: NameServer) -> None:
         "return-node": nodes.restart,
         "kill": lambda namespace, name: nodes.pod(namespace, name).kill(),
         "names": names.slow,
+        "resolve": names.override,
     }
 
     class Faults(http.server.BaseHTTPRequestHandler):

@@ -11,8 +11,9 @@ class Images:
         self._programs = dict(program.split("=", 1) for program in programs)
 
     def find(self, image: str) -> tuple[str, str]:
-        """The binary's local path and its path inside the image. Ignores registry and tag."""
-        name = image.split("/")[-1].split("@")[0].split(":")[0]
+        """The binary's local path and its path inside the image. Ignores the registry."""
+        tagged = image.split("/")[-1].split("@")[0]
+        name = tagged if tagged in self._programs else tagged.split(":")[0]
         if name not in self._programs:
             raise LookupError(f"no binary is configured for the image {name}: see --image")
         program, _, image_path = self._programs[name].partition(":")

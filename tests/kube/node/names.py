@@ -59,6 +59,7 @@ class NameServer:
 
     def __init__(self) -> None:
         self.names: dict[str, Records] = {}
+        self._overrides: dict[str, Records] = {}
         self._delay = (0.0, 0.0)
         self._cache_seconds = 0.0
         self._cache: dict[str, tuple[float, Records | None]] = {}
@@ -72,6 +73,10 @@ class NameServer:
         self._delay = (float(least), float(most or least))
         self._cache_seconds = float(cache)
         self._cache = {}
+
+    def override(self, name: str, ip: str = "") -> None:
+        """Resolves a name to this address or, without one, to its real address again."""
+        self._overrides[name] = {A: [ip]} if ip else {}
 
     def _serve(self) -> None:
         while True:
@@ -99,4 +104,4 @@ class NameServer:
         if time.monotonic() >= until:
             known = self.names.get(name)
             self._cache[name] = (time.monotonic() + self._cache_seconds, known)
-        return known
+        return self._overrides.get(name) or known

@@ -4,53 +4,53 @@ import os
 import sys
 import time
 
-from stories.catalog import STORIES
-from stories.gate import BACKUPS, Failed, Gate, until
-from stories.load import GROUPS_PER_CLIENT, Load
+from operator_crds import definitions
+
+from stories.catalog import SHARED, STANDALONE
+from stories.gate import BACKUPS, Failed, Gate, create, run
+from stories.load import Loads
 
 SETTINGS = ("replicaCount=3", "image.repository=quorumgate", "backup.enabled=true", f"backup.existingClaim={BACKUPS}")
 
 
-def run_story(gate: Gate, name: str) -> bool:
-    """Runs a story on a release of three replicas, and returns whether it passed."""
+def run_shared(gate: Gate, name: str, loads: Loads) -> str:
+    if not gate.pods():
+        gate.make_claim(BACKUPS)
+        gate.install(*SETTINGS)
+    elif gate.set()["spec"]["replicas"] != 3:
+        gate.upgrade("replicaCount=3")
+    gate.settled(3)
+    with loads.on(*gate.address()) as load:
+        return SHARED[name](gate, load)
+
+
+def run_story(shared: Gate, name: str) -> bool:
+    """Runs a story, and returns whether it passed."""
     start = time.monotonic()
-    load = Load(*gate.address())
-    why = ""
+    gate = shared if name in SHARED else shared.sibling(name)
+    loads = Loads()
+    outcome, errors = "aborted", []
     try:
-        with load:
-            until(lambda: "" if min(load.progress()) > GROUPS_PER_CLIENT else "not every client can push")
-            outcome = STORIES[name](gate, load)
+        outcome = run_shared(gate, name, loads) if gate is shared else STANDALONE[name](gate, loads)
     except Failed as error:
-        outcome, why = "", str(error)
-    good = not (why or load.faults)
-    verdict = f"{'passed' if good else 'FAILED'} {time.monotonic() - start:3.0f} s"
-    print(f"{name:16} {verdict}  {outcome or 'aborted'}; {load.summary()}", flush=True)
-    for line in ([why] if why else []) + load.faults[:10]:
+        errors.append(str(error))
+    errors += [fault for load in loads for fault in load.faults[:10]]
+    verdict = f"{'FAILED' if errors else 'passed'} {time.monotonic() - start:3.0f} s"
+    print(f"{name:17} {verdict}  {'; '.join([outcome, *(load.summary() for load in loads)])}", flush=True)
+    for line in errors:
         print(f"    {line}", flush=True)
-    return good
+    if errors or gate is not shared:
+        gate.remove()  # Leftovers must not fail the next story.
+    return not errors
 
 
 def main() -> int:
-    gate = Gate(os.environ["CHART"], os.environ["QUORUMGATE"])
-    passed = failed = 0
-    installed = False
-    for name in sys.argv[1:] or STORIES:
-        if not installed:
-            gate.make_claim(BACKUPS)
-            gate.install(*SETTINGS)
-            gate.settled(3)
-            installed = True
-        if gate.set()["spec"]["replicas"] != 3:
-            gate.upgrade("replicaCount=3")
-            gate.settled(3)
-        if run_story(gate, name):
-            passed += 1
-            continue
-        failed += 1
-        gate.remove()  # Leftovers must not fail the next story.
-        installed = False
-    print(f"{passed} passed, {failed} failed")
-    return int(failed > 0)
+    create({"apiVersion": "v1", "kind": "List", "metadata": {"name": "CRDs"}, "items": definitions()})
+    run("kubectl", "wait", "--for=condition=Established", "customresourcedefinitions", "--all", "--timeout=120s")
+    shared = Gate(os.environ["CHART"], os.environ["QUORUMGATE_BIN"])
+    results = [run_story(shared, name) for name in sys.argv[1:]]
+    print(f"{results.count(True)} passed, {results.count(False)} failed")
+    return int(not all(results))
 
 
 sys.exit(main())

@@ -2,11 +2,22 @@
 
 from collections.abc import Callable
 
-from stories import losses, names, restarts, security, sizes, tools
+from stories import (
+    losses,
+    migration,
+    names,
+    restarts,
+    security,
+    sizes,
+    tools,
+    twins,
+    upgrades,
+)
 from stories.gate import Gate
-from stories.load import Load
+from stories.load import Load, Loads
 
-STORIES: dict[str, Callable[[Gate, Load], str]] = {
+# These share a release of three replicas, which is under load.
+SHARED: dict[str, Callable[[Gate, Load], str]] = {
     "helm-test": tools.helm_test,
     # Must run before rollout-restart, which adds an annotation to the StatefulSet.
     "larger-volumes": sizes.larger_volumes,
@@ -24,3 +35,13 @@ STORIES: dict[str, Callable[[Gate, Load], str]] = {
     "secured": security.secured,
     "slow-names": names.slow_names,
 }
+# These get an empty namespace.
+STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
+    "upgrade-and-back": upgrades.upgrade_and_back,
+    "upgrade-one-down": upgrades.upgrade_one_down,
+    "restart-one-down": upgrades.restart_one_down,
+    "emptydirs-lost": losses.emptydirs_lost,
+    "migration": migration.migration,
+    "two-namespaces": twins.two_namespaces,
+}
+ALL = {**SHARED, **STANDALONE}

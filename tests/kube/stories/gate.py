@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -66,39 +67,53 @@ def claim_of(spec: Json) -> str:
     return str(only(claims, "claims")["claimName"])
 
 
-class Gate:
-    """The only release of the chart in its cluster."""
+def _options(settings: Iterable[str], wait: bool) -> list[str]:
+    return [f"--set={setting}" for setting in settings] + (["--wait"] if wait else [])
 
-    def __init__(self, chart: str, program: str):
+
+class Gate:
+    """The release under test in one namespace."""
+
+    def __init__(self, chart: str, program: str, namespace: str = "default"):
+        self.namespace = namespace
         self.chart = chart
         self.program = program
         # Frequent polls use the API directly, to avoid a kubectl process for each.
         token = Path(os.environ["DRILL_DIR"], "tokens.csv").read_text().split(",")[0]
         self._api = Api(HERE, 6443, token)
 
+    def sibling(self, namespace: str) -> "Gate":
+        """Creates a namespace, and returns the release of the same name in it, which is not installed yet."""
+        run("kubectl", "create", "namespace", namespace)
+        return Gate(self.chart, self.program, namespace)
+
+    def kubectl(self, *words: str) -> str:
+        return run("kubectl", f"--namespace={self.namespace}", *words)
+
+    def helm(self, *words: str) -> str:
+        return run("helm", f"--namespace={self.namespace}", f"--timeout={TIMEOUT_SECONDS}s", *words)
+
     def get(self, *what: str) -> Json:
-        found: Json = json.loads(run("kubectl", "get", "-o", "json", *what))
+        found: Json = json.loads(self.kubectl("get", "-o", "json", *what))
         return found
 
-    def install(self, *settings: str, release: str = RELEASE) -> None:
-        self._helm("install", release, settings)
+    def install(self, *settings: str, release: str = RELEASE, wait: bool = True) -> None:
+        self.helm("install", release, self.chart, *_options(settings, wait))
 
-    def upgrade(self, *settings: str) -> None:
-        self._helm("upgrade", RELEASE, settings, "--reuse-values")
-
-    def _helm(self, verb: str, release: str, settings: tuple[str, ...], *options: str) -> None:
-        chosen = [f"--set={setting}" for setting in settings]
-        run("helm", verb, release, self.chart, "--wait", f"--timeout={TIMEOUT_SECONDS}s", *options, *chosen)
+    def upgrade(self, *settings: str, wait: bool = True) -> None:
+        self.helm("upgrade", RELEASE, self.chart, "--reuse-values", *_options(settings, wait))
 
     def make_claim(self, name: str) -> None:
         """Creates a claim, which is provisioned once a pod needs it."""
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec})
+        metadata = {"name": name, "namespace": self.namespace}
+        create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec})
 
     def remove(self) -> None:
-        """Uninstalls the release, and deletes its pods and volumes."""
-        run("helm", "uninstall", RELEASE)
-        run("kubectl", "delete", "pods,persistentvolumeclaims", "--all", "--force", "--grace-period=0")
+        """Uninstalls the namespace's releases, and deletes their pods and volumes."""
+        if releases := run("helm", "list", "--short", f"--namespace={self.namespace}").split():
+            self.helm("uninstall", *releases)
+        self.kubectl("delete", "jobs,pods,persistentvolumeclaims", "--all", "--force", "--grace-period=0")
 
     def address(self) -> tuple[str, int]:
         """The ClusterIP and port of the client Service."""
@@ -110,15 +125,21 @@ class Gate:
 
     def set(self) -> Json:
         """The StatefulSet."""
-        return only(self._api.get("/apis/apps/v1/namespaces/default/statefulsets")["items"], "StatefulSets")
+        found = self._api.get(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets")
+        return only(found["items"], "StatefulSets")
 
     def pods(self) -> dict[str, Json]:
         """The replicas' pods by name."""
         return {
             pod["metadata"]["name"]: pod
-            for pod in self._api.get("/api/v1/namespaces/default/pods")["items"]
+            for pod in self._api.get(f"/api/v1/namespaces/{self.namespace}/pods")["items"]
             if any(owner["kind"] == "StatefulSet" for owner in pod["metadata"].get("ownerReferences", []))
         }
+
+    def uids(self, kind: str) -> dict[str, str]:
+        """The UIDs of the replicas' pods or claims, by name."""
+        found = self.get(kind, "--selector=app.kubernetes.io/component=gateway")["items"]
+        return {item["metadata"]["name"]: item["metadata"]["uid"] for item in found}
 
     def disk(self, claim: str) -> Path:
         """The local directory that backs a claim."""
@@ -188,4 +209,4 @@ class Gate:
 
 def fault(*words: str) -> None:
     """Injects a fault: see `../fault`."""
-    run(str(Path(__file__).parent.with_name("fault")), *words)
+    run(sys.executable, str(Path(__file__).parent.with_name("fault")), *words)

@@ -13,6 +13,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from stories.gate import until
+
 CLIENTS = 8
 GROUPS_PER_CLIENT = 8
 PAUSE_SECONDS = 0.02
@@ -59,6 +61,7 @@ class Load:
         self.address = (host, port)
         self.acknowledged: dict[str, int] = {}  # Per group (label `place`), the last acknowledged number.
         self.killed: dict[str, float] = {}  # Per pod IP, the time until which its requests may fail.
+        self.outage_until = 0.0  # The time until which any request may fail.
         self.counts: collections.Counter[str] = collections.Counter()
         self.slowest = (0.0, "")
         self.faults: list[str] = []
@@ -83,6 +86,24 @@ class Load:
         yield
         self.killed[pod] = time.monotonic()
 
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        """Tolerates failed requests, but no stale reads, from the `with` block until every client can push again."""
+        self.outage_until = math.inf
+        yield
+        self.await_pushes()
+        self.outage_until = time.monotonic()
+
+    def await_pushes(self) -> None:
+        """Waits until every client has pushed to each of its groups again."""
+        before = self.progress()
+
+        def behind() -> str:
+            least = min(new - old for new, old in zip(self.progress(), before))
+            return "" if least > GROUPS_PER_CLIENT else "not every client can push"
+
+        until(behind)
+
     def may_break_until(self, pod: str) -> float:
         if pod == UNKNOWN_POD:
             # Conntrack immediately drops entries of refused connections and deleted networks; both imply a dead pod.
@@ -95,10 +116,23 @@ class Load:
 
     def summary(self) -> str:
         broken = f", {self.counts['broken']} broken by a kill" if self.counts["broken"] else ""
+        broken += f", {self.counts['outage']} failed in the outage" if self.counts["outage"] else ""
         return (
             f"{self.counts['push']} pushes, {self.counts['read']} reads, {len(self.faults)} errors{broken}, "
             f"slowest {self.slowest[0]:.1f} s ({self.slowest[1]})"
         )
+
+
+class Loads(list[Load]):
+    """The loads of one story."""
+
+    @contextlib.contextmanager
+    def on(self, host: str, port: int) -> Iterator[Load]:
+        """Keeps a gateway under load during the `with` block."""
+        with Load(host, port) as load:
+            self.append(load)
+            load.await_pushes()
+            yield load
 
 
 class Client(threading.Thread):
@@ -130,7 +164,7 @@ class Client(threading.Thread):
         group = self.groups[turn]
         if self._request("push", "PUT", f"/metrics/job/load/place/{group}", f"pushed {number}\n") is None:
             # The push may still be applied, even after a later one, so stop using this group.
-            self.groups[turn] = f"{group}x"
+            self.groups[turn] = f"{group.partition('x')[0]}x{number}"
             return
         self.load.acknowledged[group] = number
         self.pushed += 1
@@ -155,16 +189,22 @@ class Client(threading.Thread):
             if start_time < self.load.may_break_until(pod):
                 self.load.counts["broken"] += 1
             else:
-                self._fault(f"{operation}: {error!r} after {time.monotonic() - start_time:.2f} s, from {pod}")
+                self._failed(operation, start_time, f"{error!r} from {pod}")
             return None
         if not self.keep_alive:
             connection.close()
         if response.status != 200:
-            self._fault(f"{operation}: {response.status} after {time.monotonic() - start_time:.2f} s: {text.strip()[:300]}")
+            self._failed(operation, start_time, f"{response.status} {text.strip()[:300]}")
             return None
         self.load.counts[operation] += 1
         self.load.slowest = max(self.load.slowest, (time.monotonic() - start_time, f"{operation} until {time.strftime('%T')}"))
         return text
+
+    def _failed(self, operation: str, start_time: float, why: str) -> None:
+        if start_time < self.load.outage_until:
+            self.load.counts["outage"] += 1
+        else:
+            self._fault(f"{operation}: after {time.monotonic() - start_time:.2f} s: {why}")
 
     def _fault(self, text: str) -> None:
         self.load.faults.append(f"{time.strftime('%T')} {text}")

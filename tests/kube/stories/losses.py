@@ -5,7 +5,7 @@ import subprocess
 from collections.abc import Iterator
 
 from stories.gate import Failed, Gate, claim_of, fault, run, until
-from stories.load import Load
+from stories.load import Load, Loads
 
 
 def volume_lost(gate: Gate, load: Load) -> str:
@@ -27,6 +27,33 @@ def replaced_claim(gate: Gate, pod: str) -> Iterator[None]:
         raise Failed(f"{claim} is still the old one")
 
 
+def emptydirs_lost(gate: Gate, loads: Loads) -> str:
+    """Two of three pods are deleted with their emptyDirs; one command in the third recovers the cluster."""
+    gate.install("persistentVolume.enabled=false")
+    gate.settled(3)
+    with loads.on(*gate.address()) as load:
+        survivor = gate.leader()  # Only the leader is sure to have every acknowledged push.
+        before = gate.uids("pods")[survivor]
+        recover = "exec", survivor, "--", "quorumgate", "ctl", "recover"
+
+        def impossible() -> str:
+            try:
+                gate.kubectl(*recover, "--dry-run")
+            except Failed as error:
+                return str(error)
+            return ""
+
+        with load.outage():
+            gate.kubectl("delete", "pods", *(gate.pods().keys() - {survivor}), "--grace-period=1")
+            until(impossible)
+            gate.kubectl(*recover, "--force-new-cluster")
+            elapsed = gate.settled(3)
+        load.await_pushes()
+    if gate.uids("pods")[survivor] != before:
+        raise Failed(f"{survivor} was replaced")
+    return f"healthy {elapsed} after the command"
+
+
 def node_lost(gate: Gate, load: Load) -> str:
     """The leader's node loses power; its pod is force-deleted, and starts on another node."""
     return _without_node(gate, load, has_disk=False)
@@ -42,8 +69,7 @@ def _without_node(gate: Gate, load: Load, *, has_disk: bool) -> str:
     pod = gate.pods()[name]
     node = pod["spec"]["nodeName"]
     with load.broken(pod["status"]["podIP"]), lost(node):
-        before = load.progress()
-        until(lambda: "" if min(new - old for new, old in zip(load.progress(), before)) > 0 else "not every client can push")
+        load.await_pushes()
         run("kubectl", "wait", "--for=condition=Ready=Unknown", f"node/{node}", "--timeout=120s")
         graceful = subprocess.run(
             ["kubectl", "delete", "pod", name, "--timeout=2s"], capture_output=True, text=True, check=False

@@ -1,0 +1,65 @@
+"""Releases that must stay separate although their replicas have equal names."""
+
+import contextlib
+import json
+from collections.abc import Iterator
+
+from stories.gate import RELEASE, Failed, Gate, fault, until
+from stories.load import Loads
+
+# By default the monitors of all releases are in one namespace.
+MONITORED = "serviceMonitor.enabled=true", "podMonitor.enabled=true"
+
+
+def two_namespaces(first: Gate, loads: Loads) -> str:
+    """A release of the same name starts in another namespace, reaches the first one's pods, shrinks, and is removed."""
+    first.sibling("monitoring")
+    first.install(*MONITORED)
+    first.settled(3)
+    before = first.uids("pods"), _cluster(first)
+    second = first.sibling(f"{first.namespace}-twin")
+    with loads.on(*first.address()):
+        try:
+            with _misdirected(second, first):
+                second.install(*MONITORED, "serviceMonitor.namespace=", "podMonitor.namespace=", wait=False)
+                until(lambda: _unnoticed(second, first))
+            second.settled(3)
+            if _cluster(second) == _cluster(first):
+                raise Failed("the releases form one cluster")
+            if 'job="load"' in second.ctl("metrics").stdout:
+                raise Failed("the second release has groups of the first")
+            with loads.on(*second.address()):
+                second.upgrade("replicaCount=1")
+                second.settled(1)
+        finally:
+            second.remove()
+        first.settled(3)
+        first.helm("test", RELEASE)
+    if (first.uids("pods"), _cluster(first)) != before or any(map(first.restarts, first.pods())):
+        raise Failed("the first release's replicas were restarted or changed their cluster")
+    return "both stayed separate"
+
+
+def _cluster(gate: Gate) -> str:
+    return str(json.loads(gate.ctl("status").stdout)["cluster_id"])
+
+
+@contextlib.contextmanager
+def _misdirected(gate: Gate, other: Gate) -> Iterator[None]:
+    """Resolves the names of `gate`'s pods to `other`'s pods, as stale records do once addresses are reused."""
+    domain = f"{other.set()['spec']['serviceName']}.{gate.namespace}.svc.cluster.local"
+    records = {f"{name}.{domain}": pod["status"]["podIP"] for name, pod in other.pods().items()}
+    for name, ip in records.items():
+        fault("resolve", name, ip)
+    try:
+        yield
+    finally:
+        for name in records:
+            fault("resolve", name)
+
+
+def _unnoticed(gate: Gate, other: Gate) -> str:
+    """Returns "" once every replica of `gate` has logged the cluster label of `other`."""
+    running = [name for name, pod in gate.pods().items() if pod["status"]["phase"] == "Running"]
+    noticed = [name for name in running if f"{other.namespace}/" in gate.kubectl("logs", name)]
+    return "" if len(noticed) == 3 else f"only {noticed} logged the other release's cluster label"

@@ -1,0 +1,113 @@
+"""Upgrades from an earlier release, and rollouts while a replica is down."""
+
+import contextlib
+import json
+import os
+import time
+from collections.abc import Iterator
+
+from stories.gate import RELEASE, Failed, Gate, claim_of, run, until
+from stories.load import Load, Loads
+
+NAME = f"{RELEASE}-pushgateway"
+OVERRIDE = "rolloutGuard.enabled=false"
+# Longer than a replica's normal shutdown, and well within the pod's grace period.
+DOWN_SECONDS = 20
+
+
+def upgrade_and_back(gate: Gate, loads: Loads) -> str:
+    """From the chart and binary of release 0.2.0 to the current ones, back, and forward with `--reuse-values`."""
+    gate.helm("install", RELEASE, os.environ["BASE_CHART"], "--wait", "--set=image.tag=base")
+    gate.settled(3)
+    identity = _identity(gate)
+    upgrade = "upgrade", RELEASE, gate.chart, "--set=image.tag=next"
+    steps = {
+        "upgrade": (upgrade, gate.program),
+        "rollback": (("rollback", RELEASE, "1"), os.environ["BASE"]),
+        # Helm then uses the old chart's defaults, which lack every new key.
+        "upgrade with old defaults": ((*upgrade, "--reuse-values"), gate.program),
+    }
+    timings = []
+    with loads.on(*gate.address()):
+        for step, (command, program) in steps.items():
+            start = time.monotonic()
+            gate.helm(*command, "--wait")
+            gate.settled(3)
+            timings.append(f"{step} {time.monotonic() - start:.0f} s")
+            for pod in gate.pods():
+                if (version := gate.kubectl("exec", pod, "--", "quorumgate", "--version")) != run(program, "--version"):
+                    raise Failed(f"after the {step}, {pod} runs {version}")
+            if (found := _identity(gate)) != identity:
+                raise Failed(f"the {step} changed {identity} to {found}")
+        gate.helm("test", RELEASE)
+    return ", ".join(timings)
+
+
+def _identity(gate: Gate) -> list[object]:
+    """What a release must keep through every upgrade."""
+    spec = gate.set()["spec"]
+    return [spec["selector"], spec["podManagementPolicy"], gate.uids("persistentvolumeclaims"), gate.address()]
+
+
+def upgrade_one_down(gate: Gate, loads: Loads) -> str:
+    """While a pod is down, an upgrade is rejected; with the override, it keeps the quorum."""
+    gate.install()
+    gate.settled(3)
+    with loads.on(*gate.address()) as load:
+        with _first_pod_down(gate):
+            before = gate.uids("pods"), gate.set()["metadata"]["generation"]
+            try:
+                gate.upgrade("podLabels.revision=b", wait=False)
+            except Failed as error:
+                message = str(error) + gate.kubectl("logs", "--selector=job-name", "--tail=20")
+            else:
+                raise Failed("the upgrade was not rejected")
+            if OVERRIDE not in message:
+                raise Failed(f"the error does not name {OVERRIDE}: {message}")
+            if (gate.uids("pods"), gate.set()["metadata"]["generation"]) != before:
+                raise Failed("the rejected upgrade changed the StatefulSet or its pods")
+            gate.upgrade("podLabels.revision=b", OVERRIDE, wait=False)
+            _outlast_shutdown(gate, load)
+        return f"healthy {gate.settled(3)} after the node's return"
+
+
+def restart_one_down(gate: Gate, loads: Loads) -> str:
+    """While a pod is down, `kubectl rollout restart`, which runs no hook, keeps the quorum."""
+    gate.install()
+    gate.settled(3)
+    with loads.on(*gate.address()) as load:
+        with _first_pod_down(gate):
+            gate.kubectl("rollout", "restart", f"statefulset/{NAME}")
+            _outlast_shutdown(gate, load)
+        return f"healthy {gate.settled(3)} after the node's return"
+
+
+@contextlib.contextmanager
+def _first_pod_down(gate: Gate) -> Iterator[None]:
+    """Keeps replica 0 pending during the `with` block: its volume is local to a drained node."""
+    spec = gate.pods()[f"{NAME}-0"]["spec"]
+    node = spec["nodeName"]
+    volume = gate.get("persistentvolumeclaim", claim_of(spec))["spec"]["volumeName"]
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
+    patch = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    run("kubectl", "patch", "persistentvolume", volume, "--patch", json.dumps(patch))
+    run("kubectl", "cordon", node)
+    try:
+        gate.kubectl("delete", "pod", f"{NAME}-0")
+        until(lambda: "" if f"{NAME}-0" in gate.pods() else f"{NAME}-0 was not recreated")
+        yield
+    finally:
+        run("kubectl", "uncordon", node)
+
+
+def _outlast_shutdown(gate: Gate, load: Load) -> None:
+    """Waits until the controller deletes a second pod, and for longer than that pod normally takes to stop."""
+
+    def untouched() -> str:
+        deleted = any("deletionTimestamp" in pod["metadata"] for pod in gate.pods().values())
+        return "" if deleted else "the controller deleted no second pod, which it does from Kubernetes 1.31"
+
+    until(untouched)
+    time.sleep(DOWN_SECONDS)
+    if load.faults:
+        raise Failed("the quorum was lost while a pod was down")
