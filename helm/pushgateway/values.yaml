@@ -13,6 +13,8 @@ image:
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
+  # Set it for your own build with a shell, or with a name or tag like the Pushgateway's: the chart then skips those checks.
+  custom: false
 imagePullSecrets: []
 
 # The Service is called as the release, if that has the chart's name in it, and else RELEASE-pushgateway.
@@ -135,7 +137,7 @@ serviceAnnotations:
   # The community's prometheus chart scrapes a Service that has this, once and with its labels kept.
   prometheus.io/probe: pushgateway
 serviceLabels: {}
-# What port 9091 of the replicas is called.
+# The name of the replicas' port for clients.
 containerPortName: metrics
 
 ingress:
@@ -245,6 +247,8 @@ tools:
   # Has the `password` of that user, or without one a `token`.
   existingSecret: ""
   user: ""
+  # Your own file requires no credentials.
+  anonymous: false
   # For the pods of hooks, tests and jobs only. They override podLabels and podAnnotations.
   podLabels: {}
   podAnnotations: {}
@@ -325,7 +329,8 @@ dashboards:
 # These three are also for the pods of hooks, tests and backups.
 podAnnotations: {}
 podLabels: {}
-# A replica with little data takes 20 MB. Ask for 100m of CPU and 128Mi at least; with a limit of CPU, pushes wait.
+# A replica takes 22 MiB empty, 30 MiB with 10,000 series and 90 MiB with 300,000; see docs/sizing.md.
+# Request at least 100m of CPU and 128Mi. A CPU limit delays pushes.
 resources: {}
 # Of the StatefulSet.
 deploymentAnnotations: {}
@@ -342,6 +347,7 @@ topologySpreadConstraints: []
 # maxUnavailable; `enabled: false` creates no budget.
 podDisruptionBudget: {}
 hostAliases: []
+# The image has no shell. A preStop command that only sleeps becomes a `sleep` action on Kubernetes 1.30 and later.
 lifecycle: {}
 extraInitContainers: []
 extraContainers: []
@@ -362,7 +368,7 @@ startup:
     failureThreshold: 300
 liveness:
   enabled: true
-  # With a --web.route-prefix, put it in front of both paths; what else the chart asks follows the first.
+  # Paths that begin with /-/, and port 9091, follow the route prefix and --web.listen-address in extraArgs.
   probe:
     httpGet:
       path: /-/healthy
@@ -410,5 +416,5 @@ containerSecurityContext:
   capabilities:
     drop: [ALL]
 
-# More objects, as maps or as text; both are templates.
+# More objects, as maps or as text. Both are templates, and may call the community chart's helpers.
 extraManifests: []

@@ -30,7 +30,7 @@ def scalars(value: Any) -> Iterator[str]:
     ("templates/service.yaml", "targetPort: {{ $service.targetPort }}", "targetPort: 9091"),
     ("templates/_warnings.tpl", '"strategy"', '"strategies"'),
     ("templates/_security.tpl", "or $theirs $web.basicAuthUsers", "or $theirs"),
-    ("templates/statefulset.yaml", "with .Values.lifecycle", "with dict"),
+    ("templates/statefulset.yaml", 'with include "pushgateway.lifecycle" .', "with dict"),
 )
 def effects(chart: Chart) -> None:
     for entry in KEYS:

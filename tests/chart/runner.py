@@ -8,6 +8,8 @@ from functools import partial
 import access
 import cluster_label
 import community
+import extra_args
+import helm3
 import manual
 import migration
 import monitoring
@@ -28,6 +30,8 @@ MODULES = (
     validity,
     community,
     migration,
+    extra_args,
+    helm3,
     manual,
     scaling,
     rollout,

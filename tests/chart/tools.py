@@ -20,9 +20,9 @@ def endpoints(pod: Manifest) -> list[str]:
 
 @check(
     "tools connect to the replicas directly, since the Service may lead to a login proxy; the test uses both",
-    ("templates/_addresses.tpl", ".%s:9091%s", ".%s:9092%s"),
+    ("templates/_addresses.tpl", ".%s:%s%s", ".%s:1%s%s"),
     ("templates/_addresses.tpl", 'trimSuffix "/-/healthy"', 'trimSuffix "/healthy"'),
-    ("templates/tests/push.yaml", "if has (toString .Values.service.targetPort) (list", "if list (list"),
+    ("templates/tests/push.yaml", 'if include "pushgateway.servesDirectly" .', "if true"),
     ("templates/backup.yaml", 'include "pushgateway.endpoints" .', '"http://gate-pushgateway:80"'),
 )
 def asked(chart: Chart) -> None:

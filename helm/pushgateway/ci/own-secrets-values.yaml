@@ -8,6 +8,7 @@ tools:
   user: operator
   podLabels: {sidecar.istio.io/inject: "false"}
   podAnnotations: {linkerd.io/inject: disabled}
+  anonymous: false
 audit: {enabled: true, file: /audit/audit.log}
 extraVolumes: [{name: audit, emptyDir: {}}]
 extraVolumeMounts: [{name: audit, mountPath: /audit}]

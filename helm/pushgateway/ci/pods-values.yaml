@@ -6,6 +6,7 @@ image:
   repository: metrics/quorumgate
   tag: "0.2.0"
   pullPolicy: Always
+  custom: true
 global:
   imageRegistry: mirror.example.com
   imagePullSecrets: [mirror]

@@ -1,7 +1,27 @@
-{{- /* A route prefix is set by extraArgs, and must be in the probe's path as well, where it is easier to read. */}}
+{{- /*
+The prefix of all routes, derived from extraArgs as the server does it.
+If the flags are absent or hidden in an @FILE or a $(VARIABLE), it is what precedes /-/healthy in the liveness probe.
+*/}}
 {{- define "pushgateway.routePrefix" -}}
+{{- $url := include "pushgateway.flag" (dict "root" . "name" "web.external-url") }}
+{{- $prefix := include "pushgateway.flag" (dict "root" . "name" "web.route-prefix") }}
+{{- $prefix = $prefix | default (regexReplaceAll `^([^/]*//)?[^/?#]*|[?#].*` $url "") }}
 {{- $path := (.Values.liveness.probe.httpGet).path | default "" }}
-{{- if hasSuffix "/-/healthy" $path }}{{ trimSuffix "/-/healthy" $path }}{{ end }}
+{{- if and $prefix (not (contains "$(" $prefix)) }}
+{{- printf "/%s" (trimAll "/" $prefix) | trimSuffix "/" }}
+{{- else if hasSuffix "/-/healthy" $path }}
+{{- trimSuffix "/-/healthy" $path }}
+{{- end }}
+{{- end }}
+
+{{- /* The path of scrapes through the Service. The default follows the flags, unless a sidecar has its own paths. */}}
+{{- define "pushgateway.metricsPath" -}}
+{{- $path := .Values.serviceMonitor.telemetryPath | default "/metrics" }}
+{{- if and (eq $path "/metrics") (include "pushgateway.servesDirectly" .) }}
+{{- $flag := include "pushgateway.flag" (dict "root" . "name" "web.telemetry-path") }}
+{{- $path = printf "%s/%s" (include "pushgateway.routePrefix" .) (contains "$(" $flag | ternary "" $flag | default $path | trimPrefix "/") }}
+{{- end }}
+{{- $path }}
 {{- end }}
 
 {{- /* The pods' names, separated by commas; each with `before` and `after`. */}}
@@ -15,6 +35,6 @@
 
 {{- /* Each replica by the name of its pod: the Service may lead to a login, which tools do not pass. */}}
 {{- define "pushgateway.endpoints" -}}
-{{- $after := printf ".%s:9091%s" (include "pushgateway.headless" .) (include "pushgateway.routePrefix" .) }}
+{{- $after := printf ".%s:%s%s" (include "pushgateway.headless" .) (include "pushgateway.port" .) (include "pushgateway.routePrefix" .) }}
 {{- include "pushgateway.replicas" (dict "root" . "before" (printf "%s://" (include "pushgateway.scheme" .)) "after" $after) }}
 {{- end }}

@@ -17,7 +17,8 @@
 {{- fail "\n\nwebTLS.clientAuth: hooks and tests need a certificate of your CA, too. Name its Secret in webTLS.clientSecret.\n" }}
 {{- end }}
 {{- with $security.internal }}
-{{- $taken := list 9091 (int $.Values.peerPort) }}
+{{- $taken := list (int $.Values.peerPort) }}
+{{- range (include "pushgateway.listener" $ | fromJson).ports }}{{ $taken = append $taken (int .) }}{{ end }}
 {{- range $.Values.extraContainers }}{{ range .ports }}{{ $taken = append $taken (int .containerPort) }}{{ end }}{{ end }}
 {{- if has (int .) $taken }}
 {{- fail (printf "\n\ninternalListener.port: something else in the pod listens on %v. Set it to a free one.\n" .) }}
@@ -26,7 +27,10 @@
 {{- $running := (lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .)).spec | default dict }}
 {{- $resizes := and .Values.resizeHook.enabled $running.replicas (ne (int $running.replicas) (int .Values.replicaCount)) }}
 {{- if and $security.lockedOut (or .Values.backup.enabled (.Values.cleanup).enabled $resizes) }}
-{{- fail "\n\ntools.existingSecret: backups, cleanup and another replicaCount need a way in, and the chart cannot add one to your own Secret. Name a Secret with a password or a token.\n" }}
+{{- if (include "pushgateway.listener" . | fromJson).loopback }}
+{{- fail "\n\nextraArgs: backups, cleanup and another replicaCount need to reach the replicas, which listen on a loopback address only. Add a second --web.listen-address, on a port that networkPolicy keeps closed to other pods.\n" }}
+{{- end }}
+{{- fail "\n\ntools.existingSecret: backups, cleanup and another replicaCount need a way in, and the chart cannot add one to your own file. Name a Secret with a password or a token, or set tools.anonymous if the file requires neither.\n" }}
 {{- end }}
 {{- /* Who sets these flags by hand takes the steps by hand. */}}
 {{- if and (gt (int $running.replicas) 1) (not (regexMatch `--cluster\.(tls|secret)` (toJson .Values.extraArgs))) }}

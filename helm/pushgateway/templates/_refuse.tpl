@@ -13,10 +13,8 @@
 {{- if gt $count 7 }}
 {{- fail (printf "\n\nreplicaCount: %d replicas would wait for each other at every push. Set it to 1, 3, 5 or 7.\n" $count) }}
 {{- end }}
-{{- $image := printf "%s/%s" (default "" .Values.image.registry) .Values.image.repository }}
-{{- if regexMatch "/prom(etheus)?/pushgateway$" $image }}
-{{- fail (printf "\n\nimage: this chart runs quorumgate, and %s is the original Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values.\n" (trimPrefix "/" $image)) }}
-{{- end }}
+{{- include "pushgateway.refuseImage" . }}
+{{- include "pushgateway.refuseFlags" . }}
 {{- include "pushgateway.refuseSecurity" . }}
 {{- if and .Values.persistentVolume.enabled .Values.persistentVolume.existingClaim (gt $count 1) }}
 {{- fail (printf "\n\npersistentVolume.existingClaim: each of the %d replicas needs a volume of its own. Delete the line, and each gets one, or set replicaCount to 1.\n" $count) }}
@@ -40,7 +38,7 @@
 {{- range .ports }}{{ $names = append $names .name }}{{ end }}
 {{- end }}
 {{- if and (kindIs "string" $target) (not (has $target $names)) }}
-{{- fail (printf "\n\nservice.targetPort: no container has a port that is called %q. Set it to 9091, or to that of one of extraContainers.\n" $target) }}
+{{- fail (printf "\n\nservice.targetPort: no container has a port that is called %q. Set it to %s, or to that of one of extraContainers.\n" $target (include "pushgateway.port" .)) }}
 {{- end }}
 {{- range .Values.extraContainers }}
 {{- range .ports }}

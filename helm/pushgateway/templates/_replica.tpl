@@ -49,8 +49,7 @@ After `--reuse-values` from an older chart there is no `clusterLabel`, which mea
 {{- end }}
 
 {{- define "pushgateway.storagePath" -}}
-{{- $given := regexFind "(?m)^--storage\\.path[=\n].*$" (join "\n" .Values.extraArgs) }}
-{{- regexReplaceAll "^--storage\\.path[=\n]" $given "" | default .Values.persistentVolume.mountPath }}
+{{- include "pushgateway.flag" (dict "root" . "name" "storage.path") | default .Values.persistentVolume.mountPath }}
 {{- end }}
 
 {{- define "pushgateway.storageMount" -}}
@@ -61,12 +60,23 @@ subPath: {{ . }}
 {{- end }}
 {{- end }}
 
-{{- /* A `probe` whose default question gives way to another kind of question, or goes to the internal listener. */}}
+{{- /*
+A `probe`. Its httpGet follows the replica's port and route prefix, or goes to the internal listener if there is one.
+Any other kind of probe replaces the default httpGet.
+*/}}
 {{- define "pushgateway.probe" -}}
 {{- $internal := (include "pushgateway.security" .root | fromJson).internal }}
+{{- $port := include "pushgateway.port" .root }}
 {{- with deepCopy .probe }}
-{{- if and $internal (has (toString (.httpGet).port) (list "9091" (include "pushgateway.portName" $.root))) }}
+{{- if has (toString (.httpGet).port) (list "9091" $port (include "pushgateway.portName" $.root) "internal") }}
+{{- if hasPrefix "/-/" (.httpGet.path | default "") }}
+{{- $_ := set .httpGet "path" (print (include "pushgateway.routePrefix" $.root) .httpGet.path) }}
+{{- end }}
+{{- if $internal }}
 {{- $_ := set . "httpGet" (dict "path" .httpGet.path "port" "internal") }}
+{{- else if and (eq (toString .httpGet.port) "9091") (ne (toString .httpGet.scheme) "HTTPS") }}
+{{- $_ := set .httpGet "port" (atoi $port) }}
+{{- end }}
 {{- end }}
 {{- $other := or .tcpSocket .exec .grpc }}
 {{- $other | empty | ternary . (omit . "httpGet") | toYaml }}

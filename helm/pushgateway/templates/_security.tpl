@@ -2,7 +2,7 @@
 What follows from the values about security, as JSON:
   secrets    the Secrets that are mounted, by the names of their volumes
   login      how the chart lets its own pods and its monitor in: "token", "password", or not at all
-  lockedOut  whether its pods may be asked for credentials that they do not have
+  lockedOut  whether its pods may be asked for credentials that they do not have, or cannot reach the replicas
   internal   the port of the internal listener, if there is one
 */}}
 {{- define "pushgateway.security" -}}
@@ -31,11 +31,14 @@ What follows from the values about security, as JSON:
 {{- end }}
 {{- $guarded := or (get $secrets "web-config") $secrets.auth (regexMatch `--(web|auth)\.config\.file` (toJson .Values.extraArgs)) }}
 {{- $listener := .Values.internalListener | default dict }}
+{{- $ownFile := or $theirs $auth.existingSecret (include "pushgateway.flag" (dict "root" . "name" "web.config.file")) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
+{{- $loopback := (include "pushgateway.listener" . | fromJson).loopback }}
+{{- $internalPort := include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexFind `:\d+$` | trimPrefix ":" | atoi }}
 {{- dict
   "secrets" $secrets
   "login" $login
-  "lockedOut" (and (or $theirs $auth.existingSecret) (not $secrets.tools))
-  "internal" (and (or $guarded $listener.enabled) ($listener.port | default 9093))
+  "lockedOut" (or $loopback (and $ownFile (not $secrets.tools) (not (.Values.tools).anonymous)))
+  "internal" (and (or $guarded $loopback $listener.enabled) (or $internalPort $listener.port 9093))
   "serverName" ($tls.serverName | default (printf "%s.%s.svc" $name (include "pushgateway.namespace" .)))
   | toJson }}
 {{- end }}

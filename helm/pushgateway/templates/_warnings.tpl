@@ -6,6 +6,29 @@
 {{- if not .Values.persistentVolume.enabled }}
 - persistentVolume.enabled is off, so all that was pushed is lost when most of the pods are deleted at once.
 {{- end }}
+{{- $memory := ((.Values.resources).limits).memory }}
+{{- if and $memory (lt (include "pushgateway.mebibytes" $memory | float64) 122.0) }}
+- resources.limits.memory is {{ $memory }}. A replica takes 22 MiB empty and 90 MiB with 300,000 series, and all replicas reach the limit together. Set at least 128Mi.
+{{- end }}
+{{- $volume := .Values.persistentVolume }}
+{{- $size := $volume.enabled | ternary (and (not $volume.existingClaim) $volume.size) ($volume.emptyDir).sizeLimit }}
+{{- if and $size (lt (include "pushgateway.mebibytes" $size | float64) 953.0) }}
+- persistentVolume.{{ $volume.enabled | ternary "size" "emptyDir.sizeLimit" }} is {{ $size }}. The Raft log, snapshots and 64 MiB of reserve must fit, or pushes fail. Allow 1Gi, plus 8 times the stored data.
+{{- end }}
+{{- if and (gt (int .Values.replicaCount) 1) (include "pushgateway.flag" (dict "root" . "name" "persistence.file")) }}
+- Several replicas do not read --persistence.file. To import a Pushgateway's file, see docs/migration.md; otherwise remove the flag.
+{{- end }}
+{{- if include "pushgateway.namedLikePushgateway" . }}
+- image.repository has the Pushgateway's name, and the Pushgateway cannot start with this chart's flags. If the image is quorumgate, set image.custom to true.
+{{- end }}
+{{- with include "pushgateway.missingProgram" (dict "root" . "handler" (include "pushgateway.lifecycle" . | fromYaml).preStop) }}
+- lifecycle.preStop has no effect, because the image has no {{ . }}. To keep serving for longer, set --cluster.shutdown-delay.
+{{- end }}
+{{- range $flag, $values := pick (include "pushgateway.flags" . | fromJson) "web.listen-address" "web.route-prefix" "web.telemetry-path" }}
+{{- if regexMatch `\$\([^)]*\)[^:]*$` (last $values) }}
+- The chart cannot expand the variable in --{{ $flag }}, so probes, hooks and monitors may use a wrong address. Write the value in extraArgs.
+{{- end }}
+{{- end }}
 {{- $labelWanted := ne (toString (.Values.clusterLabel).enabled) "false" }}
 {{- $labelGiven := regexMatch "(?m)^--cluster\\.label(=|$)" (join "\n" .Values.extraArgs) }}
 {{- if and $labelWanted (not $labelGiven) (not (include "pushgateway.clusterLabel" .)) }}
@@ -19,7 +42,9 @@
 - liveness.probe asks /-/ready, which has replicas killed while they wait for each other. Let it ask /-/healthy.
 {{- end }}
 {{- $security := include "pushgateway.security" . | fromJson }}
-{{- if $security.lockedOut }}
+{{- if (include "pushgateway.listener" . | fromJson).loopback }}
+- With --web.listen-address on a loopback address only, `helm test` checks only readiness, and no hook reports another replicaCount to the cluster.
+{{- else if $security.lockedOut }}
 - Without tools.existingSecret, `helm test` only asks for readiness, and no hook tells the cluster of another replicaCount.
 {{- end }}
 {{- if and (or $security.login $security.lockedOut $security.secrets.tools) (not (.Values.peerTLS).enabled) }}
@@ -50,4 +75,11 @@
 {{- if .Values.serviceMonitor.relabelings | toJson | contains "__meta_kubernetes_" }}
 - serviceMonitor.relabelings finds no labels __meta_kubernetes_*, since the target is the Service and no pod.
 {{- end }}
+{{- end }}
+
+{{- /* A Kubernetes quantity, such as 64Mi, 0.5G or 1e9, in MiB. The limits above are 128M and 1G. */}}
+{{- define "pushgateway.mebibytes" -}}
+{{- $unit := regexFind "[kKMGTP]i?$" (toString .) }}
+{{- $factors := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 "Pi" 0x4000000000000 }}
+{{- divf (toString . | trimSuffix $unit | float64 | mulf (get $factors $unit)) 0x100000 }}
 {{- end }}

@@ -1,4 +1,4 @@
 {{- range .Values.extraManifests }}
 ---
-{{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}
+{{ include "pushgateway.tpl" (dict "root" $ "text" (kindIs "string" . | ternary . (toYaml .))) }}
 {{- end }}

@@ -13,11 +13,11 @@ spec:
   {{- end }}
   {{- with $route.hostnames }}
   hostnames:
-    {{- tpl (toYaml .) $ | nindent 4 }}
+    {{- include "pushgateway.tpl" (dict "root" $ "text" (toYaml .)) | nindent 4 }}
   {{- end }}
   rules:
     {{- with $route.additionalRules }}
-    {{- tpl (toYaml .) $ | nindent 4 }}
+    {{- include "pushgateway.tpl" (dict "root" $ "text" (toYaml .)) | nindent 4 }}
     {{- end }}
     {{- $rule := dict }}
     {{- if $route.httpsRedirect }}

@@ -27,7 +27,7 @@ spec:
                 port:
                   number: {{ $.Values.service.port }}
       {{- with . }}
-      host: {{ tpl . $ | quote }}
+      host: {{ include "pushgateway.tpl" (dict "root" $ "text" .) | quote }}
       {{- end }}
     {{- end }}
 {{- end }}

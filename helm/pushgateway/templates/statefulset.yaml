@@ -96,7 +96,7 @@ spec:
             {{- end }}
           ports:
             - name: {{ include "pushgateway.portName" . }}
-              containerPort: 9091
+              containerPort: {{ include "pushgateway.port" . }}
               protocol: TCP
             - name: peers
               containerPort: {{ .Values.peerPort }}
@@ -119,9 +119,9 @@ spec:
           readinessProbe:
             {{- include "pushgateway.readinessProbe" . | nindent 12 }}
           {{- end }}
-          {{- with .Values.lifecycle }}
+          {{- with include "pushgateway.lifecycle" . }}
           lifecycle:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
           {{- with .Values.resources }}
           resources:

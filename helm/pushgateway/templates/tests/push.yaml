@@ -8,7 +8,7 @@ metadata:
   {{- include "pushgateway.metadata" (dict "root" . "suffix" "-test" "labels" (include "pushgateway.toolLabels" . | fromYaml) "annotations" $annotations) | nindent 2 }}
 spec:
   {{- $endpoints := include "pushgateway.endpoints" . }}
-  {{- if has (toString .Values.service.targetPort) (list "9091" (include "pushgateway.portName" .)) }}
+  {{- if include "pushgateway.servesDirectly" . }}
   {{- $service := printf "%s://%s:%v" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) .Values.service.port }}
   {{- $endpoints = printf "%s%s,%s" $service (include "pushgateway.routePrefix" .) $endpoints }}
   {{- end }}

@@ -1,0 +1,94 @@
+{{- /*
+The flags of extraArgs that take a value, as JSON: a list of values by name, without the dashes.
+Reads both --flag=VALUE and --flag VALUE, and expands each $(VARIABLE) that has a literal value in extraVars.
+*/}}
+{{- define "pushgateway.flags" -}}
+{{- $flags := dict }}
+{{- $name := "" }}
+{{- range .Values.extraArgs }}
+{{- $word := toString . }}
+{{- range $.Values.extraVars }}
+{{- if hasKey . "value" }}{{ $word = replace (printf "$(%s)" .name) (toString .value) $word }}{{ end }}
+{{- end }}
+{{- $value := $word }}
+{{- if hasPrefix "--" $word }}
+{{- $parts := trimPrefix "--" $word | splitn "=" 2 }}
+{{- $name = $parts._0 }}
+{{- $value = $parts._1 }}
+{{- end }}
+{{- if and $name (or (not (hasPrefix "--" $word)) (contains "=" $word)) }}
+{{- $_ := set $flags $name (append (get $flags $name | default list) $value) }}
+{{- $name = "" }}
+{{- end }}
+{{- end }}
+{{- toJson $flags }}
+{{- end }}
+
+{{- /* The value of the flag `name` in extraArgs, or nothing. */}}
+{{- define "pushgateway.flag" -}}
+{{- with get (include "pushgateway.flags" .root | fromJson) .name }}{{ last . }}{{ end }}
+{{- end }}
+
+{{- /*
+Where replicas listen for clients, as JSON:
+  port      9091 if that is one of them, or else the first that other pods can reach
+  ports     all ports
+  loopback  whether only containers of the same pod can reach them
+*/}}
+{{- define "pushgateway.listener" -}}
+{{- $ports := list }}
+{{- $open := list }}
+{{- range get (include "pushgateway.flags" . | fromJson) "web.listen-address" | default (list ":9091") }}
+{{- $port := regexFind `:\d+$` . | trimPrefix ":" | default "9091" | atoi }}
+{{- $ports = append $ports $port }}
+{{- if not (regexMatch `^(127\.[\d.]+|localhost|\[::1\]):` .) }}{{ $open = append $open $port }}{{ end }}
+{{- end }}
+{{- dict "port" (has 9091 $open | ternary 9091 (concat $open $ports | first)) "ports" $ports "loopback" (empty $open) | toJson }}
+{{- end }}
+
+{{- define "pushgateway.port" -}}
+{{ (include "pushgateway.listener" . | fromJson).port }}
+{{- end }}
+
+{{- /* Not empty if the Service leads to the replicas themselves, and not to a sidecar. */}}
+{{- define "pushgateway.servesDirectly" -}}
+{{- $ports := (include "pushgateway.listener" . | fromJson).ports | toStrings }}
+{{- if has (toString .Values.service.targetPort) (append $ports (include "pushgateway.portName" .)) }}true{{ end }}
+{{- end }}
+
+{{- /* Flags in extraArgs that contradict other values. */}}
+{{- define "pushgateway.refuseFlags" -}}
+{{- $flags := include "pushgateway.flags" . | fromJson }}
+{{- $listener := include "pushgateway.listener" . | fromJson }}
+{{- $security := include "pushgateway.security" . | fromJson }}
+{{- $ports := toStrings $listener.ports }}
+{{- $target := toString .Values.service.targetPort }}
+{{- $sidecars := or .Values.extraContainers .Values.extraInitContainers }}
+{{- $unknown := get $flags "web.listen-address" | toJson | contains "$(" }}
+{{- if and (not $sidecars) (not $unknown) (eq $target "9091") (not (has $target $ports)) }}
+{{- fail (printf "\n\nservice.targetPort: with your --web.listen-address, nothing listens on 9091. Set service.targetPort to %v.\n" $listener.port) }}
+{{- end }}
+{{- if and $sidecars (eq $target (include "pushgateway.portName" .)) (ne (int $listener.port) 9091) }}
+{{- fail (printf "\n\nservice.targetPort: %q follows --web.listen-address, which could bypass a proxy on port 9091. Set service.targetPort to a number: the proxy's port, or %v.\n" $target $listener.port) }}
+{{- end }}
+{{- $peers := include "pushgateway.flag" (dict "root" . "name" "cluster.listen-address") | regexFind `:\d+$` | trimPrefix ":" }}
+{{- if and $peers (ne (atoi $peers) (int .Values.peerPort)) (not (hasKey $flags "cluster.advertise-address")) }}
+{{- fail (printf "\n\nextraArgs: replicas would not find each other on the port of --cluster.listen-address. Remove the flag, and set peerPort to %s.\n" $peers) }}
+{{- end }}
+{{- if has ($peers | default (toString .Values.peerPort)) $ports }}
+{{- fail "\n\npeerPort: --web.listen-address has the same port. Set peerPort to a free one.\n" }}
+{{- end }}
+{{- $web := include "pushgateway.flag" (dict "root" . "name" "web.config.file") }}
+{{- if and $web (not (hasPrefix "/etc/config/" $web)) (.Values.webConfiguration).basicAuthUsers }}
+{{- fail "\n\nwebConfiguration.basicAuthUsers: --web.config.file in extraArgs replaces the chart's file, so these users would have no effect. Remove one or the other.\n" }}
+{{- end }}
+{{- $auth := include "pushgateway.flag" (dict "root" . "name" "auth.config.file") }}
+{{- if and $auth (not (hasPrefix "/etc/quorumgate/auth/" $auth)) (.Values.auth).rules }}
+{{- fail "\n\nauth.rules: --auth.config.file in extraArgs replaces the chart's file, so these rules would have no effect. Remove one or the other.\n" }}
+{{- end }}
+{{- $https := list ((.Values.liveness.probe).httpGet).scheme ((.Values.readiness.probe).httpGet).scheme .Values.serviceMonitor.scheme | toJson | lower | contains "https" }}
+{{- $ownWeb := or $web ((.Values.webConfiguration).existingSecret).name }}
+{{- if and $ownWeb $https (not $security.lockedOut) (not (.Values.webTLS).enabled) (not $sidecars) }}
+{{- fail "\n\nwebTLS: your web configuration serves HTTPS, but hooks and tests would use HTTP. Set webTLS.enabled, and name a Secret with tls.crt, tls.key and ca.crt in webTLS.existingSecret.\n" }}
+{{- end }}
+{{- end }}

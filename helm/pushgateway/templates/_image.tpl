@@ -1,0 +1,51 @@
+{{- /* Not empty if the image has the Pushgateway's name, in any registry. */}}
+{{- define "pushgateway.namedLikePushgateway" -}}
+{{- $name := base .Values.image.repository }}
+{{- if and (contains "pushgateway" $name) (not (contains "quorumgate" $name)) (not .Values.image.custom) }}true{{ end }}
+{{- end }}
+
+{{- /* The program of the exec `handler`, a hook or a probe, if neither the image nor a volume has it. */}}
+{{- define "pushgateway.missingProgram" -}}
+{{- $program := ((.handler).exec).command | default list | first | default "" | toString }}
+{{- $found := or .root.Values.image.custom (has (base $program) (list "quorumgate" "pushgateway")) }}
+{{- range .root.Values.extraVolumeMounts }}
+{{- if hasPrefix (printf "%s/" (clean .mountPath)) (printf "%s/" $program) }}{{ $found = true }}{{ end }}
+{{- end }}
+{{- if not $found }}{{ $program }}{{ end }}
+{{- end }}
+
+{{- /* The hooks. A preStop command that only sleeps becomes the kubelet's own sleep, where Kubernetes has that. */}}
+{{- define "pushgateway.lifecycle" -}}
+{{- $hooks := .Values.lifecycle | default dict | deepCopy }}
+{{- if include "pushgateway.missingProgram" (dict "root" . "handler" $hooks.preStop) }}
+{{- $command := join " " $hooks.preStop.exec.command | trim }}
+{{- if and (regexMatch `^(\S*sh -c )?(\S*/)?sleep [1-9]\d*s?$` $command) (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+{{- $seconds := splitList " " $command | last | trimSuffix "s" | atoi | min .Values.terminationGracePeriodSeconds }}
+{{- $_ := set $hooks "preStop" (dict "sleep" (dict "seconds" $seconds)) }}
+{{- end }}
+{{- end }}
+{{- with $hooks }}{{ toYaml . }}{{ end }}
+{{- end }}
+
+{{- /* Images that are not quorumgate, and commands that would keep a replica from starting or becoming ready. */}}
+{{- define "pushgateway.refuseImage" -}}
+{{- $image := .Values.image }}
+{{- $named := include "pushgateway.namedLikePushgateway" . }}
+{{- /* The Pushgateway's releases are v1.N.N, and ahead of this chart's. Some mirrors omit the v. */}}
+{{- $version := regexFind ($named | empty | ternary `^v1\.\d+\.\d+` `^v?1\.\d+\.\d+`) (toString $image.tag) }}
+{{- $suspect := or $named (and (eq $image.repository "quorumgate") (not $image.custom)) }}
+{{- $theirTag := and $suspect $version (not $image.digest) (semverCompare (printf ">%s" .Chart.AppVersion) $version) }}
+{{- $theirName := regexMatch "/prom(etheus)?/pushgateway$" (printf "/%s/%s" (default "" $image.registry) $image.repository) }}
+{{- if or $theirTag (and $named $theirName) }}
+{{- fail (printf "\n\nimage: this chart runs quorumgate, but %s has the name or version of the Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values, and name your quorumgate image. If this is one, set image.custom to true.\n" (include "pushgateway.image" .)) }}
+{{- end }}
+{{- $handlers := dict "lifecycle.postStart" (.Values.lifecycle).postStart }}
+{{- if .Values.startup.enabled }}{{ $_ := set $handlers "startup.probe" .Values.startup.probe }}{{ end }}
+{{- if or .Values.liveness.enabled .Values.startup.enabled }}{{ $_ := set $handlers "liveness.probe" .Values.liveness.probe }}{{ end }}
+{{- if .Values.readiness.enabled }}{{ $_ := set $handlers "readiness.probe" .Values.readiness.probe }}{{ end }}
+{{- range $key, $handler := $handlers }}
+{{- with include "pushgateway.missingProgram" (dict "root" $ "handler" $handler) }}
+{{- fail (printf "\n\n%s: the image has no shell and no %s, so no replica would become ready. Remove the command, or use httpGet or `quorumgate ctl`. If your image has it, set image.custom to true.\n" $key .) }}
+{{- end }}
+{{- end }}
+{{- end }}
