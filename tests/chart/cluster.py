@@ -1,4 +1,4 @@
-"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets, Secrets and NetworkPolicies."""
+"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets, Secrets, claims and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -37,6 +37,13 @@ def responses(objects: list[Manifest]) -> dict[str, Manifest]:
         "apiVersion": NETWORKING,
         "kind": "NetworkPolicyList",
         "items": [one for one in objects if one["kind"] == "NetworkPolicy"],
+    }
+    claims = {**kind, "name": "persistentvolumeclaims", "kind": "PersistentVolumeClaim"}
+    found["/api/v1"]["resources"].append(claims)
+    found["/api/v1/namespaces/default/persistentvolumeclaims"] = {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaimList",
+        "items": [one for one in objects if one["kind"] == claims["kind"]],
     }
     for one in objects:
         metadata = one["metadata"]

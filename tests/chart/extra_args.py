@@ -60,6 +60,9 @@ def ports(chart: Chart) -> None:
     expect(container["ports"][0]["containerPort"] == 8080, f"the ports are {container['ports']}")
     for owner, pod in release.pods():
         expect(":9091" not in str(pod), f"{owner} uses port 9091")
+    expect("9091" not in str(release.of("Service")), "a Service has port 9091")
+    allowed = merged(read(CASES / "other-listen-port.yaml"), {"networkPolicy": {"allowAll": True}})
+    expect("bypass" not in chart.render(allowed).notes, "the listen port counts as a sidecar's")
     flag = "--web.listen-address"
     proxied: Values = {"extraArgs": [f"{flag}=:8080"], "extraContainers": [LOGIN]}
     cases: list[tuple[Values, str, str]] = [

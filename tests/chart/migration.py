@@ -7,8 +7,9 @@ import tempfile
 from base64 import b64encode
 from pathlib import Path
 
+from cluster import cluster_with
 from registry import check
-from rendering import Chart, Values, expect, merged, read
+from rendering import Chart, Values, expect, helm, merged, read
 
 CASES = Path(__file__).with_name("cases")
 
@@ -33,6 +34,22 @@ def in_place(chart: Chart) -> None:
         expect(found == claims, f"{values}: the pod has volumes for {found}")
         source = pod["initContainers"][0]["volumeMounts"][-1]
         expect(source == {"name": volume, "mountPath": "/restore", "readOnly": True}, f"{values}: it reads {source}")
+
+
+@check("an upgrade that would delete the community chart's claim is rejected")
+def direct_upgrade(chart: Chart) -> None:
+    owner = "meta.helm.sh/release-name"
+    cases = [({owner: "gate"}, True), ({owner: "other"}, False), ({owner: "gate", "helm.sh/resource-policy": "keep"}, False)]
+    for marks, rejected in cases:
+        labels = {"helm.sh/chart": "prometheus-pushgateway-3.4.1"}
+        metadata = {"name": "old", "namespace": "default", "labels": labels, "annotations": marks}
+        error = ""
+        with cluster_with([{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}]) as cluster:
+            try:
+                cluster.render(chart.loaded, {}, name="gate", namespace="default", is_upgrade=True)
+            except helm.HelmError as failure:
+                error = str(failure)
+        expect("would delete the claim old" in error if rejected else not error, f"{marks}: {error!r}")
 
 
 def calling(helper: str, kind: str = "ConfigMap") -> Values:

@@ -70,3 +70,17 @@ replace the helpers of a community chart that is installed beside this one.
 {{- define "pushgateway.community.podSpec" -}}
 {{- fail "\n\nextraManifests: prometheus-pushgateway.podSpec would run a replica outside the StatefulSet. Remove that object, and set replicaCount, or install a second release.\n" }}
 {{- end }}
+
+{{- /* Helm deletes what the new chart does not render. In a parent chart, the community chart may still be there. */}}
+{{- define "pushgateway.refuseCommunityUpgrade" -}}
+{{- $namespace := include "pushgateway.namespace" . }}
+{{- if and .Release.IsUpgrade .Chart.IsRoot (not (lookup "apps/v1" "StatefulSet" $namespace (include "pushgateway.fullname" .))) }}
+{{- range (lookup "v1" "PersistentVolumeClaim" $namespace "").items }}
+{{- $theirs := dig "labels" "helm.sh/chart" "" .metadata | hasPrefix "prometheus-pushgateway-" }}
+{{- $annotations := .metadata.annotations | default dict }}
+{{- if and $theirs (eq (get $annotations "meta.helm.sh/release-name") $.Release.Name) (ne (get $annotations "helm.sh/resource-policy") "keep") }}
+{{- fail (printf "\n\nThis upgrade from the community chart would delete the claim %s, which has the pushed metrics. Follow \"Helm chart\" in docs/migration.md, which first sets helm.sh/resource-policy=keep on it.\n" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -79,9 +79,9 @@ the namespace's policies had closed; without that rule, a policy closes a gatewa
 {{- if and (not $null) (dig "enabled" true $given) }}
 {{- $implicit := not (or (hasKey $given "allowAll") $given.customSelectors) }}
 {{- $target := .Values.service.targetPort }}
-{{- $own := list "9091" (include "pushgateway.portName" .) }}
+{{- $proxied := and (not (include "pushgateway.servesDirectly" .)) (eq (include "pushgateway.port" .) "9091") }}
 {{- /* The community's policy opens only the Service's port, so that clients cannot bypass a login proxy. */}}
-{{- $bypass := and (or $given.allowAll $given.customSelectors) (not $given.ports) (not (has (toString $target) $own)) }}
+{{- $bypass := and (or $given.allowAll $given.customSelectors) (not $given.ports) $proxied }}
 {{- $found := dict }}
 {{- if or $implicit $bypass (not (kindIs "bool" $given.egress)) }}
 {{- $found = include "pushgateway.namespacePolicies" . | fromJson }}

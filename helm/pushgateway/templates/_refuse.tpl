@@ -14,6 +14,7 @@
 {{- fail (printf "\n\nreplicaCount: %d replicas would wait for each other at every push. Set it to 1, 3, 5 or 7.\n" $count) }}
 {{- end }}
 {{- include "pushgateway.refuseImage" . }}
+{{- include "pushgateway.refuseCommunityUpgrade" . }}
 {{- include "pushgateway.refuseFlags" . }}
 {{- include "pushgateway.refuseSecurity" . }}
 {{- if and .Values.persistentVolume.enabled .Values.persistentVolume.existingClaim (gt $count 1) }}

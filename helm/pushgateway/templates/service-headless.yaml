@@ -16,7 +16,7 @@ spec:
       protocol: TCP
     # Hooks and jobs call these ports of each replica. A service mesh routes only the ports that are declared.
     - name: tcp-replica
-      port: 9091
+      port: {{ include "pushgateway.port" . }}
       targetPort: {{ include "pushgateway.portName" . }}
       protocol: TCP
     {{- with (include "pushgateway.security" . | fromJson).internal }}
