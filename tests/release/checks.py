@@ -15,6 +15,7 @@ VERSION = run(ROOT / "scripts/version").strip()
 CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
 NAMES = {arch: f"quorumgate-{VERSION}-linux-{arch}" for arch in CPUS}
 CHART = DIST / f"pushgateway-{VERSION}.tgz"
+HELM = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
 LIMIT_MB = 30
 # That of Debian 12, whose libraries the image uses.
 NEWEST_GLIBC = 36
@@ -84,8 +85,7 @@ def check_drill(site: Site, binary: Path) -> None:
 
 def check_chart(site: Site, package: Path) -> Path:
     """Returns the unpacked chart."""
-    helm = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
-    assert f"quorumgate:{VERSION}" in run(helm, "template", "pushgateway", package, "--kube-version=1.34.0")
+    assert f"quorumgate:{VERSION}" in run(HELM, "template", "pushgateway", package, "--kube-version=1.34.0")
     run("tar", "-C", site.folder, "-xf", package)
     chart = site.folder / "pushgateway"
     assert (chart / "LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
@@ -99,12 +99,12 @@ def check_chart(site: Site, package: Path) -> Path:
 
 def check_chart_addresses(url: str) -> None:
     """A release has only one of the two kinds of links, so this packages the chart again."""
-    helm = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
     with new_site() as site:
-        variables = (f"HELM={helm}", f"REPOSITORY_URL={url}", "IMAGE=registry.example.com/team/quorumgate")
+        variables = (f"HELM={HELM}", f"REPOSITORY_URL={url}", "IMAGE=registry.example.com/team/quorumgate")
         run("env", *variables, ROOT / "scripts/package-chart", site.folder)
         chart = check_chart(site, site.folder / CHART.name)
-        rendered = run(helm, "template", "gate", chart, "--kube-version=1.34.0", "--set=prometheusRule.enabled=true")
+        alerts = "--set=prometheusRule.enabled=true,serviceMonitor.enabled=true,podMonitor.enabled=true"
+        rendered = run(HELM, "template", "gate", chart, "--kube-version=1.34.0", alerts)
         assert f"registry.example.com/team/quorumgate:{VERSION}" in rendered
         if url:
             assert re.search(rf"runbook_url: {url}/blob/\w+/docs/runbooks.md#", rendered)
