@@ -39,7 +39,7 @@ def check_debug_information(binary: Path, debug: Path) -> None:
     sections = run("readelf", "--wide", "--sections", binary)
     assert ".debug_info" not in sections and ".symtab" not in sections, f"{binary} is not stripped"
     assert ".debug_line" in run("readelf", "--wide", "--sections", debug), f"{debug} has no line tables"
-    assert debug.name in run("readelf", "--string-dump=.gnu_debuglink", binary)
+    assert debug.name.encode() in subprocess.check_output(["readelf", "--string-dump=.gnu_debuglink", binary])
     ids = [re.findall(r"Build ID: (\w+)", run("readelf", "--notes", file)) for file in (binary, debug)]
     assert ids[0] and ids[0] == ids[1], f"{debug} belongs to another binary: {ids}"
 
