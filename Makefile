@@ -203,8 +203,12 @@ bench-entries: test-deps ## apply the most expensive log entries to 100,000 grou
 .PHONY: verify
 verify: lint test test-all ## everything that a change must pass; writes nothing
 
+.PHONY: version-test
+version-test: ## check that all copies of the version agree, and that scripts/version sets them
+	scripts/test-version
+
 .PHONY: lint
-lint: ## check formatting, lints and the documentation
+lint: version-test ## check formatting, lints and the documentation
 	$(CARGO) fmt --check
 	$(CARGO) clippy --quiet --all-targets -- -D warnings
 	$(CARGO) clippy --quiet --all-targets --features jemalloc,trials -- -D warnings

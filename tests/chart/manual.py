@@ -31,7 +31,7 @@ def keys(chart: Chart) -> None:
     ("values.yaml", "replaceCluster:", "replace:"),
     ("README.md", "--set replicaCount=1 --set restore.e", "--set replicaCount=3 --set restore.e"),
     ("README.md", "--set backup.existingClaim", "--set backup.claim"),
-    ("Chart.yaml", "appVersion: 0.2.0", "appVersion: 0.3.0"),
+    ("Chart.yaml", "appVersion: ", "appVersion: 1"),
 )
 def commands(chart: Chart) -> None:
     pages = {str(page.relative_to(DOCS)): page.read_text(encoding="utf-8") for page in DOCS.rglob("*.md")}

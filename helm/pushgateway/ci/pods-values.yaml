@@ -4,7 +4,7 @@ fullnameOverride: push
 image:
   registry: images.example.com
   repository: metrics/quorumgate
-  tag: "0.2.0"
+  tag: custom
   pullPolicy: Always
   custom: true
 global:
