@@ -77,7 +77,7 @@ fn dispatch() -> ExitCode {
     }
 }
 
-/// Runs a command-line tool (`ctl`, `drill`, `completion`) and prints its output.
+/// Runs a command-line tool (`ctl`, `drill`, `completion`, `man`) and prints its output.
 fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     telemetry::init(&LogConfig { level: LogLevel::Warn, format: LogFormat::Logfmt });
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);

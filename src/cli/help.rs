@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::flags::{FLAGS, Flag};
+use super::manual::Manual;
 use super::settings::Settings;
 use super::value::Slot;
 
@@ -13,41 +14,41 @@ const BUILT_IN: [(&str, &str); 3] = [
     ("    --version", "Show the version."),
 ];
 
+const TOOLS: [(&str, &str); 5] = [
+    ("ctl <command>", "Inspect, manage and back up a cluster."),
+    ("recover", "Recover from a permanent loss of quorum."),
+    ("drill", "Run a failover and measure the client impact."),
+    ("completion SHELL", "Print a shell completion script."),
+    ("man DIR", "Write man pages."),
+];
+
 /// The column at which descriptions start, and the line width.
 const COLUMN: usize = 29;
 const WIDTH: usize = 80;
 
-/// The text of `--help`.
-pub(super) fn help() -> String {
-    let mut text = format!("usage: quorumgate [<flags>]\n\n{ABOUT}\n\n\nFlags:\n");
-    for (synopsis, help) in BUILT_IN {
-        push_entry(&mut text, synopsis, help);
+/// The documentation of the server.
+pub(crate) fn server_manual() -> Manual {
+    let built_in = BUILT_IN.map(|(synopsis, help)| (synopsis.to_owned(), help));
+    let flags = FLAGS.iter().map(|flag| (format!("    {}", synopsis(flag)), flag.help));
+    Manual {
+        arguments: "[<flags>]".to_owned(),
+        description: ABOUT,
+        commands: TOOLS.map(|(synopsis, help)| (synopsis.to_owned(), help)).into(),
+        flags: built_in.into_iter().chain(flags).collect(),
+        ..Manual::default()
     }
-    for flag in FLAGS {
-        push_entry(&mut text, &format!("    {}", synopsis(flag)), flag.help);
-    }
-    text.push_str(
-        "\nTools, each with its own --help:\n\
-         \x20 quorumgate ctl <command>     Inspect, manage and back up a cluster.\n\
-         \x20 quorumgate recover           Recover from a permanent loss of quorum.\n\
-         \x20 quorumgate drill             Run a failover and measure the client impact.\n\
-         \x20 quorumgate completion SHELL  Print a shell completion script.\n",
-    );
-    text
 }
 
-/// The text of `--help-man`.
-pub(super) fn man_page() -> String {
-    let mut text = format!(
-        ".TH quorumgate 1 \"\" \"quorumgate {}\" \"\"\n.SH NAME\nquorumgate \\- {}\n\
-         .SH SYNOPSIS\n.B quorumgate\n[<flags>]\n.SH OPTIONS\n",
-        env!("CARGO_PKG_VERSION"),
-        escape_roff(ABOUT.trim_end_matches('.')),
-    );
-    let built_in = BUILT_IN.iter().map(|(synopsis, help)| (synopsis.trim().to_owned(), *help));
-    for (synopsis, help) in built_in.chain(FLAGS.iter().map(|flag| (synopsis(flag), flag.help))) {
-        let (synopsis, help) = (escape_roff(&synopsis), escape_roff(help));
-        push(&mut text, format_args!(".TP\n\\fB{synopsis}\\fR\n{help}\n"));
+/// The text of `--help`.
+pub(super) fn help() -> String {
+    let Manual { arguments, description, commands, flags, .. } = server_manual();
+    let mut text = format!("usage: quorumgate {arguments}\n\n{description}\n\n\nFlags:\n");
+    for (synopsis, help) in flags {
+        push_entry(&mut text, &synopsis, help);
+    }
+    text.push_str("\nTools, each with its own --help:\n");
+    for (synopsis, help) in commands {
+        push(&mut text, format_args!("  quorumgate {synopsis:18}{help}\n"));
     }
     text
 }
@@ -119,9 +120,4 @@ fn push_entry(text: &mut String, synopsis: &str, help: &str) {
 fn push(text: &mut String, args: std::fmt::Arguments<'_>) {
     // Writing to a string cannot fail.
     text.write_fmt(args).unwrap_or_default();
-}
-
-/// Escapes text for a man page.
-fn escape_roff(text: &str) -> String {
-    text.replace('\\', "\\e").replace('-', "\\-")
 }

@@ -7,6 +7,7 @@
 mod args;
 mod flags;
 mod help;
+pub(crate) mod manual;
 mod settings;
 mod suggest;
 #[cfg(test)]
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use args::ParsedFlag;
 use flags::FLAGS;
+pub(crate) use help::server_manual;
 use settings::{PERSISTENCE_INTERVAL, Settings};
 pub(crate) use value::parse_timeout;
 
@@ -83,7 +85,7 @@ fn parse_command(args: VecDeque<String>) -> Result<Command, String> {
     }
     for arg in &parsed {
         match arg {
-            ParsedFlag::ManPage => return Ok(Command::Print(help::man_page())),
+            ParsedFlag::ManPage => return Ok(Command::Print(server_manual().man_page())),
             ParsedFlag::Version => return Ok(Command::Print(BuildInfo::current().version_text())),
             ParsedFlag::Help | ParsedFlag::Flag(..) => {}
         }

@@ -1,46 +1,58 @@
-//! `quorumgate completion SHELL`: generates a shell completion script from the flag tables.
+//! `quorumgate completion SHELL` and `quorumgate man DIR`: shell completion scripts and man pages,
+//! generated from the flag and subcommand tables.
+
+mod man;
 
 use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
-use clap::{Arg, ArgAction, Command, value_parser};
+use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
 use clap_complete::Shell;
 
+use crate::cli::manual::Manual;
 use crate::ctl::flags::{self, Split, first_sentence};
-use crate::ctl::{Answer, tree};
+use crate::ctl::{Answer, help, tree};
 use crate::{cli, drill};
 
-const HELP: &str = "\
-usage: quorumgate completion SHELL
+/// The documentation of `completion`.
+fn manual() -> Manual {
+    let examples = [
+        "source <(quorumgate completion bash)",
+        "quorumgate completion zsh > \"${fpath[1]}/_quorumgate\"",
+        "quorumgate completion fish > ~/.config/fish/completions/quorumgate.fish",
+    ];
+    Manual {
+        words: "completion",
+        arguments: "SHELL".to_owned(),
+        description: "Print a completion script for bash, zsh, fish, elvish or powershell.",
+        examples: examples.map(str::to_owned).into(),
+        ..Manual::default()
+    }
+}
 
-Print a completion script for bash, zsh, fish, elvish or powershell.
-
-Examples:
-  source <(quorumgate completion bash)
-  quorumgate completion zsh > \"${fpath[1]}/_quorumgate\"
-  quorumgate completion fish > ~/.config/fish/completions/quorumgate.fish
-";
-
-/// Whether the first argument is the `completion` subcommand.
+/// Whether the first argument is the `completion` or the `man` subcommand.
 pub fn is_command(first: &OsStr) -> bool {
-    first == "completion"
+    first == "completion" || first == "man"
 }
 
-/// Generates the script for the shell named in `args`. Exit code 2 means bad usage.
+/// Runs a command; the first of `args` must satisfy [`is_command`]. Exit code 2 means bad usage.
 pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
-    match generate(args) {
-        Ok(out) => Answer { out, ..Answer::default() },
-        Err(why) => Answer::error(2, &format!("{why}, try quorumgate completion --help")),
-    }
+    let mut args = args.peekable();
+    let is_man = args.peek().is_some_and(|first| first == "man");
+    let manual = if is_man { man::manual() } else { manual() };
+    let Manual { words: name, arguments, .. } = &manual;
+    let answer = flags::split::<()>(args, &[]).and_then(|Split { words, help, .. }| {
+        match words.as_slice() {
+            _ if help => Ok(Answer { out: help::render(&manual), ..Answer::default() }),
+            [_, dir] if is_man && !dir.is_empty() => Ok(man::write_pages(Path::new(dir))),
+            [_, shell] if !is_man => Ok(Answer { out: script(shell)?, ..Answer::default() }),
+            _ => Err(format!("`{name}` needs one operand: {arguments}")),
+        }
+    });
+    answer.unwrap_or_else(|why| Answer::error(2, &format!("{why}, try quorumgate {name} --help")))
 }
 
-fn generate(args: impl Iterator<Item = OsString>) -> Result<String, String> {
-    let Split { words, help, .. } = flags::split::<()>(args, &[])?;
-    if help {
-        return Ok(HELP.to_owned());
-    }
-    let [_, shell] = words.as_slice() else {
-        return Err("`completion` needs one operand: SHELL".to_owned());
-    };
+fn script(shell: &str) -> Result<String, String> {
     let shell: Shell = shell.parse().map_err(|_| format!("unknown shell {shell:?}"))?;
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut root_command(), "quorumgate", &mut script);
@@ -57,5 +69,8 @@ fn root_command() -> Command {
     let completion = flags::command("completion")
         .about("Print a shell completion script")
         .arg(Arg::new("SHELL").value_parser(value_parser!(Shell)));
-    tree::tree().args(server_flags).subcommands([drill::command(), completion])
+    let man = flags::command("man")
+        .about("Write man pages")
+        .arg(Arg::new("DIR").value_hint(ValueHint::DirPath));
+    tree::tree().args(server_flags).subcommands([drill::command(), completion, man])
 }

@@ -1,4 +1,4 @@
-//! Table-driven flag parsing, shared by `ctl`, `drill` and `completion`.
+//! Table-driven flag parsing, shared by `ctl`, `drill`, `completion` and `man`.
 
 use std::ffi::OsString;
 

@@ -1,8 +1,9 @@
-//! The text of `drill --help`, derived from the table of flags.
+//! The documentation of `drill`, derived from the table of flags.
 
 use super::settings::all_flags;
+use crate::cli::manual::Manual;
 use crate::ctl::credentials::VARIABLES_HELP;
-use crate::ctl::help::{examples, flags, wrap};
+use crate::ctl::help::{examples, flags, render};
 
 const ABOUT: &str = "\
 Rehearse a failover: push and scrape at a steady rate, take a replica down or transfer leadership, \
@@ -18,28 +19,32 @@ pub(super) const EXAMPLES: &[&str] = &[
     "drill --local 3 --fault all --json drill.json --max-gap 1s",
 ];
 
-const FAULT_COMMAND_EXAMPLE: &str = "
-  quorumgate drill --endpoint http://gate:9091 \\
-    --fault-command 'kubectl delete pod \"$QUORUMGATE_DRILL_LEADER\" --force' \\
-    --max-failed 100 --wait 5m --quiet --json drill.json
-";
+const FAULT_COMMAND_EXAMPLE: &str = r#"drill --endpoint http://gate:9091 \
+  --fault-command 'kubectl delete pod "$QUORUMGATE_DRILL_LEADER" --force' \
+  --max-failed 100 --wait 5m --quiet --json drill.json"#;
 
-const EXIT_CODES: &str = "\
-Exit codes:
-  0  passed
-  1  failed: a threshold was exceeded, a consistency check failed,
-     or a round after the first could not be run
-  2  bad usage, or the drill could not be run
-";
+const EXIT_CODES: &[&str] = &[
+    "passed",
+    "failed: a threshold was exceeded, a consistency check failed,\n\
+     or a round after the first could not be run",
+    "bad usage, or the drill could not be run",
+];
+
+/// The content of the help text and of the man page.
+pub(crate) fn manual() -> Manual {
+    Manual {
+        words: "drill",
+        arguments: "[<flags>]".to_owned(),
+        description: ABOUT,
+        commands: Vec::new(),
+        flags: flags(all_flags().into_iter()),
+        environment: VARIABLES_HELP,
+        examples: [examples(EXAMPLES), examples(&[FAULT_COMMAND_EXAMPLE])].concat(),
+        exit_codes: EXIT_CODES,
+    }
+}
 
 /// Renders the help text.
 pub(super) fn text() -> String {
-    let mut text = "usage: quorumgate drill [<flags>]\n\n".to_owned();
-    wrap(&mut text, ABOUT, 0);
-    text.push_str("\nFlags:\n");
-    flags(&mut text, all_flags().into_iter());
-    text.push('\n');
-    wrap(&mut text, VARIABLES_HELP, 0);
-    examples(&mut text, EXAMPLES);
-    text + FAULT_COMMAND_EXAMPLE.trim_start_matches('\n') + "\n" + EXIT_CODES
+    render(&manual())
 }

@@ -34,6 +34,7 @@ use tokio::runtime::Builder;
 use self::args::Invocation;
 pub(crate) use self::args::command;
 use self::command::FaultCommands;
+pub(crate) use self::help::manual;
 use self::progress::Progress;
 use self::report::Report;
 use self::rounds::DrillRecord;

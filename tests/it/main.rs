@@ -41,6 +41,7 @@ mod life;
 mod lifecycle;
 mod limits;
 mod listeners;
+mod man;
 mod migration;
 mod push_cost;
 mod released;

@@ -1,0 +1,100 @@
+//! The documentation of one command, and its rendering as a man page.
+
+use roff::{Inline, Roff, bold, roman};
+
+/// A command or flag as it is typed, and its description.
+pub(crate) type Entry = (String, &'static str);
+
+/// Everything that `--help` and the man page show for a command. Empty parts are omitted.
+#[derive(Debug, Default)]
+pub(crate) struct Manual {
+    /// The subcommand, such as `ctl member add`; empty for the server.
+    pub(crate) words: &'static str,
+    /// What follows the words in the synopsis.
+    pub(crate) arguments: String,
+    pub(crate) description: &'static str,
+    pub(crate) commands: Vec<Entry>,
+    pub(crate) flags: Vec<Entry>,
+    pub(crate) environment: &'static str,
+    /// Shell commands, of one or more lines each.
+    pub(crate) examples: Vec<String>,
+    /// The meaning of each exit code, starting with 0.
+    pub(crate) exit_codes: &'static [&'static str],
+}
+
+impl Manual {
+    /// The name that `man` finds the page by, such as `quorumgate-ctl-member-add`.
+    pub(crate) fn name(&self) -> String {
+        page_name(self.words)
+    }
+
+    /// Renders the man page.
+    pub(crate) fn man_page(&self) -> String {
+        let name = self.name();
+        let source = concat!("quorumgate ", env!("CARGO_PKG_VERSION"));
+        let mut page = Roff::new();
+        // No date, so that builds are reproducible, and no title, which long names would overlap.
+        page.control("TH", [name.as_str(), "1", "\"\"", source, "\\&"]);
+        // Hyphenation would break flags, and justification would spread lines with long ones.
+        page.control("nh", []).control("ad", ["l"]);
+        page.control("nr", ["HY", "0"]).control("ds", ["AD", "l"]);
+
+        let sentence = self.description.split(". ").next().unwrap_or_default();
+        let summary = sentence.split([':', '(']).next().unwrap_or_default();
+        let summary = summary.trim_end_matches(['.', ' ']);
+        page.control("SH", ["NAME"]).text([roman(format!("{name} - {summary}"))]);
+        let command = format!("quorumgate {}", self.words);
+        page.control("SH", ["SYNOPSIS"]);
+        page.text([bold(command.trim_end()), roman(format!(" {}", self.arguments))]);
+        page.control("SH", ["DESCRIPTION"]).text(prose(self.description));
+        list(&mut page, "COMMANDS", &self.commands);
+        list(&mut page, "OPTIONS", &self.flags);
+        if !self.environment.is_empty() {
+            page.control("SH", ["ENVIRONMENT"]).text(prose(self.environment));
+        }
+        let codes = self.exit_codes.iter().enumerate();
+        let codes: Vec<Entry> = codes.map(|(code, text)| (code.to_string(), *text)).collect();
+        list(&mut page, "EXIT STATUS", &codes);
+        if !self.examples.is_empty() {
+            // Indented as in `--help`, so that they fit in 80 columns.
+            page.control("SH", ["EXAMPLES"]).control("nf", []).control("in", ["2n"]);
+            for line in self.examples.iter().flat_map(|example| example.lines()) {
+                page.text([roman(line)]);
+            }
+            page.control("fi", []);
+        }
+        page.control("SH", ["SEE ALSO"]).text(self.related_pages());
+        page.render()
+    }
+
+    /// References to the page of the parent command, and to those of the subcommands.
+    fn related_pages(&self) -> Vec<Inline> {
+        let parent = self.words.split_once(' ').map_or("", |(first, _)| first);
+        let parent = (!self.words.is_empty()).then_some(parent);
+        let children = self.commands.iter().map(|(synopsis, _)| synopsis.as_str());
+        let references = parent.into_iter().chain(children).map(page_name);
+        references.flat_map(|name| [roman(", "), bold(name), roman("(1)")]).skip(1).collect()
+    }
+}
+
+/// The page for a synopsis such as `ctl member add ADDRESS`. Operands are not part of its name.
+fn page_name(synopsis: &str) -> String {
+    let words = synopsis.split(' ').take_while(|word| word.starts_with(char::is_lowercase));
+    std::iter::once("quorumgate").chain(words).collect::<Vec<_>>().join("-")
+}
+
+/// Appends a section with a tagged paragraph for each entry.
+fn list(page: &mut Roff, heading: &str, entries: &[Entry]) {
+    if !entries.is_empty() {
+        page.control("SH", [heading]);
+    }
+    for (tag, text) in entries {
+        page.control("TP", []).text([bold(tag.trim())]).text(prose(text));
+    }
+}
+
+/// Converts a help text: what it has in backticks becomes bold.
+fn prose(text: &str) -> Vec<Inline> {
+    let parts = text.split('`').enumerate();
+    parts.map(|(index, part)| if index % 2 == 1 { bold(part) } else { roman(part) }).collect()
+}
