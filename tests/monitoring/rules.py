@@ -8,7 +8,7 @@ from typing import Any
 from replicas import Site, run
 from shipped import ALERTS, PROMTOOL, RULE_FILES, manual, read
 
-CASES = read(Path(__file__).with_name("cases.yml"))
+CASES = read(Path(__file__).with_name("cases.yml")) | read(Path(__file__).with_name("batch-job-cases.yml"))
 
 
 def well_formed(_: Site) -> None:

@@ -3,8 +3,12 @@
 groups:
   - name: batch-jobs
     rules:
+      # Groups that differ only in job_id are runs of one job, so a later good run resolves this alert and the next.
       - alert: BatchJobFailure
-        expr: batch_job_success{job!=""} == 0
+        expr: |-
+          batch_job_success{job!=""} == 0
+          unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
+            max without (job_id) (push_time_seconds{job!=""} and batch_job_success{job!=""} > 0)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -13,7 +17,10 @@ groups:
           runbook_url: docs/runbooks.md#batchjobfailure
 
       - alert: BatchJobDurationHigh
-        expr: batch_job_duration_seconds{job!=""} > 300
+        expr: |-
+          batch_job_duration_seconds{job!=""} > 300
+          unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
+            max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""} <= 300)
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -22,10 +29,12 @@ groups:
           runbook_url: docs/runbooks.md#batchjobdurationhigh
 
       # The newest group counts, since a job that pushes under the name of its pod leaves old ones behind.
+      # It waits, since a punctual push only shows at the next scrape.
       - alert: BatchJobMissing
         expr: |-
           time() - max by (job) (push_time_seconds{job="my-cron-job"}) > 3600
           or absent_over_time(push_time_seconds{job="my-cron-job"}[1h])
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: An hourly job is overdue.

@@ -1,0 +1,103 @@
+# The cases of batch-job-alerts.yml, in the format of cases.yml.
+
+BatchJobFailure:
+  - when: a run fails
+    at: 6m
+    series:
+      batch_job_success{job="log-cleanup"}: 0+0x6
+    says: The last run of log-cleanup failed.
+    labels: {job: log-cleanup}
+  - when: its retry succeeds
+    at: 6m
+    series:
+      batch_job_success{job="log-cleanup"}: 0 0 1x4
+  - when: a later run with another job_id succeeds
+    at: 20m
+    series:
+      batch_job_success{job="etl",job_id="a"}: 0+0x20
+      push_time_seconds{job="etl",job_id="a"}: 1x20
+      batch_job_success{job="etl",job_id="b"}: _x10 1x10
+      push_time_seconds{job="etl",job_id="b"}: _x10 600x10
+  - when: the latest finished run fails, and only another instance succeeds later
+    at: 6m
+    series:
+      batch_job_success{job="etl",job_id="a"}: 1x6
+      push_time_seconds{job="etl",job_id="a"}: 1x6
+      batch_job_success{job="etl",job_id="b"}: 0+0x6
+      push_time_seconds{job="etl",job_id="b"}: 2x6
+      push_time_seconds{job="etl",job_id="running"}: 3x6
+      batch_job_success{job="etl",job_id="c",instance="other"}: 1x6
+      push_time_seconds{job="etl",job_id="c",instance="other"}: 4x6
+    says: The last run of etl failed.
+    labels: {job: etl, job_id: b}
+  - when: the next run fails too, before the alert fires
+    at: 6m
+    series:
+      batch_job_success{job="etl",job_id="a"}: 0+0x6
+      push_time_seconds{job="etl",job_id="a"}: 1x6
+      batch_job_success{job="etl",job_id="b"}: _x3 0+0x3
+      push_time_seconds{job="etl",job_id="b"}: _x3 180x3
+    says: The last run of etl failed.
+    labels: {job: etl, job_id: a}
+
+BatchJobDurationHigh:
+  - when: of three runs, the first and the last are slow
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="etl",job_id="a"}: 400x2
+      push_time_seconds{job="etl",job_id="a"}: 1x2
+      batch_job_duration_seconds{job="etl",job_id="b"}: 300x2
+      push_time_seconds{job="etl",job_id="b"}: 2x2
+      batch_job_duration_seconds{job="etl",job_id="c"}: 301x2
+      push_time_seconds{job="etl",job_id="c"}: 3x2
+    says: The last run of etl took 5m 1s.
+    labels: {job: etl, job_id: c}
+  - when: it takes more than five minutes
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup"}: 301x2
+    says: The last run of backup took 5m 1s.
+    labels: {job: backup}
+  - when: it takes five
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup"}: 300x2
+
+BatchJobMissing:
+  - when: it pushes every hour, and the next scrape is still to come
+    at: 61m
+    series:
+      push_time_seconds{job="my-cron-job"}: 5x61 3605
+  - when: its push is old
+    at: 66m
+    series:
+      push_time_seconds{job="my-cron-job",instance="old"}: 1x66
+    says: my-cron-job has not pushed for an hour.
+    labels: {job: my-cron-job}
+  - when: it has no group
+    at: 6m
+    series: {}
+    says: my-cron-job has not pushed for an hour.
+    labels: {job: my-cron-job}
+  - when: it has pushed from another pod
+    at: 66m
+    series:
+      push_time_seconds{job="my-cron-job",instance="old"}: 1x66
+      push_time_seconds{job="my-cron-job",instance="new"}: _x50 3000x16
+
+BatchJobNotRunning:
+  - when: its group is there, and a day old
+    at: 31m
+    series:
+      push_time_seconds{job="daily-backup"}: -86401x31
+    says: daily-backup has not pushed for a day.
+    labels: {job: daily-backup}
+  - when: it has no group
+    at: 31m
+    series: {}
+    says: daily-backup has not pushed for a day.
+    labels: {job: daily-backup}
+  - when: it is ten minutes late
+    at: 31m
+    series:
+      push_time_seconds{job="daily-backup"}: -86401x10 600x21
