@@ -12,12 +12,15 @@ service:
 cleanup:
   enabled: true
 
-serviceMonitor: &monitor
+podMonitor: &monitor
   enabled: true
   namespace: ""
   additionalLabels: {release: kube-prometheus}
   interval: 15s
-podMonitor: *monitor
+serviceMonitor:
+  <<: *monitor
+  # Needs no Role for Prometheus in the gateway's namespace.
+  kind: ScrapeConfig
 prometheusRule:
   enabled: true
   namespace: ""
@@ -26,4 +29,3 @@ prometheusRule:
 dashboards:
   enabled: true
   namespace: ""
-  labelValue: "true"

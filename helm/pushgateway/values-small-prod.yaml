@@ -12,8 +12,8 @@ resources:
   requests: {cpu: 100m, memory: 128Mi}
   limits: {memory: 512Mi}
 
-# An empty namespace is that of the release.
-serviceMonitor: {enabled: true, namespace: "", interval: 15s}
-podMonitor: {enabled: true, namespace: ""}
-prometheusRule: {enabled: true, namespace: "", batchJobs: {enabled: true}}
+# An empty namespace is that of the release. kube-prometheus-stack selects objects by the name of its own release.
+serviceMonitor: {enabled: true, namespace: "", additionalLabels: {release: kube-prometheus-stack}, interval: 15s}
+podMonitor: {enabled: true, namespace: "", additionalLabels: {release: kube-prometheus-stack}}
+prometheusRule: {enabled: true, namespace: "", additionalLabels: {release: kube-prometheus-stack}, batchJobs: {enabled: true}}
 dashboards: {enabled: true, namespace: ""}

@@ -267,12 +267,14 @@ internalListener:
 
 ## Monitoring
 
-# Scrapes what was pushed: once, through the Service, by a ScrapeConfig of the Prometheus operator.
+# Scrapes what was pushed: once, through the Service, with the Prometheus operator.
 serviceMonitor:
   enabled: false
+  # ServiceMonitor or ScrapeConfig. When empty, a ServiceMonitor, unless Helm finds that the release has a ScrapeConfig.
+  kind: ""
   # Empty for that of the release.
   namespace: monitoring
-  # What your Prometheus selects its ScrapeConfigs by.
+  # What your Prometheus selects monitors by. Monitors and rules also get podLabels.
   additionalLabels: {}
   telemetryPath: /metrics
   interval: ""

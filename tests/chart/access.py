@@ -18,12 +18,12 @@ PORT_KEYS = ("name", "containerPort")
 def scraped_once(chart: Chart) -> None:
     for name, values in examples(chart):
         release = chart.render(values)
-        expect(not release.of("ServiceMonitor"), f"{name}: a ServiceMonitor scrapes every replica")
+        expect(len(release.of("ServiceMonitor") + release.of("ScrapeConfig")) <= 1, f"{name}: two monitors scrape it")
         expect("prometheus.io/scrape" not in release.text, f"{name}: an annotation makes Prometheus scrape every replica")
         for monitor in release.of("PodMonitor"):
             paths = [endpoint["path"] for endpoint in monitor["spec"]["podMetricsEndpoints"]]
             expect(paths == ["/-/metrics"], f"{name}: the PodMonitor scrapes {paths}")
-    config = chart.render({"serviceMonitor": {"enabled": True}}).one("ScrapeConfig")["spec"]
+    config = chart.render({"serviceMonitor": {"enabled": True, "kind": "ScrapeConfig"}}).one("ScrapeConfig")["spec"]
     targets = [target for static in config["staticConfigs"] for target in static["targets"]]
     expect(targets == ["gate-pushgateway.default.svc:9091"], f"the targets are {targets}")
     expect(config.get("honorLabels") is True, "the labels of pushed series are lost")

@@ -1,4 +1,4 @@
-"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets, Secrets, claims and NetworkPolicies."""
+"""A minimal fake Kubernetes API, for templates that `lookup` objects."""
 
 from __future__ import annotations
 
@@ -11,44 +11,38 @@ from typing import Any
 
 from rendering import Manifest, helm
 
-VERSION = "apps/v1"
-NETWORKING = "networking.k8s.io/v1"
+# The kinds that the API serves even without an object.
+BUILT_IN = {("v1", "Secret"), ("v1", "PersistentVolumeClaim"), ("apps/v1", "StatefulSet"), ("networking.k8s.io/v1", "NetworkPolicy")}
+
+
+def api_path(version: str) -> str:
+    return "/api/v1" if version == "v1" else f"/apis/{version}"
+
+
+def plural(kind: str) -> str:
+    return f"{kind.lower()}s".replace("policys", "policies")
 
 
 def responses(objects: list[Manifest]) -> dict[str, Manifest]:
     """The API's responses, by path."""
-    group = {"groupVersion": VERSION, "version": "v1"}
-    kind = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
-    secrets = {**kind, "name": "secrets", "kind": "Secret"}
+    groups: dict[str, Manifest] = {}
     found: dict[str, Manifest] = {
         "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
         "/api": {"kind": "APIVersions", "versions": ["v1"]},
-        "/apis": {
-            "kind": "APIGroupList",
-            "apiVersion": "v1",
-            "groups": [{"name": "apps", "versions": [group], "preferredVersion": group}],
-        },
-        f"/apis/{VERSION}": {"kind": "APIResourceList", "groupVersion": VERSION, "resources": [kind]},
-        "/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [secrets]},
     }
-    policies = {**kind, "name": "networkpolicies", "kind": "NetworkPolicy"}
-    found[f"/apis/{NETWORKING}"] = {"kind": "APIResourceList", "groupVersion": NETWORKING, "resources": [policies]}
-    found[f"/apis/{NETWORKING}/namespaces/default/networkpolicies"] = {
-        "apiVersion": NETWORKING,
-        "kind": "NetworkPolicyList",
-        "items": [one for one in objects if one["kind"] == "NetworkPolicy"],
-    }
-    claims = {**kind, "name": "persistentvolumeclaims", "kind": "PersistentVolumeClaim"}
-    found["/api/v1"]["resources"].append(claims)
-    found["/api/v1/namespaces/default/persistentvolumeclaims"] = {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaimList",
-        "items": [one for one in objects if one["kind"] == claims["kind"]],
-    }
+    for version, kind in sorted(BUILT_IN | {(one["apiVersion"], one["kind"]) for one in objects}):
+        served = found.setdefault(api_path(version), {"kind": "APIResourceList", "groupVersion": version, "resources": []})
+        served["resources"].append({"name": plural(kind), "kind": kind, "namespaced": True, "verbs": ["get", "list"]})
+        group, _, number = version.rpartition("/")
+        if group and len(served["resources"]) == 1:
+            entry = {"groupVersion": version, "version": number}
+            groups.setdefault(group, {"name": group, "versions": [], "preferredVersion": entry})["versions"].append(entry)
+    found["/apis"] = {"kind": "APIGroupList", "apiVersion": "v1", "groups": list(groups.values())}
     for one in objects:
-        metadata = one["metadata"]
-        api = "api/v1" if one["kind"] == "Secret" else f"apis/{VERSION}"
-        found[f"/{api}/namespaces/{metadata['namespace']}/{one['kind'].lower()}s/{metadata['name']}"] = one
+        version, kind, metadata = one["apiVersion"], one["kind"], one["metadata"]
+        path = f"{api_path(version)}/namespaces/{metadata['namespace']}/{plural(kind)}"
+        found[f"{path}/{metadata['name']}"] = one
+        found.setdefault(path, {"apiVersion": version, "kind": f"{kind}List", "items": []})["items"].append(one)
     return found
 
 

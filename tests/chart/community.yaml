@@ -115,21 +115,22 @@
 - {key: podDisruptionBudget, value: {minAvailable: 2}, shows: "minAvailable: 2"}
 - {key: priorityClassName, value: high}
 
-- {key: serviceMonitor.enabled, value: true, shows: "kind: ScrapeConfig"}
+- {key: serviceMonitor.enabled, value: true, shows: "kind: ServiceMonitor"}
 - {key: serviceMonitor.namespace, value: observed, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.telemetryPath, value: /gate/metrics, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.interval, value: 77s, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.scrapeTimeout, value: 33s, needs: {serviceMonitor.enabled: true}}
-- {key: serviceMonitor.scheme, value: https, needs: {serviceMonitor.enabled: true}, shows: "scheme: HTTPS"}
+- {key: serviceMonitor.scheme, value: https, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.basicAuth, value: {username: {name: scrape, key: who}}, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.tlsConfig, value: {serverName: push.example.com}, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.additionalLabels, value: {release: prometheus}, needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.honorLabels, value: false, needs: {serviceMonitor.enabled: true}, shows: "honorLabels: false"}
 - {key: serviceMonitor.metricRelabelings, value: [{action: drop, regex: debug}], needs: {serviceMonitor.enabled: true}}
 - {key: serviceMonitor.relabelings, value: [{targetLabel: zone, replacement: north}], needs: {serviceMonitor.enabled: true}}
+- {key: serviceMonitor.bearerTokenFile, value: /run/token, needs: {serviceMonitor.enabled: true}}
 - key: serviceMonitor.bearerTokenFile
   value: /run/token
-  needs: {serviceMonitor.enabled: true}
+  needs: {serviceMonitor.enabled: true, serviceMonitor.kind: ScrapeConfig}
   refused: serviceMonitor.authorization.credentials
 
 - {key: persistentVolume.enabled, value: false, shows: "emptyDir:"}

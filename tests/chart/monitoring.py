@@ -37,7 +37,7 @@ def one_source(chart: Chart) -> None:
 def selected(chart: Chart) -> None:
     cases: list[Values] = [{}, {"fullnameOverride": "quorumgate"}, {"podMonitor": {"namespace": ""}}]
     for values in cases:
-        release = chart.render(merged(ALERTS, values))
+        release = chart.render(merged(ALERTS, {**values, "serviceMonitor": {"kind": "ScrapeConfig"}}))
         (group,) = release.one("PrometheusRule")["spec"]["groups"]
         jobs = {job for rule in group["rules"] for job in re.findall(r'job="(.*?)"', rule["expr"])}
         monitor = release.one("PodMonitor")["metadata"]

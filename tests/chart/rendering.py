@@ -63,7 +63,7 @@ class Release:
         return found[0]
 
     def client_service(self) -> Manifest:
-        services = [one for one in self.of("Service") if not one["metadata"]["name"].endswith("-headless")]
+        services = [one for one in self.of("Service") if not one["metadata"]["name"].endswith(("-headless", "-scrape"))]
         expect(len(services) == 1, "there is more than one Service for clients")
         return services[0]
 

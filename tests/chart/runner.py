@@ -18,6 +18,7 @@ import objects
 import platforms
 import rollout
 import scaling
+import scraping
 import security
 import stale_reads
 import tools
@@ -43,6 +44,7 @@ MODULES = (
     network,
     platforms,
     monitoring,
+    scraping,
     stale_reads,
 )
 

@@ -105,7 +105,7 @@ def internal(chart: Chart) -> None:
 
 
 @check(
-    "the ScrapeConfig has read-only credentials in its own namespace",
+    "the ServiceMonitor has read-only credentials in its own namespace",
     ("templates/_scrape.tpl", "key: password", "key: token"),
     ("templates/credentials.yaml", '(list "read"))))', '(list "read" "admin"))))'),
 )
@@ -113,11 +113,11 @@ def scraped(chart: Chart) -> None:
     strict = merged(RULES, {"webTLS": {"enabled": True, "clientAuth": "required"}})
     for values, count in ((USERS, 2), (strict, 4)):
         release = chart.render(merged(values, MONITORS))
-        available, spec = secrets(release, "monitoring"), release.one("ScrapeConfig")["spec"]
+        available, spec = secrets(release, "monitoring"), release.one("ServiceMonitor")["spec"]["endpoints"][0]
         named = re.findall(r'"key": "(.*?)", "name": "(.*?)"', json.dumps(spec, sort_keys=True))
         expect(sum(key in available.get(name, {}) for key, name in named) == count, f"{named} do not all exist")
         expect("plain-password" not in f"{release.text}{secrets(release)}", "a password is not hashed")
-    expect(spec["scheme"] == "HTTPS" and list(available["gate-pushgateway-web-tls"]) == ["ca.crt"], f"{spec}")
+    expect(spec["scheme"] == "https" and list(available["gate-pushgateway-web-tls"]) == ["ca.crt"], f"{spec}")
     auth = yaml.safe_load(secrets(release)["gate-pushgateway-auth"]["auth.yaml"])
     hashed = hashlib.sha256(available["gate-pushgateway-scrape"]["token"].encode()).hexdigest()
     names = [one["name"] for one in auth["principals"] if hashed in one["tokens_sha256"]]

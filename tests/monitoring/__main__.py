@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 import live
 import rules
+import scraped_once
 import shapes
 from replicas import new_site
 
@@ -20,7 +21,7 @@ def passes(check: Callable[..., None], *arguments: object) -> bool:
 
 
 with new_site() as site:
-    results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS)]
+    results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS, *scraped_once.CHECKS)]
     monitored = live.MonitoredCluster(site)
     results += [passes(check, monitored) for check in live.CHECKS]
 print(f"{sum(results)} passed, {results.count(False)} failed")

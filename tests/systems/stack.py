@@ -6,9 +6,10 @@ from typing import Any
 from operator_crds import GROUP, KINDS, definitions
 from place import Gateway
 from replicas import eventually
+from service_monitor import discovered, relabel_configs
 from shell import apply, sh
 
-SELECTORS = ("ruleSelector", "podMonitorSelector", "scrapeConfigSelector")
+SELECTORS = ("ruleSelector", "podMonitorSelector", "serviceMonitorSelector", "scrapeConfigSelector")
 
 
 def define_kinds() -> None:
@@ -33,9 +34,18 @@ class Stack:
 
     def scrapes(self) -> list[Any]:
         """The scrape configurations for the current pods."""
-        (service,), (replicas,) = (self.selected(kind, self.labels) for kind in ("scrapeconfigs", "podmonitors"))
-        spec = service["spec"]
-        return [self.scrape(spec["jobName"], spec["metricsPath"], spec["staticConfigs"], spec), self.pod_scrape(replicas)]
+        kinds = "scrapeconfigs,servicemonitors", "podmonitors"
+        (service,), (replicas,) = (self.selected(kind, self.labels) for kind in kinds)
+        return [self.service_scrape(service), self.pod_scrape(replicas)]
+
+    def service_scrape(self, monitor: Any) -> Any:
+        spec = monitor["spec"]
+        if monitor["kind"] == "ScrapeConfig":
+            return self.scrape(spec["jobName"], spec["metricsPath"], spec["staticConfigs"], spec)
+        (endpoint,) = spec["endpoints"]
+        services = self.selected("services", spec["selector"]["matchLabels"])
+        static = discovered(services, self.selected("pods", services[0]["spec"]["selector"]))
+        return self.scrape("service", endpoint["path"], static, endpoint) | {"relabel_configs": relabel_configs(monitor)}
 
     def pod_scrape(self, monitor: Any) -> Any:
         spec, namespace = monitor["spec"], self.gateway.namespace

@@ -1,6 +1,7 @@
 # The Prometheus operator scrapes what was pushed once, and how each replica is from all of them.
 serviceMonitor:
   enabled: true
+  kind: ScrapeConfig
   namespace: null
   additionalLabels: {release: prometheus}
   telemetryPath: /metrics

@@ -20,8 +20,8 @@
 {{- if and .Values.persistentVolume.enabled .Values.persistentVolume.existingClaim (gt $count 1) }}
 {{- fail (printf "\n\npersistentVolume.existingClaim: each of the %d replicas needs a volume of its own. Delete the line, and each gets one, or set replicaCount to 1.\n" $count) }}
 {{- end }}
-{{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.bearerTokenFile }}
-{{- fail "\n\nserviceMonitor.bearerTokenFile: a ScrapeConfig cannot name files of Prometheus. Delete the line; if a proxy asks for the token, put it into a Secret and name that in serviceMonitor.authorization.credentials.\n" }}
+{{- if and (eq (include "pushgateway.monitorKind" .) "ScrapeConfig") .Values.serviceMonitor.bearerTokenFile }}
+{{- fail "\n\nserviceMonitor.bearerTokenFile: a ScrapeConfig cannot name files of Prometheus. Set serviceMonitor.kind to ServiceMonitor, or put the token into a Secret and name that in serviceMonitor.authorization.credentials.\n" }}
 {{- end }}
 {{- if and .Values.backup.enabled (not (include "pushgateway.filesVolume" .Values.backup)) }}
 {{- fail "\n\nbackup: there is no volume for it. Make a claim, as README.md shows, and set backup.existingClaim to its name.\n" }}

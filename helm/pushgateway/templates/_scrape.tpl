@@ -1,9 +1,9 @@
-{{- /* How the ScrapeConfig gets in, unless serviceMonitor says so itself. */}}
+{{- /* The monitor's credentials and TLS settings, unless serviceMonitor sets its own. */}}
 {{- define "pushgateway.scrapeAccess" -}}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- $monitor := .Values.serviceMonitor }}
 {{- $secret := printf "%s-scrape" (include "pushgateway.fullname" .) }}
-{{- $login := or $monitor.basicAuth $monitor.authorization | empty | ternary $security.login "" }}
+{{- $login := or $monitor.basicAuth $monitor.authorization $monitor.bearerTokenFile | empty | ternary $security.login "" }}
 {{- if eq $login "token" }}
 authorization:
   credentials: {name: {{ $secret }}, key: token}

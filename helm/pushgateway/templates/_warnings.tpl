@@ -68,12 +68,15 @@
 {{- end }}
 {{- end }}
 {{- range $key := list "caFile" "certFile" "keyFile" }}
-{{- if get ($.Values.serviceMonitor.tlsConfig | default dict) $key }}
+{{- if and (eq (include "pushgateway.monitorKind" $) "ScrapeConfig") (get ($.Values.serviceMonitor.tlsConfig | default dict) $key) }}
 - serviceMonitor.tlsConfig.{{ $key }} is ignored, since a ScrapeConfig names Secrets and no files of Prometheus.
 {{- end }}
 {{- end }}
 {{- if .Values.serviceMonitor.relabelings | toJson | contains "__meta_kubernetes_" }}
-- serviceMonitor.relabelings finds no labels __meta_kubernetes_*, since the target is the Service and no pod.
+- serviceMonitor.relabelings cannot read the __meta_kubernetes_* labels of a single pod, such as its name or node, since the target is the Service. A ScrapeConfig has no such labels at all.
+{{- end }}
+{{- if and .Release.IsInstall (include "pushgateway.nameLabelDiffers" .) }}
+- The label app.kubernetes.io/name is {{ .Chart.Name }}. If your policies or monitors select prometheus-pushgateway, reinstall with nameOverride set to that.
 {{- end }}
 {{- end }}
 

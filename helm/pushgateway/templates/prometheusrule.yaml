@@ -8,7 +8,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  {{- include "pushgateway.metadata" (dict "root" . "namespace" $values.namespace "labels" $values.additionalLabels) | nindent 2 }}
+  {{- include "pushgateway.monitorMetadata" (dict "root" . "values" $values) | nindent 2 }}
 spec:
   groups:
     {{- range $groups }}

@@ -1,15 +1,12 @@
-{{- /*
-All replicas answer a scrape with the same, so one is asked, through the Service. A ServiceMonitor would store
-every series once for each replica.
-*/}}
+{{- /* The alternative to servicemonitor.yaml: the Service as one static target. */}}
 {{- $monitor := merge (deepCopy .Values.serviceMonitor) (include "pushgateway.scrapeAccess" . | fromYaml) }}
-{{- if $monitor.enabled }}
+{{- if eq (include "pushgateway.monitorKind" .) "ScrapeConfig" }}
 {{- $service := include "pushgateway.fullname" . }}
 {{- $namespace := include "pushgateway.namespace" . }}
 apiVersion: monitoring.coreos.com/v1alpha1
 kind: ScrapeConfig
 metadata:
-  {{- include "pushgateway.metadata" (dict "root" . "namespace" $monitor.namespace "labels" $monitor.additionalLabels) | nindent 2 }}
+  {{- include "pushgateway.monitorMetadata" (dict "root" . "values" $monitor) | nindent 2 }}
 spec:
   jobName: {{ $service }}
   staticConfigs:

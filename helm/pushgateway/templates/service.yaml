@@ -1,8 +1,17 @@
 {{- $service := .Values.service }}
+{{- $labels := merge (dict) (.Values.serviceLabels | default dict) (.Values.podLabels | default dict) }}
+{{- $annotations := .Values.serviceAnnotations | default dict }}
+{{- /* The community's prometheus chart scrapes every port of an annotated Service, so that Service must have only one. */}}
+{{- $probe := dict }}
+{{- if and $service.extraPorts (eq (get $annotations "prometheus.io/probe" | toString) "pushgateway") }}
+{{- $probe = pick $annotations "prometheus.io/probe" }}
+{{- $annotations = omit $annotations "prometheus.io/probe" }}
+{{- end }}
+{{- include "pushgateway.refuseNameLabel" . }}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "pushgateway.metadata" (dict "root" . "labels" .Values.serviceLabels "annotations" .Values.serviceAnnotations) | nindent 2 }}
+  {{- include "pushgateway.metadata" (dict "root" . "labels" $labels "annotations" $annotations) | nindent 2 }}
 spec:
   type: {{ $service.type }}
   {{- with $service.clusterIP }}
@@ -39,3 +48,18 @@ spec:
       targetPort: {{ $service.targetPort }}
       protocol: TCP
     {{- end }}
+{{- with $probe }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "pushgateway.metadata" (dict "root" $ "suffix" "-scrape" "annotations" .) | nindent 2 }}
+spec:
+  selector:
+    {{- include "pushgateway.selectorLabels" $ | nindent 4 }}
+  ports:
+    - name: {{ $service.portName }}-scrape
+      port: {{ $service.port }}
+      targetPort: {{ $service.targetPort }}
+      protocol: TCP
+{{- end }}

@@ -28,6 +28,7 @@ pushgateway_own_values:
     namespace: ""
   serviceMonitor:
     <<: *beside_prometheus
+    kind: ScrapeConfig
     additionalLabels: "{{ pushgateway_prometheus.spec.scrapeConfigSelector.matchLabels | default({}) }}"
   podMonitor:
     <<: *beside_prometheus

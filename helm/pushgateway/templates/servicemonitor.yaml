@@ -1,0 +1,55 @@
+{{- /*
+Every replica serves all pushed metrics. The relabelings give all endpoints the Service's address and equal labels,
+so Prometheus merges them into one target, which has the labels of the target in scrapeconfig.yaml.
+*/}}
+{{- if eq (include "pushgateway.monitorKind" .) "ServiceMonitor" }}
+{{- $monitor := merge (deepCopy .Values.serviceMonitor) (include "pushgateway.scrapeAccess" . | fromYaml) }}
+{{- $namespace := include "pushgateway.namespace" . }}
+{{- range $monitor.relabelings }}
+{{- $keeps := .action | default "" | lower | hasPrefix "keep" }}
+{{- range .sourceLabels }}
+{{- if and $keeps (regexMatch (printf "^(%s)$" (include "pushgateway.replicaTargetLabels" $)) .) }}
+{{- fail (printf "\n\nserviceMonitor.relabelings: the target is the Service and has no label %s, so a rule that keeps targets by it would stop the scrape. Delete that rule.\n" .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  {{- include "pushgateway.monitorMetadata" (dict "root" . "values" $monitor) | nindent 2 }}
+spec:
+  namespaceSelector:
+    matchNames:
+      - {{ $namespace }}
+  selector:
+    matchLabels:
+      {{- include "pushgateway.releaseLabels" . | nindent 6 }}
+  endpoints:
+    - port: {{ .Values.service.portName }}
+      path: {{ $monitor.telemetryPath }}
+      honorLabels: {{ $monitor.honorLabels }}
+      {{- with $monitor.scheme }}
+      scheme: {{ lower . }}
+      {{- end }}
+      {{- range $key := list "interval" "scrapeTimeout" "basicAuth" "authorization" "bearerTokenFile" "tlsConfig" }}
+      {{- with get $monitor $key }}
+      {{- dict $key . | toYaml | nindent 6 }}
+      {{- end }}
+      {{- end }}
+      relabelings:
+        - action: keep
+          sourceLabels: [__meta_kubernetes_service_name]
+          regex: {{ include "pushgateway.fullname" . | quote }}
+        - action: replace
+          targetLabel: __address__
+          replacement: {{ include "pushgateway.fullname" . }}.{{ $namespace }}.svc:{{ .Values.service.port }}
+        - action: labeldrop
+          regex: {{ include "pushgateway.replicaTargetLabels" . | quote }}
+        {{- with $monitor.relabelings }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with $monitor.metricRelabelings }}
+      metricRelabelings:
+        {{- tpl (toYaml .) $ | nindent 8 }}
+      {{- end }}
+{{- end }}
