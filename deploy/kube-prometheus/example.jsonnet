@@ -3,6 +3,7 @@ function(image)
     values+:: {
       common+: { namespace: 'monitoring' },
       pushgateway: { namespace: $.values.common.namespace, image: image },
+      // Takes effect in a project that also applies kp.grafana.
       grafana+: { rawDashboards+: $.pushgateway.rawDashboards },
     },
     pushgateway: (import 'jsonnet/component.libsonnet')($.values.pushgateway),

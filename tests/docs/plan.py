@@ -90,7 +90,7 @@ NOT_RUN = {
     "docs/setups/ansible.md": (4, SYSTEMS_TEST),
     "docs/setups/headless.md": (3, SYSTEMS_TEST),
     "docs/setups/kfuse.md": (4, SYSTEMS_TEST),
-    "docs/setups/kube-prometheus.md": (7, SYSTEMS_TEST),
+    "docs/setups/kube-prometheus.md": (8, SYSTEMS_TEST),
     "docs/setups/profiles.md": (6, SYSTEMS_TEST),
     "docs/systemd.md": (8, SYSTEMD),
     "helm/pushgateway/README.md": (14, KUBERNETES),

@@ -67,9 +67,10 @@ class Prometheus:
         run(PROMTOOL, "test", "rules", cases)
         return names
 
-    def draw_dashboards(self, label: str, panels: dict[str, list[float]]) -> list[str]:
+    def draw_dashboards(self, panels: dict[str, list[float]]) -> list[str]:
         """Runs and returns every dashboard query. The first query of each panel in `panels` must have its values."""
-        (found,) = self.gateway.get(f"configmaps --selector grafana_dashboard={label}")["items"]
+        # The label that the sidecar of kube-prometheus-stack looks for by default.
+        (found,) = self.gateway.get("configmaps --selector grafana_dashboard=1")["items"]
         queries: dict[str, list[str]] = {}
         for dashboard in map(json.loads, found["data"].values()):
             job = ".+" if dashboard["uid"] == "batch-jobs" else self.jobs()[1]

@@ -52,7 +52,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     prometheus.shows(PUSHED)
     yield "Prometheus has every push, after the leader was killed and lost its data directory"
 
-    alerts, queries = prometheus.fire_alerts(), prometheus.draw_dashboards("1", {"Jobs": [4]})
+    alerts, queries = prometheus.fire_alerts(), prometheus.draw_dashboards({"Jobs": [4]})
     assert "BatchJobMissing" in alerts
     same(gateway.status_of(f"-X DELETE {URL}/metrics/job/my-batch-job"), 202)
     prometheus.shows({"my_job_duration_seconds": [], "rows_copied": [7]})

@@ -33,6 +33,9 @@ def follow(gateway: Gateway) -> Iterator[str]:
     same(gateway.kubectl(generations), "1 1 1 1 1")
     yield "the manifests replace the Pushgateway, and applying the jsonnet changes nothing"
 
+    mount_dashboards(gateway)
+    yield "the dashboards are mounted where kube-prometheus's Grafana reads them"
+
     eventually(lambda: same(gateway.scrape(80), gateway.scrape(9091)))
     gateway.run_jobs()
     gateway.kill_leader()
@@ -41,7 +44,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     yield "Prometheus has every push to ports 80 and 9091, after the leader was killed"
 
     prometheus.shows({f'ALERTS{{alertname="{name}",job="{job}"}}': [1] for name, job in RAISED.items()})
-    alerts, queries = prometheus.fire_alerts(), prometheus.draw_dashboards("true", PANELS)
+    alerts, queries = prometheus.fire_alerts(), prometheus.draw_dashboards(PANELS)
     prometheus.shows({f"group({query})": [1] for query in queries if "batch_job_" in query})
     yield f"{len(alerts)} alerts fire, {len(queries)} queries run"
 
@@ -63,6 +66,18 @@ def follow(gateway: Gateway) -> Iterator[str]:
     with gateway.rollback():
         gateway.apply_pushgateway(port=80)
     yield "nothing is left, and the Pushgateway is back"
+
+
+def mount_dashboards(gateway: Gateway) -> None:
+    """Patches a Deployment without pods, which stands in for Grafana."""
+    gateway.kubectl("create deployment grafana --image grafana --replicas 0")
+    gateway.type("Add the dashboards")
+    pod = gateway.get("deployment grafana")["spec"]["template"]["spec"]
+    (container,), (volume,) = pod["containers"], pod["volumes"]
+    mounted = [(mount["name"], mount["mountPath"].rpartition("/")[0]) for mount in container["volumeMounts"]]
+    same(mounted, [(volume["name"], "/grafana-dashboard-definitions/0")])
+    same(sorted(gateway.get(f"configmap {volume['configMap']['name']}")["data"]), ["batch-jobs.json", "quorumgate.json"])
+    gateway.kubectl("delete deployment grafana")
 
 
 def secured(gateway: Gateway, stack: Stack) -> Iterator[str]:

@@ -36,7 +36,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     gateway.kubectl("wait --for delete pod/pushgateway-0 --timeout 2m")
     yield "development: one replica with a debug log and no volume, scraped by a plain Prometheus"
 
-    stack = Stack(gateway)
+    stack = Stack(gateway, release="any-stack")
     gateway.type("Production profile")
     gateway.await_healthy()
     check_production_settings(gateway)
@@ -44,7 +44,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     gateway.kill_leader()
     prometheus = Prometheus(gateway, stack.scrapes(), stack.rule_groups())
     prometheus.shows({"runs": [1, 2, 3, 4, 5]})
-    alerts, queries = prometheus.fire_alerts("batch_job"), prometheus.draw_dashboards("1", {"Jobs": [3]})
+    alerts, queries = prometheus.fire_alerts("batch_job"), prometheus.draw_dashboards({"Jobs": [3]})
     assert "BatchJobMissing" in alerts
     yield f"production survives a failover; {len(alerts)} alerts fire, {len(queries)} queries run"
 
