@@ -33,6 +33,7 @@ def responses(objects: list[Manifest]) -> dict[str, Manifest]:
     for version, kind in sorted(BUILT_IN | {(one["apiVersion"], one["kind"]) for one in objects}):
         served = found.setdefault(api_path(version), {"kind": "APIResourceList", "groupVersion": version, "resources": []})
         served["resources"].append({"name": plural(kind), "kind": kind, "namespaced": True, "verbs": ["get", "list"]})
+        found[f"{api_path(version)}/namespaces/default/{plural(kind)}"] = {"apiVersion": version, "kind": f"{kind}List", "items": []}
         group, _, number = version.rpartition("/")
         if group and len(served["resources"]) == 1:
             entry = {"groupVersion": version, "version": number}

@@ -119,7 +119,7 @@ def name_label(chart: Chart) -> None:
                 raise CheckFailed(str(error)) from error
             return "rejected"
 
-    case = read(CASES / "name-label.yaml")
+    case = read(CASES / "name-label.yaml") | {"networkPolicy": {"allowAll": False}}
     expect("reinstall with nameOverride" in chart.render(case).notes, "the notes have no warning")
     for kind, api in (("NetworkPolicy", "networking.k8s.io/v1"), ("ServiceMonitor", "monitoring.coreos.com/v1")):
         spec = {"podSelector" if kind == "NetworkPolicy" else "selector": {"matchLabels": {NAME: OLD_NAME}}}

@@ -62,11 +62,11 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- /* A ScrapeConfig reads the Secrets of its own namespace only. */}}
+{{- /* A monitor reads the Secrets of its own namespace only. */}}
 {{- $monitor := .Values.serviceMonitor }}
 {{- if and $web.enabled $monitor.enabled (not $monitor.tlsConfig) (ne ($monitor.namespace | default $namespace) $namespace) }}
 {{- if or (not (get $made "web-tls")) $web.clientSecret }}
-{{- fail "\n\nserviceMonitor.namespace: a ScrapeConfig there cannot read the Secrets of webTLS. Set it to \"\", or name a copy of the CA in serviceMonitor.tlsConfig.\n" }}
+{{- fail "\n\nserviceMonitor.namespace: a monitor there cannot read the Secrets of webTLS. Set it to \"\", or name a copy of the CA in serviceMonitor.tlsConfig.\n" }}
 {{- end }}
 {{- include "pushgateway.secret" (dict "root" . "name" (get $security.secrets "web-tls") "namespace" $monitor.namespace "data" (dict "ca.crt" $ca.Cert)) }}
 {{- with get $made "client-tls" }}
