@@ -276,6 +276,7 @@ serviceMonitor:
   namespace: monitoring
   # What your Prometheus selects monitors by. Monitors and rules also get podLabels.
   additionalLabels: {}
+  # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
   interval: ""
   scrapeTimeout: ""

@@ -47,6 +47,11 @@ def prefixes(chart: Chart) -> None:
     expect(probes(chart.render(merged(values, by_hand))) == found, "a probe gets the prefix twice")
     moved = {"extraArgs": ["--web.route-prefix=/push", "--web.telemetry-path=/all"]}
     expect("metrics_path: /push/all\n" in chart.render(moved).notes, "scrapes ignore --web.telemetry-path")
+    relabelings = [{"targetLabel": "a", "replacement": '{{ include "prometheus-pushgateway.fullname" . }}'}]
+    for kind in ("ServiceMonitor", "ScrapeConfig"):
+        monitor = {"enabled": True, "kind": kind, "relabelings": relabelings, "metricRelabelings": relabelings}
+        text = str(chart.render({**moved, "serviceMonitor": monitor}).one(kind))
+        expect("'/push/all'" in text and "'replacement': 'gate-pushgateway'" in text, f"the {kind} is {text}")
     expect("cannot expand" in chart.render({"extraArgs": ["--web.route-prefix=$(X)"]}).notes, "$(X) causes no warning")
 
 

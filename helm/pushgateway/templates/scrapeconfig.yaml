@@ -14,7 +14,7 @@ spec:
       labels:
         namespace: {{ $namespace }}
         service: {{ $service }}
-  metricsPath: {{ $monitor.telemetryPath }}
+  metricsPath: {{ include "pushgateway.metricsPath" . }}
   honorLabels: {{ $monitor.honorLabels }}
   {{- with $monitor.interval }}
   scrapeInterval: {{ . }}
@@ -43,6 +43,6 @@ spec:
   {{- end }}
   {{- with $monitor.metricRelabelings }}
   metricRelabelings:
-    {{- tpl (toYaml .) $ | nindent 4 }}
+    {{- include "pushgateway.tpl" (dict "root" $ "text" (toYaml .)) | nindent 4 }}
   {{- end }}
 {{- end }}

@@ -26,7 +26,7 @@ spec:
       {{- include "pushgateway.releaseLabels" . | nindent 6 }}
   endpoints:
     - port: {{ .Values.service.portName }}
-      path: {{ $monitor.telemetryPath }}
+      path: {{ include "pushgateway.metricsPath" . }}
       honorLabels: {{ $monitor.honorLabels }}
       {{- with $monitor.scheme }}
       scheme: {{ lower . }}
@@ -50,6 +50,6 @@ spec:
         {{- end }}
       {{- with $monitor.metricRelabelings }}
       metricRelabelings:
-        {{- tpl (toYaml .) $ | nindent 8 }}
+        {{- include "pushgateway.tpl" (dict "root" $ "text" (toYaml .)) | nindent 8 }}
       {{- end }}
 {{- end }}
