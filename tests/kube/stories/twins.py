@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from stories.gate import RELEASE, Failed, Gate, fault, until
 from stories.load import Loads
 
-# By default the monitors of all releases are in one namespace.
 MONITORED = "serviceMonitor.enabled=true", "podMonitor.enabled=true"
+# By default the monitors of all releases are in one namespace, where Helm rejects a second set of the same name.
+OWN_NAMESPACE = "serviceMonitor.namespace=", "podMonitor.namespace="
 
 
 def two_namespaces(first: Gate, loads: Loads) -> str:
@@ -21,7 +22,7 @@ def two_namespaces(first: Gate, loads: Loads) -> str:
     with loads.on(*first.address()):
         try:
             with _misdirected(second, first):
-                second.install(*MONITORED, "serviceMonitor.namespace=", "podMonitor.namespace=", wait=False)
+                second.install(*MONITORED, *OWN_NAMESPACE, wait=False)
                 until(lambda: _unnoticed(second, first))
             second.settled(3)
             if _cluster(second) == _cluster(first):
