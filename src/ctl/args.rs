@@ -9,7 +9,7 @@ use super::endpoint::Endpoint;
 use super::flags::{self, FlagValue, Split};
 use super::invocation::{Invocation, all_flags};
 use super::subcommands::{Action, Operand, SUBCOMMANDS, Subcommand};
-use super::{help, tree};
+use super::{help, rollout, tree};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
 const DEFAULT_DRAIN: Duration = Duration::from_secs(10);
@@ -58,12 +58,17 @@ pub(super) fn parse(
         };
         return Err(usage(text, "ctl"));
     };
-    if help {
+    let hook_advice = match subcommand.action {
+        Action::CheckRollout => environment.get(rollout::HOOK_VARIABLE),
+        _ => Ok(None),
+    };
+    let hook_advice = hook_advice.map_err(|text| usage(text, subcommand.words))?.map(str::to_owned);
+    if help && hook_advice.is_none() {
         return Ok(ParsedArgs::Help(help::for_subcommand(subcommand)));
     }
     let invocation = invocation(subcommand, &words, &flags, server, environment);
     let invocation = invocation.map_err(|text| usage(text, subcommand.words))?;
-    Ok(ParsedArgs::Run(Box::new(invocation)))
+    Ok(ParsedArgs::Run(Box::new(Invocation { hook_advice, ..invocation })))
 }
 
 /// Whether `words` starts with the space-separated words of `prefix`.

@@ -239,6 +239,8 @@ pub(super) struct Invocation {
     /// The path that `ctl metrics` reads; `None` means the server's telemetry path.
     pub(super) metrics_path: Option<&'static str>,
     pub(super) drain: Duration,
+    /// Set if `ctl rollout check` runs as a deployment hook: the text that follows a rejection.
+    pub(super) hook_advice: Option<String>,
     /// `--keep`: how many timestamped snapshots to retain.
     pub(super) keep: Option<usize>,
     pub(super) json: bool,

@@ -28,6 +28,7 @@ mod peers;
 mod probes;
 mod recover;
 mod removal;
+mod rollout;
 mod secrets;
 mod snapshot;
 mod subcommands;
@@ -99,7 +100,11 @@ pub fn run(
 }
 
 fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
-    match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
+    let result = match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
+        Err(failure) if args.hook_advice.is_some() => Ok(rollout::skipped(&failure)),
+        result => result,
+    };
+    match result {
         Ok(Output { out, notice: None }) => Answer { out, ..Answer::default() },
         Ok(Output { out, notice: Some((code, text)) }) => {
             Answer { out, err: format!("quorumgate: {text}\n"), code }
@@ -135,6 +140,7 @@ fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
             Action::Keep => keep::keep(args, out).await,
             Action::Remove => members::remove(args, out).await,
             Action::Change(change) => members::change(args, change).await,
+            Action::CheckRollout => rollout::check(args).await,
             Action::FinishUpgrade => upgrade::finish(args).await,
             Action::Unfence => unfence::unfence(args).await,
             Action::Digest => digest::digest(args).await,

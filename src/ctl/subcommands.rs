@@ -17,6 +17,8 @@ pub(super) enum Action {
     Remove,
     /// Requests a membership or leadership change.
     Change(ClusterChange),
+    /// Checks that a rolling restart keeps the quorum.
+    CheckRollout,
     /// Ends the time in which a rollback is possible (`--storage.downgrade-window`).
     FinishUpgrade,
     /// Lets replicas run Raft again that were stopped (fenced) to prevent a split brain.
@@ -250,6 +252,16 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
         help: "Transfer leadership to the given voter, or to the most up-to-date one.",
         examples: &["ctl leader transfer", "ctl leader transfer gate-1"],
         action: Action::Change(TRANSFER_LEADER),
+    },
+    Subcommand {
+        words: "ctl rollout check",
+        operand: Operand::Required("NAME,..."),
+        flags: &["--endpoint", "--timeout"],
+        help: "Check that restarting the members one at a time, in this order, keeps the quorum. Name \
+               all members that stay. Exits with code 1 if a voter that the quorum would need is \
+               still down after --timeout. Succeeds if the quorum is already lost.",
+        examples: &["ctl rollout check gate-3,gate-2,gate-1"],
+        action: Action::CheckRollout,
     },
     Subcommand {
         words: "ctl upgrade finish",
