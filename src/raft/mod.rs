@@ -36,6 +36,7 @@ mod members;
 mod node;
 pub(crate) mod offline;
 mod peers;
+mod quorum_wait;
 mod read;
 mod recovery;
 mod replica;

@@ -1,7 +1,7 @@
 //! The handle to this process's replica: the servers' only interface to Raft.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -13,6 +13,7 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as PbChange;
 use crate::storage::{self, DataDir, Identity, NodeMetadata};
 use crate::telemetry::StateGauges;
+use crate::time::clock::UnixNanos;
 
 use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
@@ -71,6 +72,8 @@ struct Inner {
     /// Wakes the requests that wait for Raft to start.
     is_running: watch::Sender<bool>,
     stopping: AtomicBool,
+    /// When a graceful shutdown began, if Raft was running then.
+    stopping_since: OnceLock<UnixNanos>,
     /// Until when the replica reports not ready because it is about to be removed.
     leaving_until: Mutex<Option<Instant>>,
     /// The fatal error, if the replica has failed.
@@ -88,6 +91,7 @@ impl Replica {
             supervisor: Mutex::default(),
             is_running: watch::Sender::new(false),
             stopping: AtomicBool::new(false),
+            stopping_since: OnceLock::new(),
             leaving_until: Mutex::default(),
             failure: watch::Sender::new(None),
         };
@@ -141,7 +145,12 @@ impl Replica {
             return self.state().describe(self.peer_table());
         };
         let ready = self.health().ready.iter().all(|check| check.ok);
-        v1::IdentifyResponse { ready, ..self.state().describe_running(&running) }
+        let stopping_since_nanos = self.stopping_since().map(|at| at.0);
+        v1::IdentifyResponse {
+            ready,
+            stopping_since_nanos,
+            ..self.state().describe_running(&running)
+        }
     }
 
     /// Publishes the started Raft instance and wakes the waiting requests.
@@ -152,6 +161,10 @@ impl Replica {
 
     pub(super) fn is_stopping(&self) -> bool {
         self.inner.stopping.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn stopping_since(&self) -> Option<UnixNanos> {
+        self.inner.stopping_since.get().copied()
     }
 
     /// Taken to start Raft, so that a shutdown never sees it half started.
@@ -287,7 +300,7 @@ impl Replica {
     }
 
     /// Whether a removal announced with `announce_removal` is still pending.
-    fn is_leaving(&self) -> bool {
+    pub(super) fn is_leaving(&self) -> bool {
         let until = *self.inner.leaving_until.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
@@ -399,6 +412,9 @@ impl Replica {
     /// Reports not ready and transfers leadership, ahead of a shutdown. Returns whether there are
     /// other voters.
     pub(crate) async fn drain(&self) -> bool {
+        if let Some(running) = self.maybe_running() {
+            self.inner.stopping_since.get_or_init(|| running.time.clock.now());
+        }
         self.inner.stopping.store(true, Ordering::Relaxed);
         self.transfer_leadership(Cause::Shutdown).await
     }

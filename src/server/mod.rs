@@ -1,6 +1,7 @@
 //! The composition root: binds the listeners, starts the replica, serves, and shuts down gracefully.
 
 mod audit;
+mod drain;
 mod inherited;
 mod listen;
 mod telemetry;
@@ -19,6 +20,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use self::drain::Drain;
 use self::listen::{Listeners, bind};
 pub use self::telemetry::start_telemetry;
 use crate::config::{
@@ -91,7 +93,7 @@ pub struct Server {
     peers: Option<PeerServer>,
     http: http::Options,
     metrics: Metrics,
-    shutdown_delay: Duration,
+    drain: Drain,
 }
 
 /// The gRPC server for other replicas and `ctl`.
@@ -190,7 +192,7 @@ impl Server {
             .map_err(Error::TtlRules)?;
         http.guard = guard;
         let data_dir = storage.path.clone();
-        let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
+        let drain = Drain::new(cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay));
         let configured_name = name.clone();
         let name = name.unwrap_or_else(host_name);
         let tls = cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
@@ -212,7 +214,7 @@ impl Server {
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());
         resume.await?;
-        Ok(Server { listeners, replica, peers, http, metrics, shutdown_delay })
+        Ok(Server { listeners, replica, peers, http, metrics, drain })
     }
 
     /// The addresses that the server listens on.
@@ -239,7 +241,7 @@ impl Server {
     }
 
     async fn serve_until(self, quit: CancellationToken) -> Result<(), Error> {
-        let Server { listeners, replica, peers, http: options, metrics, shutdown_delay } = self;
+        let Server { listeners, replica, peers, http: options, metrics, drain } = self;
         let stop = CancellationToken::new();
         let limits = options.limits.clone();
         let app = http::App::new(options, replica.clone(), metrics, quit.clone());
@@ -259,7 +261,7 @@ impl Server {
             err = replica.failed() => Some(err),
         };
         if failure.is_none() {
-            drain(&replica, shutdown_delay).await;
+            drain.run(&replica).await;
         }
         tracing::info!("stopping: finishing in-flight requests");
         stop.cancel();
@@ -334,17 +336,6 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
         );
     }
     Ok(())
-}
-
-/// Transfers leadership. If other voters exist, waits `delay` for the load balancer to notice.
-async fn drain(replica: &Replica, delay: Duration) {
-    if replica.drain().await && !delay.is_zero() {
-        tracing::info!(
-            seconds = delay.as_secs_f64(),
-            "no longer ready: waiting for the load balancer to stop sending requests"
-        );
-        tokio::time::sleep(delay).await;
-    }
 }
 
 /// Returns the address at which other replicas reach this one.

@@ -72,6 +72,13 @@ impl PeerTable {
         }
     }
 
+    /// Whether a member has responded to a probe that was sent at `since` or later.
+    pub(in crate::raft) fn has_responded_since(&self, node: u64, since: Instant) -> bool {
+        let entries = self.lock();
+        let last = entries.members.get(&node).and_then(|health| health.last.as_ref());
+        last.is_some_and(|report| report.sent.at >= since)
+    }
+
     /// Since when a member has been unreachable or unable to accept the leader's entries.
     pub(in crate::raft) fn failing_since(&self, node: u64) -> Option<Instant> {
         self.lock().members.get(&node)?.failing_since

@@ -14,6 +14,7 @@ mod partition;
 mod readiness;
 mod retries;
 mod rolling;
+mod rollout;
 mod slow_dns;
 mod slow_link;
 mod stale_readiness;
