@@ -7,6 +7,7 @@ global:
 
 image:
   # Where you keep the image: REGISTRY/REPOSITORY:TAG, or REGISTRY/REPOSITORY@DIGEST.
+  # With these two defaults, a published chart uses its published image.
   registry: ""
   repository: quorumgate
   # The chart's appVersion when empty.

@@ -16,6 +16,8 @@ CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
 NAMES = {arch: f"quorumgate-{VERSION}-linux-{arch}" for arch in CPUS}
 CHART = DIST / f"pushgateway-{VERSION}.tgz"
 HELM = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
+# The image is named after the GitHub repository, which may have any name.
+IMAGE = "registry.example.com/team/ha-pushgateway"
 LIMIT_MB = 30
 # That of Debian 12, whose libraries the image uses.
 NEWEST_GLIBC = 36
@@ -83,9 +85,26 @@ def check_drill(site: Site, binary: Path) -> None:
     subprocess.run([binary, "drill", "--local=3", "--quiet", *limits], cwd=site.folder, check=True)
 
 
+def images(chart: Path, *options: str) -> set[str]:
+    found = re.findall(r'image: "(.+)"', run(HELM, "template", "gate", chart, "--kube-version=1.34.0", *options))
+    assert found
+    return set(found)
+
+
+def check_published_image(chart: Path) -> None:
+    """It is only a default: values mean the same as with the repository's chart."""
+    assert images(chart) == {f"{IMAGE}:{VERSION}"}
+    assert images(chart, "--set=image.tag=other") == {f"{IMAGE}:other"}
+    registries = ("image.registry=a.example", "global.imageRegistry=a.example")
+    for value in (*registries, "image.repository=a.example/quorumgate"):
+        assert images(chart, f"--set={value}") == {f"a.example/quorumgate:{VERSION}"}, value
+    command = [HELM, "template", "gate", str(chart), "--kube-version=1.34.0", "--set=image.tag=v1.999.0"]
+    assert "version of the Pushgateway" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+
+
 def check_chart(site: Site, package: Path) -> Path:
     """Returns the unpacked chart."""
-    assert f"quorumgate:{VERSION}" in run(HELM, "template", "pushgateway", package, "--kube-version=1.34.0")
+    assert all(image.endswith(f":{VERSION}") for image in images(package))
     run("tar", "-C", site.folder, "-xf", package)
     chart = site.folder / "pushgateway"
     assert (chart / "LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
@@ -100,12 +119,12 @@ def check_chart(site: Site, package: Path) -> Path:
 def check_chart_addresses(url: str) -> None:
     """A release has only one of the two kinds of links, so this packages the chart again."""
     with new_site() as site:
-        variables = (f"HELM={HELM}", f"REPOSITORY_URL={url}", "IMAGE=registry.example.com/team/quorumgate")
+        variables = (f"HELM={HELM}", f"REPOSITORY_URL={url}", f"IMAGE={IMAGE}")
         run("env", *variables, ROOT / "scripts/package-chart", site.folder)
         chart = check_chart(site, site.folder / CHART.name)
         alerts = "--set=prometheusRule.enabled=true,serviceMonitor.enabled=true,podMonitor.enabled=true"
         rendered = run(HELM, "template", "gate", chart, "--kube-version=1.34.0", alerts)
-        assert f"registry.example.com/team/quorumgate:{VERSION}" in rendered
+        check_published_image(chart)
         if url:
             assert re.search(rf"runbook_url: {url}/blob/\w+/docs/runbooks.md#", rendered)
             paths = re.findall(rf"\({url}/blob/\w+/([^)#]+)", (chart / "README.md").read_text("utf-8"))

@@ -1,6 +1,9 @@
 {{- define "pushgateway.image" -}}
 {{- $registry := default .Values.image.registry (.Values.global).imageRegistry }}
-{{- with $registry }}{{ . }}/{{ end }}{{ .Values.image.repository }}
+{{- $name := .Values.image.repository }}
+{{- with $registry }}{{ $name = printf "%s/%s" . $name }}{{ end }}
+{{- /* A published chart names its image in an annotation: other default values would change what existing values mean. */}}
+{{- eq $name "quorumgate" | ternary (index .Chart.Annotations "quorumgate/image" | default $name) $name }}
 {{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ end }}
 {{- end }}
 
