@@ -38,8 +38,8 @@ jobs:
             echo "::error::The tag is $GITHUB_REF_NAME, but the version is $version. See docs/releasing.md."
             exit 1
           fi
-          if [[ $version != *-* ]] && ! grep -qxF "## $version" CHANGELOG.md; then
-            echo "::error::CHANGELOG.md lacks the heading '## $version'. See docs/releasing.md."
+          if [[ $version != *-* ]] && [ "$(grep -m 1 '^## ' CHANGELOG.md)" != "## $version" ]; then
+            echo "::error::The first section of CHANGELOG.md is not '## $version'. See docs/releasing.md."
             exit 1
           fi
           # Registries accept only lower-case names.
