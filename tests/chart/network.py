@@ -75,7 +75,7 @@ def ingress(chart: Chart) -> None:
 )
 def without_lookup(chart: Chart) -> None:
     argo = under_argo_cd(chart)
-    for values in (COMMUNITY, {"runAsStatefulSet": False}, {"fullnameOverride": "a-prometheus-pushgateway"}):
+    for values in (COMMUNITY, {"runAsStatefulSet": False}, {"fullnameOverride": "a-prometheus-pushgateway", "nameOverride": "a"}):
         argo.refuses(values, "Set networkPolicy.allowAll")
     expect(public_ports(argo.render(merged(COMMUNITY, CLOSED))) == [], "allowAll=false admits every address")
     expect(argo.renders({}) and public_ports(argo.render()) == [9091], "an existing release is not reachable")

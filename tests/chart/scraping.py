@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 from cluster import cluster_with
+from platforms import under_argo_cd
 from registry import check
 from rendering import (
     Chart,
@@ -58,6 +59,25 @@ def kinds(chart: Chart) -> None:
     ):
         found = monitors(beside(chart, objects, merged(MONITOR, {"serviceMonitor": {"kind": kind}}), upgrade=True))
         expect(found == [wanted], f"with kind {kind!r}, the upgrade has {found} instead of a {wanted}")
+
+
+@check(
+    "Argo CD stops before it may replace the only kind of monitor that is selected, or change the name label",
+    ("templates/_monitors.tpl", "$isUnlabelled (include", "(include"),
+    ("templates/_monitors.tpl", '{{- if include "pushgateway.argoCD" . }}', "{{- if false }}"),
+)
+def undecidable(chart: Chart) -> None:
+    without_crd = under_argo_cd(chart)
+    argo = without_crd.changed("templates/_monitors.tpl", lambda text: text.replace('(printf "%s/ScrapeConfig" $api)', '"apps/v1"'))
+    argo.refuses(MONITOR, "Set serviceMonitor.kind")
+    expect(monitors(without_crd.render(MONITOR)) == ["ServiceMonitor"], "a cluster without the CRD gets no ServiceMonitor")
+    for given, wanted in (({"kind": "ScrapeConfig"}, "ScrapeConfig"), ({"additionalLabels": {"release": "stack"}}, "ServiceMonitor")):
+        values = merged(MONITOR, {"serviceMonitor": given})
+        expect(argo.renders(values) and monitors(argo.render(values)) == [wanted], f"{given} gives no {wanted}")
+    case = read(CASES / "name-label.yaml") | {"networkPolicy": {"allowAll": False}}
+    argo.refuses(case, f"Set nameOverride to {OLD_NAME}")
+    kept = argo.render(case | {"nameOverride": "pushgateway"}).one("StatefulSet")["spec"]
+    expect(kept == chart.render(case).one("StatefulSet")["spec"], "the value for an existing release changes its StatefulSet")
 
 
 @check(

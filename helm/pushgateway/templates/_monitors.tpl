@@ -4,7 +4,12 @@
 {{- if $monitor.enabled }}
 {{- $kind := $monitor.kind }}
 {{- $api := "monitoring.coreos.com/v1alpha1" }}
-{{- if and (not $kind) .Release.IsUpgrade (.Capabilities.APIVersions.Has (printf "%s/ScrapeConfig" $api)) }}
+{{- $mayHaveScrapeConfig := and (not $kind) (.Capabilities.APIVersions.Has (printf "%s/ScrapeConfig" $api)) }}
+{{- /* Labels select both kinds. An unlabelled ScrapeConfig needs a selector that was opened for that kind, maybe for it alone. */}}
+{{- $isUnlabelled := not (or $monitor.additionalLabels .Values.podLabels) }}
+{{- if and $mayHaveScrapeConfig $isUnlabelled (include "pushgateway.argoCD" .) (not (include "pushgateway.communityValues" .)) }}
+{{- fail "\n\nserviceMonitor.kind: Argo CD cannot look up which kind of monitor this release has, and a Prometheus selects each kind separately. Set serviceMonitor.kind to ScrapeConfig if the release has one, or else to ServiceMonitor.\n" }}
+{{- else if and $mayHaveScrapeConfig .Release.IsUpgrade }}
 {{- $namespace := $monitor.namespace | default (include "pushgateway.namespace" .) }}
 {{- $kind = (lookup $api "ScrapeConfig" $namespace (include "pushgateway.fullname" .)).kind }}
 {{- end }}
@@ -36,6 +41,9 @@
 {{- /* The label is part of the StatefulSet's selector, so only a new release can choose it. */}}
 {{- define "pushgateway.refuseNameLabel" -}}
 {{- if and .Release.IsInstall (include "pushgateway.nameLabelDiffers" .) }}
+{{- if include "pushgateway.argoCD" . }}
+{{- fail (printf "\n\nnameOverride: Argo CD cannot look up whether your policies and monitors select app.kubernetes.io/name=prometheus-pushgateway. Set nameOverride to prometheus-pushgateway to migrate from the community's chart, or to %s for an existing release of this chart.\n" .Chart.Name) }}
+{{- end }}
 {{- range $kind, $api := dict "NetworkPolicy" "networking.k8s.io/v1" "ServiceMonitor" "monitoring.coreos.com/v1" "PodMonitor" "monitoring.coreos.com/v1" }}
 {{- if $.Capabilities.APIVersions.Has (printf "%s/%s" $api $kind) }}
 {{- range (lookup $api $kind (include "pushgateway.namespace" $) "").items }}
