@@ -12,7 +12,7 @@ PORT_KEYS = ("name", "containerPort")
     "Prometheus scrapes pushed metrics once, through the Service, and keeps their labels",
     ("templates/podmonitor.yaml", "/-/metrics", "/metrics"),
     ("templates/scrapeconfig.yaml", "honorLabels: {{ $monitor.honorLabels }}", ""),
-    ("templates/scrapeconfig.yaml", "{{ $service }}.{{ $namespace }}", "{{ $service }}-headless.{{ $namespace }}"),
+    ("templates/_addresses.tpl", '"%s.%s.svc:%v"', '"%s-headless.%s.svc:%v"'),
     ("templates/statefulset.yaml", "with .Values.podAnnotations", 'with dict "prometheus.io/scrape" "true"'),
 )
 def scraped_once(chart: Chart) -> None:

@@ -83,7 +83,10 @@ def ports(chart: Chart) -> None:
         expect(found == {f"{probed}/-/healthy", f"{probed}/-/ready", used}, f"{values}: {found}")
     expect("8080" not in str(chart.render(proxied).of("NetworkPolicy")), "the policy opens the port behind the proxy")
     chart.refuses({**proxied, "service": {"targetPort": "metrics"}}, "could bypass a proxy")
-    chart.refuses({**proxied, **BACKUP, "extraArgs": [f"{flag}=[::1]:8080"]}, f"Add a second {flag}")
+    hidden: Values = {**proxied, **BACKUP, "extraArgs": [f"{flag}=[::1]:8080"]}
+    saved_from = endpoints(tools(chart.render(hidden))["CronJob"])
+    expect(all(url.endswith(":9091") for url in saved_from), f"backups do not use the proxy: {saved_from}")
+    chart.refuses({**hidden, "service": {"targetPort": 4180}}, f"Add a second {flag}")
     chart.refuses({"extraArgs": [f"{flag}=:8080"]}, "Set service.targetPort to 8080")
     chart.refuses({"extraArgs": [f"{flag}=:9092"], "service": {"targetPort": 9092}}, "Set peerPort to a free one")
     chart.refuses({"extraArgs": ["--cluster.listen-address", ":7000"]}, "set peerPort to 7000")
@@ -92,18 +95,20 @@ def ports(chart: Chart) -> None:
 
 
 @check(
-    "with a web or authorization file in extraArgs, no tool runs without credentials",
+    "with a web or authorization file in extraArgs, no hook runs without credentials, and jobs cause a warning",
     ("templates/_security.tpl", "(not (.Values.tools).anonymous)", "true"),
 )
 def own_files(chart: Chart) -> None:
     for arguments in (["--web.config.file=/a"], ["--web.config.file", "/a"], ["--auth.config.file=/a"]):
         values: Values = {"extraArgs": arguments}
         expect(not chart.render(values).of("Job"), f"{arguments}: a hook would get 401")
-        chart.refuses({**values, **BACKUP}, "tools.existingSecret")
+        jobs = {**values, **BACKUP}
+        expect(chart.renders(jobs), f"{arguments}: backups are rejected, although the file may have no users")
+        expect("Backups and the clean-up have no credentials" in chart.render(jobs).notes, f"{arguments}: no warning")
     own: Values = {"extraArgs": ["--web.config.file=/a"], **BACKUP}
     expect("QUORUMGATE_TOKEN_FILE" in chart.render({**own, "tools": {"existingSecret": "a"}}).text, "tools lack the token")
-    expect(chart.renders({**own, "tools": {"anonymous": True}}), "tools.anonymous has no effect")
-    expect(chart.renders({**BACKUP, "extraArgs": ["--web.config.file="]}), "an empty flag counts as a file")
+    expect(bool(chart.render({**own, "tools": {"anonymous": True}}).of("Job")), "tools.anonymous has no effect")
+    expect(bool(chart.render({"extraArgs": ["--web.config.file="]}).of("Job")), "an empty flag counts as a file")
     chart.refuses({**own, "webConfiguration": {"basicAuthUsers": {"a": "b"}}}, "these users would have no effect")
     rules = {"rules": [{"principals": ["anonymous"], "verbs": ["read"]}]}
     chart.refuses({"extraArgs": ["--auth.config.file=/a"], "auth": rules}, "these rules would have no effect")

@@ -149,6 +149,10 @@ def commands_in_image(chart: Chart) -> None:
     for kind in ("startup", "liveness", "readiness"):
         chart.refuses({kind: {"probe": runs("wget", "localhost:9091")}}, f"{kind}.probe: the image has no shell")
     chart.render({**hooks, "image": {"custom": True}})
+    for image in ({"repository": "tools/quorumgate-alpine"}, {"tag": "0.2.0-debug"}, {"digest": "sha256:" + "0" * 64}):
+        built = {**hooks, "image": image}
+        expect(chart.renders(built), f"{image} is rejected, although it may have a shell")
+        expect("lifecycle.postStart runs /bin/sh" in chart.render(built).notes, f"{image} causes no warning")
     chart.render({"readiness": {"probe": runs("/bin/quorumgate", "ctl", "ready")}})
     mounted = [{"name": "tools", "mountPath": "/tools/"}]
     own = {"lifecycle": {"postStart": runs("/tools/sh")}, "extraVolumeMounts": mounted}
@@ -156,6 +160,9 @@ def commands_in_image(chart: Chart) -> None:
     release = chart.render({"lifecycle": {"preStop": hooks["lifecycle"]["preStop"]}})
     found = release.one("StatefulSet")["spec"]["template"]["spec"]["containers"][0]["lifecycle"]
     expect(found == {"preStop": {"sleep": {"seconds": 5}}} and "preStop" not in release.notes, f"the hook is {found}")
+    variables = release.one("StatefulSet")["spec"]["template"]["spec"]["containers"][0]["env"]
+    wait = {"name": "QUORUMGATE_SHUTDOWN_QUORUM_WAIT", "value": "45s"}
+    expect(wait in variables, f"the sleep and the wait for the quorum exceed the grace period: {variables}")
     notes = chart.render({"lifecycle": {"preStop": runs("sh", "-c", "sync; sleep 5")}}).notes
     expect("lifecycle.preStop has no effect" in notes, "a preStop script causes no warning")
 

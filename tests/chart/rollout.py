@@ -55,7 +55,7 @@ def absent(chart: Chart) -> None:
 
 @check(
     "a terminating replica waits for the quorum until 10 s before it is killed, unless extraVars sets the time",
-    ("templates/_rollout.tpl", "Seconds) 10", "Seconds) 0"),
+    ("templates/_rollout.tpl", "$sleep) 10", "$sleep) 0"),
     ("templates/_rollout.tpl", "(not $given)", "true"),
 )
 def wait(chart: Chart) -> None:

@@ -147,3 +147,16 @@ def name_label(chart: Chart) -> None:
         found = [label(own, case), label(own, case | {"nameOverride": OLD_NAME}), label(own, case, upgrade=True)]
         found.append(label([own[0] | {"spec": {}}], case))
         expect(found == ["rejected", OLD_NAME, "pushgateway", "pushgateway"], f"beside a {kind}: {found}")
+
+
+@check(
+    "a headless Service is scraped at the pods' port",
+    ("templates/_addresses.tpl", '"None"', '"none"'),
+)
+def headless(chart: Chart) -> None:
+    proxy = {"name": "proxy", "image": "proxy", "ports": [{"name": "login", "containerPort": 4180}]}
+    for kind, target, port in (("ServiceMonitor", 9091, 9091), ("ServiceMonitor", "login", 4180), ("ScrapeConfig", "metrics", 9091)):
+        service = {"clusterIP": "None", "port": 80, "targetPort": target}
+        values = {"service": service, "extraContainers": [proxy], "serviceMonitor": {"enabled": True, "kind": kind}}
+        found = str(chart.render(values).one(kind))
+        expect(f".default.svc:{port}'" in found, f"{service}: the {kind} is {found}")

@@ -24,6 +24,17 @@ If the flags are absent or hidden in an @FILE or a $(VARIABLE), it is what prece
 {{- $path }}
 {{- end }}
 
+{{- /* HOST:PORT of the Service. The name of a headless one resolves to the pods, so it has their port. */}}
+{{- define "pushgateway.serviceAddress" -}}
+{{- $port := .Values.service.port }}
+{{- if eq (toString .Values.service.clusterIP) "None" }}
+{{- $named := dict (include "pushgateway.portName" .) (include "pushgateway.port" .) }}
+{{- range .Values.extraContainers }}{{ range .ports }}{{ $_ := set $named (toString .name) .containerPort }}{{ end }}{{ end }}
+{{- $port = get $named (toString .Values.service.targetPort) | default .Values.service.targetPort }}
+{{- end }}
+{{- printf "%s.%s.svc:%v" (include "pushgateway.fullname" .) (include "pushgateway.namespace" .) $port }}
+{{- end }}
+
 {{- /* The pods' names, separated by commas; each with `before` and `after`. */}}
 {{- define "pushgateway.replicas" -}}
 {{- $names := list }}
@@ -35,6 +46,7 @@ If the flags are absent or hidden in an @FILE or a $(VARIABLE), it is what prece
 
 {{- /* Each replica by the name of its pod: the Service may lead to a login, which tools do not pass. */}}
 {{- define "pushgateway.endpoints" -}}
-{{- $after := printf ".%s:%s%s" (include "pushgateway.headless" .) (include "pushgateway.port" .) (include "pushgateway.routePrefix" .) }}
+{{- $port := include "pushgateway.behindProxy" . | empty | ternary (include "pushgateway.port" .) "9091" }}
+{{- $after := printf ".%s:%s%s" (include "pushgateway.headless" .) $port (include "pushgateway.routePrefix" .) }}
 {{- include "pushgateway.replicas" (dict "root" . "before" (printf "%s://" (include "pushgateway.scheme" .)) "after" $after) }}
 {{- end }}

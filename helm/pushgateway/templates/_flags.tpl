@@ -50,6 +50,13 @@ Where replicas listen for clients, as JSON:
 {{ (include "pushgateway.listener" . | fromJson).port }}
 {{- end }}
 
+{{- /* Not empty if the replicas listen on a loopback address only, and leave port 9091 to a sidecar. */}}
+{{- define "pushgateway.behindProxy" -}}
+{{- $listener := include "pushgateway.listener" . | fromJson }}
+{{- $sidecars := or .Values.extraContainers .Values.extraInitContainers }}
+{{- if and $listener.loopback $sidecars (eq (toString .Values.service.targetPort) "9091") (not (has "9091" (toStrings $listener.ports))) }}true{{ end }}
+{{- end }}
+
 {{- /* Not empty if the Service leads to the replicas themselves, and not to a sidecar. */}}
 {{- define "pushgateway.servesDirectly" -}}
 {{- $ports := (include "pushgateway.listener" . | fromJson).ports | toStrings }}

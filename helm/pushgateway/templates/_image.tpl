@@ -27,6 +27,19 @@
 {{- with $hooks }}{{ toYaml . }}{{ end }}
 {{- end }}
 
+{{- /* The hooks and probes without which no replica becomes ready, and whose program is missing. JSON, by value. */}}
+{{- define "pushgateway.missingPrograms" -}}
+{{- $handlers := dict "lifecycle.postStart" (.Values.lifecycle).postStart }}
+{{- if .Values.startup.enabled }}{{ $_ := set $handlers "startup.probe" .Values.startup.probe }}{{ end }}
+{{- if or .Values.liveness.enabled .Values.startup.enabled }}{{ $_ := set $handlers "liveness.probe" .Values.liveness.probe }}{{ end }}
+{{- if .Values.readiness.enabled }}{{ $_ := set $handlers "readiness.probe" .Values.readiness.probe }}{{ end }}
+{{- $missing := dict }}
+{{- range $key, $handler := $handlers }}
+{{- with include "pushgateway.missingProgram" (dict "root" $ "handler" $handler) }}{{ $_ := set $missing $key . }}{{ end }}
+{{- end }}
+{{- toJson $missing }}
+{{- end }}
+
 {{- /* Images that are not quorumgate, and commands that would keep a replica from starting or becoming ready. */}}
 {{- define "pushgateway.refuseImage" -}}
 {{- $image := .Values.image }}
@@ -39,13 +52,10 @@
 {{- if or $theirTag (and $named $theirName) }}
 {{- fail (printf "\n\nimage: this chart runs quorumgate, but %s has the name or version of the Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values, and name your quorumgate image. If this is one, set image.custom to true.\n" (include "pushgateway.image" .)) }}
 {{- end }}
-{{- $handlers := dict "lifecycle.postStart" (.Values.lifecycle).postStart }}
-{{- if .Values.startup.enabled }}{{ $_ := set $handlers "startup.probe" .Values.startup.probe }}{{ end }}
-{{- if or .Values.liveness.enabled .Values.startup.enabled }}{{ $_ := set $handlers "liveness.probe" .Values.liveness.probe }}{{ end }}
-{{- if .Values.readiness.enabled }}{{ $_ := set $handlers "readiness.probe" .Values.readiness.probe }}{{ end }}
-{{- range $key, $handler := $handlers }}
-{{- with include "pushgateway.missingProgram" (dict "root" $ "handler" $handler) }}
-{{- fail (printf "\n\n%s: the image has no shell and no %s, so no replica would become ready. Remove the command, or use httpGet or `quorumgate ctl`. If your image has it, set image.custom to true.\n" $key .) }}
+{{- /* An image with another name or tag may be a build with a shell, so that only causes a warning. */}}
+{{- if and (eq (base $image.repository) "quorumgate") (regexMatch `^(v?\d+\.\d+\.\d+)?$` ($image.tag | default "" | toString)) (not $image.digest) }}
+{{- range $key, $program := include "pushgateway.missingPrograms" . | fromJson }}
+{{- fail (printf "\n\n%s: the image has no shell and no %s, so no replica would become ready. Remove the command, or use httpGet or `quorumgate ctl`. If your image has it, set image.custom to true.\n" $key $program) }}
 {{- end }}
 {{- end }}
 {{- end }}

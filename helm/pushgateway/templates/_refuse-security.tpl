@@ -26,7 +26,8 @@
 {{- end }}
 {{- $running := (lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .)).spec | default dict }}
 {{- $resizes := and .Values.resizeHook.enabled $running.replicas (ne (int $running.replicas) (int .Values.replicaCount)) }}
-{{- if and $security.lockedOut (or .Values.backup.enabled (.Values.cleanup).enabled $resizes) }}
+{{- $jobs := or .Values.backup.enabled (.Values.cleanup).enabled }}
+{{- if and $security.lockedOut (or $resizes (and $jobs (not $security.mayPass))) }}
 {{- if (include "pushgateway.listener" . | fromJson).loopback }}
 {{- fail "\n\nextraArgs: backups, cleanup and another replicaCount need to reach the replicas, which listen on a loopback address only. Add a second --web.listen-address, on a port that networkPolicy keeps closed to other pods.\n" }}
 {{- end }}

@@ -3,6 +3,7 @@ What follows from the values about security, as JSON:
   secrets    the Secrets that are mounted, by the names of their volumes
   login      how the chart lets its own pods and its monitor in: "token", "password", or not at all
   lockedOut  whether its pods may be asked for credentials that they do not have, or cannot reach the replicas
+  mayPass    whether they get in all the same if a file in extraArgs, or a proxy on port 9091, requires no credentials
   internal   the port of the internal listener, if there is one
 */}}
 {{- define "pushgateway.security" -}}
@@ -34,10 +35,12 @@ What follows from the values about security, as JSON:
 {{- $ownFile := or $theirs $auth.existingSecret (include "pushgateway.flag" (dict "root" . "name" "web.config.file")) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
 {{- $loopback := (include "pushgateway.listener" . | fromJson).loopback }}
 {{- $internalPort := include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexFind `:\d+$` | trimPrefix ":" | atoi }}
+{{- $reachable := or (not $loopback) (include "pushgateway.behindProxy" .) }}
 {{- dict
   "secrets" $secrets
   "login" $login
   "lockedOut" (or $loopback (and $ownFile (not $secrets.tools) (not (.Values.tools).anonymous)))
+  "mayPass" (and $reachable (or $secrets.tools (.Values.tools).anonymous (not (or $theirs $auth.existingSecret))))
   "internal" (and (or $guarded $loopback $listener.enabled) (or $internalPort $listener.port 9093))
   "serverName" ($tls.serverName | default (printf "%s.%s.svc" $name (include "pushgateway.namespace" .)))
   | toJson }}

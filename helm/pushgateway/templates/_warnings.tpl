@@ -21,6 +21,9 @@
 {{- if include "pushgateway.namedLikePushgateway" . }}
 - image.repository has the Pushgateway's name, and the Pushgateway cannot start with this chart's flags. If the image is quorumgate, set image.custom to true.
 {{- end }}
+{{- range $key, $program := include "pushgateway.missingPrograms" . | fromJson }}
+- {{ $key }} runs {{ $program }}, and no replica becomes ready unless your image adds it. If it does, set image.custom to true.
+{{- end }}
 {{- with include "pushgateway.missingProgram" (dict "root" . "handler" (include "pushgateway.lifecycle" . | fromYaml).preStop) }}
 - lifecycle.preStop has no effect, because the image has no {{ . }}. To keep serving for longer, set --cluster.shutdown-delay.
 {{- end }}
@@ -46,6 +49,9 @@
 - With --web.listen-address on a loopback address only, `helm test` checks only readiness, and no hook reports another replicaCount to the cluster.
 {{- else if $security.lockedOut }}
 - Without tools.existingSecret, `helm test` only asks for readiness, and no hook tells the cluster of another replicaCount.
+{{- end }}
+{{- if and $security.lockedOut (not $security.secrets.tools) (or .Values.backup.enabled (.Values.cleanup).enabled) }}
+- Backups and the clean-up have no credentials, so they fail if your file or proxy requires any. In that case, set tools.existingSecret.
 {{- end }}
 {{- if and (or $security.login $security.lockedOut $security.secrets.tools) (not (.Values.peerTLS).enabled) }}
 - The port between replicas asks for no credentials, and only a network policy closes it. Set peerTLS.enabled.

@@ -10,7 +10,7 @@ metadata:
 spec:
   jobName: {{ $service }}
   staticConfigs:
-    - targets: ["{{ $service }}.{{ $namespace }}.svc:{{ .Values.service.port }}"]
+    - targets: [{{ include "pushgateway.serviceAddress" . | quote }}]
       labels:
         namespace: {{ $namespace }}
         service: {{ $service }}

@@ -42,7 +42,7 @@ spec:
           regex: {{ include "pushgateway.fullname" . | quote }}
         - action: replace
           targetLabel: __address__
-          replacement: {{ include "pushgateway.fullname" . }}.{{ $namespace }}.svc:{{ .Values.service.port }}
+          replacement: {{ include "pushgateway.serviceAddress" . }}
         - action: labeldrop
           regex: {{ include "pushgateway.replicaTargetLabels" . | quote }}
         {{- with $monitor.relabelings }}

@@ -9,7 +9,8 @@ metadata:
 spec:
   {{- $endpoints := include "pushgateway.endpoints" . }}
   {{- if include "pushgateway.servesDirectly" . }}
-  {{- $service := printf "%s://%s:%v" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) .Values.service.port }}
+  {{- $port := include "pushgateway.serviceAddress" . | splitList ":" | last }}
+  {{- $service := printf "%s://%s:%s" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) $port }}
   {{- $endpoints = printf "%s%s,%s" $service (include "pushgateway.routePrefix" .) $endpoints }}
   {{- end }}
   {{- $args := list "check" "--endpoint" $endpoints }}
