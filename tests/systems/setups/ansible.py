@@ -39,7 +39,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     gateway.type("Steps")
     gateway.await_healthy()
     has(gateway.type("Verify"), "leader", "follower")
-    has(play(), "changed=0")
+    has(play(), "changed=0", "not safe for production")
     has(play("--check -e pushgateway_replicas=5"), "changed=1")
     refused(f"{MAKE} ANSIBLE_ARGS='-e pushgateway_replicas=2'", "1, 3, 5 or 7")
     same(len(json.loads(sh(f"helm history {gateway.name} --namespace monitoring --output json"))), 1)
@@ -76,7 +76,9 @@ def other_variables(gateway: Gateway) -> Iterator[str]:
     gateway.await_healthy(5)
     same([claim["status"]["capacity"]["storage"] for claim in gateway.get("pvc")["items"]], ["3Gi"] * 5)
     eventually(lambda: same(gateway.in_pod("curl -fsS http://pushgateway.local/metrics"), stored))
-    has(play(arguments), "changed=0")
+    output = play(arguments)
+    has(output, "changed=0")
+    assert "not safe for production" not in output
     yield "volumes, an ingress and two more replicas are added without data loss"
 
     play()

@@ -4,6 +4,8 @@ addon_pushgateway: false
 addon_prometheus_stack: false
 
 pushgateway_replicas: 3
+# False is not safe for production: deleting two of three pods stops the gateway until an operator
+# recovers it, and deleting all three loses every metric. True needs a default storage class.
 pushgateway_persistence_enabled: false
 pushgateway_persistence_size: 2Gi
 pushgateway_ingress_enabled: false

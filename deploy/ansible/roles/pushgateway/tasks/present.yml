@@ -56,6 +56,13 @@
       pod=pod/{{ pushgateway_release | quote }}-$n
       {{ pushgateway_kubectl }} get "$pod" --output 'jsonpath={.spec.volumes[?(@.emptyDir)].name}' |
         grep -qw storage-volume || continue
+      # With another replica down, deleting this one could lose the quorum.
+      for m in {{ range(pushgateway_replicas | int) | join(' ') }}; do
+        [ "$m" != "$n" ] || continue
+        other=pod/{{ pushgateway_release | quote }}-$m
+        {{ pushgateway_kubectl }} wait "$other" --for create --timeout {{ pushgateway_timeout | quote }}
+        {{ pushgateway_kubectl }} wait "$other" --for condition=Ready --timeout {{ pushgateway_timeout | quote }}
+      done
       {{ pushgateway_kubectl }} delete "$pod"
       {{ pushgateway_kubectl }} wait "$pod" --for create --timeout {{ pushgateway_timeout | quote }}
       {{ pushgateway_kubectl }} wait "$pod" --for condition=Ready --timeout {{ pushgateway_timeout | quote }}
@@ -69,3 +76,11 @@
     {{ pushgateway_kubectl }} rollout status statefulset {{ pushgateway_release | quote }}
     --timeout {{ pushgateway_timeout | quote }}
   changed_when: false
+
+- name: Warn that the replicas have no volumes
+  ansible.builtin.debug:
+    msg: >-
+      WARNING: not safe for production. If most pods are deleted at once, the gateway stays down until you run
+      `{{ pushgateway_kubectl }} exec SURVIVOR -- quorumgate ctl recover --force-new-cluster`.
+      If all are, every metric is lost. Set pushgateway_persistence_enabled to true.
+  when: not pushgateway_wanted.persistentVolume.enabled | bool
