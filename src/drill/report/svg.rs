@@ -10,8 +10,12 @@ use super::super::rounds::Round;
 use super::super::stats::{Gap, format_ms, ms};
 use super::{DrillRecord, FaultStats};
 
-const WIDTH: f64 = 1000.0;
-const LEFT: f64 = 62.0;
+/// Each chart is drawn at two widths, because scaling one down to a phone makes its text unreadable.
+/// The page's CSS shows one of them, by its class.
+const WIDTHS: [(&str, f64); 2] = [("wide", 1000.0), ("narrow", 340.0)];
+/// The least distance between the ticks of an axis.
+const TICK_SPACE: f64 = 55.0;
+const LEFT: f64 = 48.0;
 const RIGHT: f64 = 14.0;
 /// The margin above the first band, for the event labels.
 const TOP: f64 = 56.0;
@@ -39,6 +43,7 @@ fn escape(text: &str) -> String {
 struct Layout<'a> {
     round: &'a Round,
     bands: usize,
+    width: f64,
 }
 
 impl Layout<'_> {
@@ -48,7 +53,7 @@ impl Layout<'_> {
 
     fn x(&self, at: Duration) -> f64 {
         let end = self.round.end.as_secs_f64().max(0.001);
-        LEFT + at.as_secs_f64() / end * (WIDTH - LEFT - RIGHT)
+        LEFT + at.as_secs_f64() / end * (self.width - LEFT - RIGHT)
     }
 }
 
@@ -69,17 +74,21 @@ fn to_f64(number: usize) -> f64 {
 
 /// Draws the timeline of a round: a band per endpoint, and a dot per push (x: start, y: latency).
 pub(super) fn timeline(record: &DrillRecord, round: &Round) -> String {
-    let layout = Layout { round, bands: record.endpoints.len() };
+    WIDTHS.map(|(class, width)| timeline_at(record, round, class, width)).join("\n")
+}
+
+fn timeline_at(record: &DrillRecord, round: &Round, class: &str, width: f64) -> String {
+    let layout = Layout { round, bands: record.endpoints.len(), width };
     let height = layout.height();
     let mut svg = vec![format!(
-        r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="timeline of round {}">"#,
+        r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="timeline of round {}">"#,
         round.number
     )];
     for band in 0..layout.bands {
         let name = record.names.get(band).map_or("", String::as_str);
         let endpoint = record.endpoints.get(band).map_or("", String::as_str);
         let suffix = if round.down.contains(&band) { " (down)" } else { "" };
-        draw_band(&mut svg, &layout, band, &format!("{endpoint}  {name}{suffix}"));
+        draw_band(&mut svg, &layout, band, &format!("{name}{suffix}  {endpoint}"));
     }
     draw_events(&mut svg, &layout);
     draw_time_axis(&mut svg, &layout);
@@ -92,7 +101,7 @@ fn text(attributes: &str, x: f64, y: f64, content: &str) -> String {
 }
 
 fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &str) {
-    let (top, width) = (band_top(band), WIDTH - LEFT - RIGHT);
+    let (top, width) = (band_top(band), layout.width - LEFT - RIGHT);
     let title = escape(title);
     svg.push(format!(r#"<text class="name" x="{LEFT}" y="{:.1}">{title}</text>"#, top - 6.0));
     svg.push(format!(
@@ -102,7 +111,7 @@ fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &st
         [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")]
     {
         let y = latency_y(band, Duration::from_millis(grid_ms));
-        let (from, to) = (LEFT, WIDTH - RIGHT);
+        let (from, to) = (LEFT, layout.width - RIGHT);
         svg.push(format!(r#"<path class="grid" d="M{from} {y:.1}H{to}"/>"#));
         svg.push(text(r#"class="axis end""#, LEFT - 6.0, y + 3.5, label));
     }
@@ -120,6 +129,8 @@ fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
     // Put the label beside a gap that is too narrow to contain it.
     let (class, x) = if width > 60.0 {
         ("gaplabel mid", f64::midpoint(from, to))
+    } else if to > layout.width - 70.0 {
+        ("gaplabel end", from - 5.0)
     } else {
         ("gaplabel", to + 5.0)
     };
@@ -170,11 +181,7 @@ fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
     let bottom = layout.height() - BOTTOM;
     let events = [
         (Some(round.fault_at), "fault", 14.0),
-        (
-            round.signals_after_fault().next().map(|(_, event)| event.at),
-            "first health signal",
-            26.0,
-        ),
+        (round.signals_after_fault().next().map(|(_, event)| event.at), "fault detected", 26.0),
         (round.healed_at, "healing begins", 38.0),
         (
             Some(round.recovered_at).filter(|_| round.verification.recovery_error.is_none()),
@@ -185,7 +192,7 @@ fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
     for (at, label, y) in events {
         let Some(x) = at.map(|at| layout.x(at)) else { continue };
         // Near the right edge, put the label to the left of the line.
-        let (anchor, shift) = if x > WIDTH - 120.0 { ("end", -4.0) } else { ("start", 4.0) };
+        let (anchor, shift) = if x > layout.width - 120.0 { ("end", -4.0) } else { ("start", 4.0) };
         let begin = y - 9.0;
         svg.push(format!(r#"<path class="moment" d="M{x:.1} {begin}V{bottom:.1}"/>"#));
         svg.push(format!(
@@ -195,12 +202,12 @@ fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
     }
 }
 
-/// Draws the time axis, in seconds since the fault, with about 12 ticks at most.
+/// Draws the time axis, in seconds since the fault.
 fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
     let round = layout.round;
-    let seconds = round.end.as_secs();
-    let step = [1, 2, 5, 10, 30, 60, 300].into_iter().find(|step| seconds / step <= 12);
-    let step = Duration::from_secs(step.unwrap_or(600));
+    let mut steps = [1, 2, 5, 10, 30, 60, 300].map(Duration::from_secs).into_iter();
+    let step = steps.find(|step| layout.x(*step) - LEFT >= TICK_SPACE);
+    let step = step.unwrap_or(Duration::from_mins(10));
     let y = layout.height() - BOTTOM;
     let mut tick = |at: Duration, label: &str| {
         let x = layout.x(at);
@@ -219,34 +226,35 @@ fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
     }
     svg.push(text(
         AXIS_LABEL,
-        f64::midpoint(LEFT, WIDTH - RIGHT),
+        f64::midpoint(LEFT, layout.width - RIGHT),
         y + 33.0,
         "seconds since the fault",
     ));
 }
 
-/// The row height and the side margins of the gap chart.
-const ROW: f64 = 34.0;
-const CHART_LEFT: f64 = 90.0;
-const CHART_RIGHT: f64 = 110.0;
+/// The row height and the side margin of the gap chart.
+const ROW: f64 = 44.0;
+const MARGIN: f64 = 24.0;
 
 /// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
 pub(super) fn gap_chart(faults: &[FaultStats], limit: Duration) -> String {
+    WIDTHS.map(|(class, width)| gap_chart_at(faults, limit, class, width)).join("\n")
+}
+
+fn gap_chart_at(faults: &[FaultStats], limit: Duration, class: &str, width: f64) -> String {
     let longest = faults.iter().map(FaultStats::max_gap).max().unwrap_or_default();
     let scale_ms = (longest.as_secs_f64() * 1.1e3).max(10.0);
-    let x = |gap: Duration| {
-        CHART_LEFT + gap.as_secs_f64() * 1e3 / scale_ms * (WIDTH - CHART_LEFT - CHART_RIGHT)
-    };
-    let bottom = to_f64(faults.len()) * ROW + 6.0;
-    let (height, right) = (bottom + 34.0, WIDTH - CHART_RIGHT);
+    let x = |gap: Duration| MARGIN + gap.as_secs_f64() * 1e3 / scale_ms * (width - 2.0 * MARGIN);
+    let bottom = to_f64(faults.len()) * ROW + 16.0;
+    let (height, right) = (bottom + 26.0, width - MARGIN);
     let mut svg = vec![format!(
-        r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="gaps of all rounds">"#
+        r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="gaps of all rounds">"#
     )];
     for (at, stats) in faults.iter().enumerate() {
-        let y = to_f64(at) * ROW + ROW / 2.0 + 4.0;
+        let y = to_f64(at) * ROW + ROW;
         let name = stats.fault.name();
-        svg.push(text(r#"class="name" text-anchor="end""#, CHART_LEFT - 10.0, y + 4.0, name));
-        svg.push(format!(r#"<path class="grid" d="M{CHART_LEFT} {y:.1}H{right:.1}"/>"#));
+        svg.push(text(r#"class="name""#, MARGIN, y - 16.0, name));
+        svg.push(format!(r#"<path class="grid" d="M{MARGIN} {y:.1}H{right:.1}"/>"#));
         for gap in &stats.gaps {
             let cx = x(*gap);
             svg.push(format!(r#"<circle class="round" cx="{cx:.1}" cy="{y:.1}" r="5"/>"#));
@@ -254,21 +262,23 @@ pub(super) fn gap_chart(faults: &[FaultStats], limit: Duration) -> String {
         let (median, top) = (x(stats.median_gap()), y - 11.0);
         svg.push(format!(r#"<path class="median" d="M{median:.1} {top:.1}v22"/>"#));
         let label = format!("{:.0} / {}", ms(stats.median_gap()), format_ms(stats.max_gap()));
-        svg.push(text(r#"class="label""#, right + 10.0, y + 4.0, &label));
+        svg.push(text(r#"class="label end""#, right, y - 16.0, &label));
     }
     draw_gap_axis(&mut svg, bottom, scale_ms, x);
     if limit.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(limit);
         svg.push(format!(r#"<path class="limit" d="M{x:.1} 2V{bottom:.1}"/>"#));
-        svg.push(format!(r#"<text class="axis" x="{:.1}" y="12">--max-gap</text>"#, x + 4.0));
+        let (class, x) = if x > width / 2.0 { ("axis end", x - 4.0) } else { ("axis", x + 4.0) };
+        svg.push(text(&format!(r#"class="{class}""#), x, 12.0, "--max-gap"));
     }
     svg.join("\n") + "\n</svg>"
 }
 
 fn draw_gap_axis(svg: &mut Vec<String>, bottom: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
-    let steps = [1_u32, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
-    let step = steps.into_iter().find(|step| scale_ms / f64::from(*step) <= 12.0);
-    let step = Duration::from_millis(step.unwrap_or(600_000).into());
+    let steps = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
+    let mut steps = steps.map(Duration::from_millis).into_iter();
+    let step = steps.find(|step| x(*step) - MARGIN >= TICK_SPACE);
+    let step = step.unwrap_or(Duration::from_mins(10));
     let mut at = Duration::ZERO;
     while at.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(at);

@@ -72,7 +72,7 @@ fn the_report_shows_the_first_signal_after_the_fault() {
         for part in [
             "<td>after 100 ms, /-/ready of a: no answer</td>",
             "<td>1200 ms</td><td>quorumgate_has_leader of b: 0</td>",
-            ">first health signal</text>",
+            ">fault detected</text>",
         ] {
             assert!(page.contains(part), "{part} is missing");
         }

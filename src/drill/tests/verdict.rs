@@ -160,3 +160,18 @@ fn the_html_report_is_self_contained_and_well_formed() {
     }
     assert!(!page.contains("NaN") && !page.contains("inf "), "no number is out of bounds");
 }
+
+#[test]
+fn every_chart_has_a_version_that_fits_a_phone() {
+    let page = report("drill", round()).html().unwrap();
+    let figures: Vec<_> = page.split("<figure>").skip(1).collect();
+    assert_eq!(figures.len(), 2);
+    for figure in figures {
+        let (_, chart) = figure.split_once(r#"<svg class="narrow" viewBox="0 0 340 "#).unwrap();
+        let (chart, _) = chart.split_once("</svg>").unwrap();
+        for rest in chart.split(r#" x=""#).skip(1) {
+            let x: f64 = rest.split('"').next().unwrap().parse().unwrap();
+            assert!((0.0..=340.0).contains(&x), "{x} is outside the chart");
+        }
+    }
+}
