@@ -36,7 +36,7 @@ pub(crate) struct MemberStatus {
     pub(crate) detail: String,
     /// The highest log index that the member is known to have.
     pub(crate) match_index: Option<u64>,
-    /// How many log entries the member lacks.
+    /// How many of the leader's log entries the member lacks.
     pub(crate) lag: Option<u64>,
     /// The member's applied index and state digest; `None`: not reported.
     pub(crate) applied: Option<(u64, u128)>,
@@ -64,6 +64,7 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     let ids = membership.nodes().map(|(id, _)| *id);
     let mut members: Vec<_> = ids.filter_map(|id| member(running, metrics, id)).collect();
     members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+    set_lag(&mut members);
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
     let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
@@ -74,6 +75,16 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
         }
     }
     members
+}
+
+/// Measures against the leader's log, or else the longest. A follower's own index is no reference:
+/// it is current, while those of the other members date from the last probe.
+fn set_lag(members: &mut [MemberStatus]) {
+    let leader = members.iter().find(|it| it.role == Role::Leader).and_then(|it| it.match_index);
+    let newest = leader.or_else(|| members.iter().filter_map(|it| it.match_index).max());
+    for member in members {
+        member.lag = newest.zip(member.match_index).map(|(newest, own)| newest.saturating_sub(own));
+    }
 }
 
 fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus> {
@@ -115,7 +126,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         }),
         detail: obstacle.unwrap_or_default(),
         match_index,
-        lag: match_index.map(|index| last.saturating_sub(index)),
+        lag: None,
         applied: if is_me { Some(local_applied(running)) } else { reported_applied(&report) },
         version: match report {
             _ if is_me => BuildInfo::current().version.to_owned(),

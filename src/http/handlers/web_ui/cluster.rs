@@ -39,24 +39,21 @@ impl ClusterPanel {
             0 => "One more failure would lose the quorum and stop pushes and scrapes.".to_owned(),
             spare => format!("{spare} of {voters} voters can fail without losing the quorum."),
         };
-        // Lag is measured against the highest match index, since this replica may be lagging itself.
-        let max_index = status.members.iter().filter_map(|m| m.match_index).max().unwrap_or(0);
         let members = std::mem::take(&mut status.members).into_iter();
-        let members =
-            members.map(|member| Member::new(member, status.leader.is_some(), max_index)).collect();
+        let members = members.map(|member| Member::new(member, status.leader.is_some())).collect();
         ClusterPanel { tone, headline, summary, members, status }
     }
 }
 
 impl Member {
-    fn new(status: MemberStatus, has_leader: bool, max_index: u64) -> Member {
+    fn new(status: MemberStatus, has_leader: bool) -> Member {
         let role = match status.role {
             Role::Learner => "learner",
             _ if !has_leader || !status.reachable => "voter",
             Role::Leader => "leader",
             Role::Follower => "follower",
         };
-        let (tone, state) = match status.match_index.map(|index| max_index - index) {
+        let (tone, state) = match status.lag {
             _ if !status.reachable => ("bad", "unreachable".to_owned()),
             _ if !status.follows => ("warn", "not replicating".to_owned()),
             None => ("warn", "lag unknown".to_owned()),
