@@ -115,9 +115,10 @@ fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &st
         svg.push(format!(r#"<path class="grid" d="M{from} {y:.1}H{to}"/>"#));
         svg.push(text(r#"class="axis end""#, LEFT - 6.0, y + 3.5, label));
     }
-    draw_gap(svg, layout, band, layout.round.gap_at(band));
     draw_scrapes(svg, layout, band);
     draw_pushes(svg, layout, band);
+    // Last, so that slow pushes do not cover its label.
+    draw_gap(svg, layout, band, layout.round.gap_at(band));
 }
 
 fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
