@@ -819,7 +819,7 @@ components:
         voters_wanted: *count
         failure_tolerance: *count
         waits_for: {type: string, description: Why the replica is not part of a cluster yet.}
-        fenced: {type: boolean, description: "Present, with `id` and `address`, while the replica has a fence to lift."}
+        fenced: {type: boolean, description: "Present while the replica has a fence to lift."}
         id: {$ref: "#/components/schemas/NodeId"}
         address: {type: string}
         troubles:

@@ -29,7 +29,7 @@ pub(crate) struct ClusterInfo {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) waits_for: Option<String>,
     #[serde(flatten)]
-    pub(crate) fence: Option<Fence>,
+    pub(crate) waiting: Option<Waiting>,
     /// The most severe issue comes first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) troubles: Vec<Issue>,
@@ -64,10 +64,11 @@ pub(crate) struct LogIndexes {
     pub(crate) vote_term: u64,
 }
 
-/// The node id and peer address of a replica with a fence that an operator can lift. A fence keeps
-/// the replica from running Raft, to prevent a split brain.
+/// The node id and peer address of a replica that is not running Raft, and so lists no members.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Fence {
+pub(crate) struct Waiting {
+    /// Whether it has a fence that an operator can lift.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) fenced: bool,
     #[serde(with = "hex_id")]
     pub(crate) id: u64,
@@ -157,7 +158,7 @@ mod tests {
     fn reads_responses_of_older_and_newer_servers() {
         let json = r#"{"new":1,"members":[{"id":"ff","role":"new"}],"upgrade":{"state":"new"}}"#;
         let info: ClusterInfo = serde_json::from_str(json).unwrap();
-        assert!(info.fence.is_none() && info.members[0].applied.is_none());
+        assert!(info.waiting.is_none() && info.members[0].applied.is_none());
         assert_eq!((info.members[0].id, info.upgrade.unwrap().state), (255, UpgradeState::Unknown));
     }
 }

@@ -132,7 +132,7 @@ async fn peer_change(
         ChangeKind::Promote => MemberChange::Promote(member()?),
         ChangeKind::FinishUpgrade => MemberChange::FinishUpgrade(true),
         ChangeKind::Unfence => {
-            MemberChange::Unfence(cluster.info.fence.as_ref().map_or(0, |fence| fence.id))
+            MemberChange::Unfence(cluster.info.waiting.as_ref().map_or(0, |waiting| waiting.id))
         }
         ChangeKind::TransferLeader if operand.is_empty() => MemberChange::TransferLeader(0),
         ChangeKind::TransferLeader => MemberChange::TransferLeader(member()?),

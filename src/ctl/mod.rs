@@ -150,6 +150,7 @@ fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
             Action::Save => backup::save(args, out).await,
             Action::Inspect => snapshot::inspect(args),
             Action::Restore => snapshot::restore(args),
+            Action::RecoverRunning => recover::recover_running(args).await,
             Action::Recover => recover::recover(args),
             Action::Certs => certs::create(args).map_err(Failure::Local),
             Action::Secret => secrets::secret().map_err(Failure::Local),

@@ -156,7 +156,7 @@ fn peer_addrs(info: &ClusterInfo) -> Vec<String> {
     let mut members: Vec<&Member> = info.members.iter().collect();
     members.retain(|member| member.reachable && !member.address.is_empty());
     members.sort_by_key(|member| member.name != info.leader);
-    // A fenced replica lists no members.
-    let fenced = info.fence.as_ref().map(|fence| &fence.address);
-    members.into_iter().map(|member| &member.address).chain(fenced).cloned().collect()
+    // A waiting replica lists no members.
+    let waiting = info.waiting.as_ref().map(|waiting| &waiting.address);
+    members.into_iter().map(|member| &member.address).chain(waiting).cloned().collect()
 }

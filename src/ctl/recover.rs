@@ -1,11 +1,16 @@
-//! `quorumgate recover`: creates a new one-member cluster from a stopped replica's data directory.
+//! Creates a new one-member cluster from a survivor: `recover` from the data directory of a stopped
+//! replica, and `ctl recover` in a running one.
 
 use serde_json::json;
 
 use super::invocation::Invocation;
+use super::members::submit;
+use super::peers::{Cluster, PeerError};
 use super::snapshot::{member_table, render_new_replica, summary_json, summary_rows};
 use super::table::pairs;
-use super::{DRY_RUN, Failure, Output, table};
+use super::{DRY_RUN, Failure, Output, client, table};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::pb::v1::{self, change_members_request::Change};
 use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
 
 const WARNING: &str = "\
@@ -20,6 +25,8 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 - Back up this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
 ";
 
+const UNCONFIRMED: &str = "nothing was changed: add --force-new-cluster to create the new cluster";
+
 pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
     if args.dry_run {
         let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
@@ -27,13 +34,49 @@ pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
     }
     if !args.force_new_cluster {
         let data_dir = ReadOnlyDataDir::open(&args.storage_path)?;
-        let why = "nothing was changed: add --force-new-cluster to create the new cluster";
-        return Ok(Output::with_notice(render_plan(args, data_dir.replica()), 2, why));
+        return Ok(Output::with_notice(render_plan(args, data_dir.replica()), 2, UNCONFIRMED));
     }
     let replica = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &replica);
     let result = render_new_replica(args, &replica.force_new_cluster()?, None);
     Ok(Output::ok(if args.json { result } else { format!("{plan}\n{result}") }))
+}
+
+/// Asks one replica to recover. It decides whether that is safe, because only it can probe its peers.
+pub(super) async fn recover_running(args: &Invocation) -> Result<Output, Failure> {
+    let [endpoint] = args.endpoints.as_slice() else {
+        return Err(Failure::Local(
+            "give one --endpoint: that of the surviving replica".to_owned(),
+        ));
+    };
+    let response = client::fetch(endpoint, CLUSTER_PATH, args.timeout).await;
+    let info: ClusterInfo = response.map_err(Failure::NoResponse)?.data()?;
+    let replica = info.replica.clone();
+    let member = info.members.iter().find(|member| member.name == replica && member.reachable);
+    let node_id = member.map(|it| it.id).or_else(|| info.waiting.as_ref().map(|it| it.id));
+    let dry_run = args.dry_run || !args.force_new_cluster;
+    let change = Change::Recover(v1::Recover { node_id: node_id.unwrap_or(0), dry_run });
+    let mut cluster = Cluster::new(info, endpoint, args.timeout);
+    cluster.restrict_to_endpoint();
+    submit(&cluster, &change).await.map_err(|err| match err {
+        PeerError::Unreachable(why) => Failure::NoResponse(why),
+        PeerError::Failed(failure) => failure,
+    })?;
+    let out = if args.json {
+        table::json(&json!({ "replica": replica, "dry_run": dry_run }))
+    } else if dry_run {
+        format!("{replica} can become the only member of a new cluster\n{DRY_RUN}\n")
+    } else {
+        format!(
+            "recovered: {replica} is the only member of a new cluster\n\
+             Replicas with empty disks now join it; check with `quorumgate ctl status`.\n"
+        )
+    };
+    Ok(if dry_run && !args.dry_run {
+        Output::with_notice(out, 2, UNCONFIRMED)
+    } else {
+        Output::ok(out)
+    })
 }
 
 fn render_plan(args: &Invocation, replica: &OfflineReplica) -> String {

@@ -33,6 +33,8 @@ pub(super) enum Action {
     Inspect,
     Restore,
     Recover,
+    /// Like `Recover`, but the surviving replica does the work itself.
+    RecoverRunning,
     Certs,
     Secret,
     Token,
@@ -283,6 +285,18 @@ pub(super) static SUBCOMMANDS: &[Subcommand] = &[
                load balancer's.",
         examples: &["ctl unfence --dry-run", "ctl unfence --endpoint http://gate-1:9091"],
         action: Action::Unfence,
+    },
+    Subcommand {
+        words: "ctl recover",
+        operand: Operand::None,
+        flags: &["--endpoint", "--timeout", "--force-new-cluster", "--dry-run", "--output"],
+        help: "Recover from a permanently lost quorum without stopping the survivor. The endpoint's \
+               replica becomes the only member of a new cluster, which the empty replicas then join. \
+               Fails unless all other voters respond, too many of them have new disks, and this \
+               replica has the newest log. Pushes that only the lost disks had are lost. Without \
+               --force-new-cluster, only checks and exits with code 2 (0 with --dry-run).",
+        examples: &["ctl recover --dry-run", "ctl recover --force-new-cluster"],
+        action: Action::RecoverRunning,
     },
     Subcommand {
         words: "ctl group list",

@@ -23,7 +23,7 @@ pub(super) async fn unfence(args: &Invocation) -> Result<Output, Failure> {
                 continue;
             }
         };
-        if !status.fence.as_ref().is_some_and(|fence| fence.fenced) {
+        if !status.waiting.as_ref().is_some_and(|waiting| waiting.fenced) {
             unfenced.push(endpoint.url.as_str());
             continue;
         }

@@ -46,6 +46,8 @@ pub(super) fn begin_change(
         Change::TransferLeader(node) => ("leader-transfer", id(node)),
         Change::FinishUpgrade(_) => ("upgrade-finish", Vec::new()),
         Change::Unfence(_) => ("unfence", Vec::new()),
+        Change::Recover(recover) if recover.dry_run => return None,
+        Change::Recover(recover) => ("recover", id(&recover.node_id)),
         Change::WantVoters(count) => ("member-count", vec![("voters", count.to_string())]),
     };
     let record = begin(verb, route, request);

@@ -1,8 +1,10 @@
 //! The local node's state, and the part of it that is persisted in the `NOTES` file.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
 use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
@@ -11,17 +13,26 @@ use super::node::reason::{BootstrapBlocker, Reason};
 use super::node::state::{NodeState, Phase};
 use super::runtime::blocking;
 
+/// A `ctl recover` that waits for the supervisor.
+pub(super) struct RecoveryRequest {
+    pub(super) dry_run: bool,
+    /// Receives the outcome, with the reason if nothing was changed.
+    pub(super) reply: oneshot::Sender<Result<(), String>>,
+}
+
 /// The node's state, and the data directory that stores its metadata.
 pub(super) struct LocalState {
     state: Mutex<Arc<NodeState>>,
     pub(super) data_dir: Arc<DataDir>,
     /// Held while the identity or the metadata is written. Readers of the state do not wait for it.
     writing: Mutex<()>,
+    recoveries: Mutex<VecDeque<RecoveryRequest>>,
 }
 
 impl LocalState {
     pub(super) fn new(state: NodeState, data_dir: Arc<DataDir>) -> LocalState {
-        LocalState { state: Mutex::new(Arc::new(state)), data_dir, writing: Mutex::default() }
+        let (writing, recoveries) = (Mutex::default(), Mutex::default());
+        LocalState { state: Mutex::new(Arc::new(state)), data_dir, writing, recoveries }
     }
 
     pub(super) fn state(&self) -> Arc<NodeState> {
@@ -85,6 +96,25 @@ impl LocalState {
                 "cannot record that this cluster has accepted a change; retrying at the next one"
             );
         }
+    }
+
+    /// Asks the supervisor to replace the cluster with a new one, and waits for the outcome.
+    pub(super) async fn recover(&self, dry_run: bool) -> Result<(), MembershipError> {
+        let (reply, outcome) = oneshot::channel();
+        let outcome = if self.state().options.address.is_empty() {
+            Err("a standalone replica has no quorum to lose".to_owned())
+        } else {
+            self.recoveries.lock().push_back(RecoveryRequest { dry_run, reply });
+            outcome.await.unwrap_or_else(|_| Err("the replica has stopped; see its log".to_owned()))
+        };
+        outcome.map_err(MembershipError::Permanent)
+    }
+
+    /// The oldest request for a recovery whose client still waits.
+    pub(super) fn next_recovery(&self) -> Option<RecoveryRequest> {
+        let mut requests = self.recoveries.lock();
+        requests.retain(|request| !request.reply.is_closed());
+        requests.pop_front()
     }
 
     /// Lifts the fence that keeps Raft from running (`ctl unfence`). The cluster that caused it can

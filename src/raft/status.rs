@@ -50,8 +50,10 @@ pub(crate) struct ClusterStatus {
     pub(crate) failure_tolerance: u64,
     /// What this replica waits for, if Raft is not running.
     pub(crate) waits_for: Option<String>,
-    /// Its node id and peer address, if it has a fence that `ctl unfence` can lift.
-    pub(crate) fenced_at: Option<(u64, String)>,
+    /// Its node id and peer address, if Raft is not running.
+    pub(crate) waits_at: Option<(u64, String)>,
+    /// Whether it has a fence that `ctl unfence` can lift.
+    pub(crate) fenced: bool,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
     pub(crate) members: Vec<MemberStatus>,
@@ -99,7 +101,8 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
         voters_wanted: target_voters(running, &metrics) as u64,
         failure_tolerance: if healthy { tolerance as u64 } else { 0 },
         waits_for: None,
-        fenced_at: None,
+        waits_at: None,
+        fenced: false,
         troubles,
         members,
     }
@@ -122,7 +125,9 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
         voters_wanted: 0,
         failure_tolerance: 0,
         waits_for: Some(state.wait_reason()),
-        fenced_at: state.fenced_by().map(|_| (state.identity.node, state.options.address.clone())),
+        waits_at: Some((state.identity.node, state.options.address.clone()))
+            .filter(|at| !at.1.is_empty()),
+        fenced: state.fenced_by().is_some(),
         troubles,
         members: Vec::new(),
     }

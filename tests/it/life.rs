@@ -98,6 +98,7 @@ stories! {
     strangers_do_not_raise_the_quorum: "strangers-replace",
     a_successor_fences_until_that_is_lifted: "successor-elsewhere",
     a_first_push_counts_on_every_member: "successor-loses-power",
+    a_survivor_recovers_without_a_restart: "two-disks-lost",
     of_two_recovered_disks_one_serves: "two-disks-recovered",
     volumes_that_do_not_fit_together_name_the_way_out: "volumes-restored",
     a_member_does_not_start_alone: "without-cluster-flags",

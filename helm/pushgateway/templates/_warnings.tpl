@@ -4,7 +4,7 @@
 - With one replica, pushes fail while it restarts, and what is stored is on a single disk. Set replicaCount to 3.
 {{- end }}
 {{- if not .Values.persistentVolume.enabled }}
-- persistentVolume.enabled is off, so all that was pushed is lost when most of the pods are deleted at once.
+- persistentVolume.enabled is off, so all that was pushed is lost when all pods are deleted at once. If most are, the gateway is down until you run `quorumgate ctl recover --force-new-cluster` in a surviving pod.
 {{- end }}
 {{- $memory := ((.Values.resources).limits).memory }}
 {{- if and $memory (lt (include "pushgateway.mebibytes" $memory | float64) 122.0) }}

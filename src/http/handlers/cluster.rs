@@ -3,7 +3,7 @@
 use axum::extract::State;
 
 use crate::api::cluster::{
-    ClusterInfo, Fence, Issue, LogIndexes, Member, StateDigest, Upgrade, UpgradeState,
+    ClusterInfo, Issue, LogIndexes, Member, StateDigest, Upgrade, UpgradeState, Waiting,
 };
 use crate::api::json;
 use crate::group::BatchFormat;
@@ -42,7 +42,11 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         voters_wanted: usize::try_from(status.voters_wanted).unwrap_or(0),
         failure_tolerance: status.failure_tolerance,
         waits_for: status.waits_for,
-        fence: status.fenced_at.map(|(id, address)| Fence { fenced: true, id, address }),
+        waiting: status.waits_at.map(|(id, address)| Waiting {
+            fenced: status.fenced,
+            id,
+            address,
+        }),
         troubles: issues.collect(),
         members: status.members.into_iter().map(member).collect(),
         upgrade: state.replica.upgrade().as_ref().map(upgrade),

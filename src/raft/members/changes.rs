@@ -141,6 +141,7 @@ impl Members {
                 self.set_target_voters(&metrics, voters as usize, keep).await
             }
             Change::Unfence(_) => Err(Permanent("this replica is not fenced".to_owned())),
+            Change::Recover(_) => Err(Permanent("the cluster has a leader".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
                 let proposed =

@@ -225,7 +225,7 @@ fn mismatched(replica: &ReplicaRef, mismatch: Mismatch) -> String {
 fn leaderless(peer: &str) -> String {
     format!(
         "{peer} belongs to a cluster that has no leader: {START_MEMBERS}; if those are permanently lost, \
-         `quorumgate recover` continues from the disk of {peer}; to start without its pushes, move its \
+         `quorumgate ctl recover` on {peer} continues from its disk; to start without its pushes, move its \
          data directory away"
     )
 }
@@ -327,8 +327,9 @@ impl fmt::Display for RecoveryCandidate {
         let RecoveryCandidate { replica, last_index } = self;
         write!(
             f,
-            "Too few disks are usable to elect a leader: stop all replicas, run `quorumgate recover \
-             --force-new-cluster` on the disk of {replica}, whose entry {last_index} is the newest, and \
+            "Too few disks are usable to elect a leader: run `quorumgate ctl recover \
+             --force-new-cluster` on {replica}, whose entry {last_index} is the newest; or stop all \
+             replicas, run `quorumgate recover --force-new-cluster` on the disk of {replica}, and \
              start that one first"
         )
     }

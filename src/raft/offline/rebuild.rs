@@ -77,7 +77,11 @@ fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf
 }
 
 /// Durably writes a complete data directory, with the identity file last.
-fn write(new: &DataDir, identity: &Identity, start: InitialState) -> Result<StateSummary, Error> {
+pub(super) fn write(
+    new: &DataDir,
+    identity: &Identity,
+    start: InitialState,
+) -> Result<StateSummary, Error> {
     let InitialState { store, applied, term, sources, replaces_sources } = start;
     new.prepare()?;
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;

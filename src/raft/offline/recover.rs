@@ -1,6 +1,7 @@
 //! Disaster recovery: reads one surviving disk, and forces a new cluster from it.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
@@ -14,7 +15,7 @@ use crate::telemetry::Metrics;
 
 use super::error::Error;
 use super::owner::ChownGuard;
-use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
+use super::rebuild::{ExistingData, InitialState, new_identity, rebuild, write};
 use super::snapshot::clusters_of;
 use super::summary::{NewReplica, StateSummary};
 
@@ -23,7 +24,7 @@ const READ_BYTES_MAX: usize = 4 << 20;
 
 /// A stopped replica's verified data, with its entire log applied.
 pub(crate) struct OfflineReplica {
-    data_dir: DataDir,
+    data_dir: Arc<DataDir>,
     pub(crate) identity: Identity,
     pub(crate) summary: StateSummary,
     /// The highest index known to be committed. Later entries may or may not have been committed.
@@ -38,16 +39,21 @@ impl OfflineReplica {
     /// Reads and verifies the data directory, and applies the rest of the log, committed or not.
     /// Modifies only what a normal start would. Blocks.
     pub(crate) fn read(path: &Path) -> Result<OfflineReplica, Error> {
-        let nothing = |why| Error::NothingToRecover { path: path.to_path_buf(), why };
         check_is_dir(path)?;
         let _owner = ChownGuard::new(path);
-        let data_dir = DataDir::lock(path)?;
+        OfflineReplica::read_locked(Arc::new(DataDir::lock(path)?))
+    }
+
+    /// Like [`OfflineReplica::read`], for a directory that this process has locked and is not using.
+    pub(in crate::raft) fn read_locked(data_dir: Arc<DataDir>) -> Result<OfflineReplica, Error> {
+        let path = data_dir.path().to_path_buf();
+        let nothing = |why| Error::NothingToRecover { path: path.clone(), why };
         let identity = data_dir.identity()?.ok_or_else(|| nothing("holds no replica data"))?;
         if identity.cluster == NO_CLUSTER {
             return Err(nothing("belongs to a replica that never had a cluster: just start it"));
         }
         let content = DiskContent::read(&data_dir, &identity, LogOptions::default())?;
-        let repair_point = repair_point(&content.report, &content.checkpoint, path)?;
+        let repair_point = repair_point(&content.report, &content.checkpoint, &path)?;
         let lost_tail = content.report.lost_tail.is_some();
         let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
@@ -78,8 +84,22 @@ impl OfflineReplica {
 
     /// Makes this replica the only voter of a new cluster, with a new node id and its full state.
     pub(crate) fn force_new_cluster(self) -> Result<NewReplica, Error> {
-        let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
+        let data_dir = Arc::clone(&self.data_dir);
         let _owner = ChownGuard::new(data_dir.path());
+        let (identity, start) = self.into_successor()?;
+        rebuild(&data_dir, ExistingData::SetAside, identity, start)
+    }
+
+    /// Writes the same new cluster to the staging directory, and leaves the old data in place.
+    pub(in crate::raft) fn stage_new_cluster(self) -> Result<(DataDir, Identity), Error> {
+        let staged = self.data_dir.create_staging()?;
+        let (identity, start) = self.into_successor()?;
+        write(&staged, &identity, start)?;
+        Ok((staged, identity))
+    }
+
+    fn into_successor(self) -> Result<(Identity, InitialState), Error> {
+        let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
         let sources = Some(clusters_of(&data_dir, &identity)?);
         let identity = new_identity(&identity.name);
         let mut items = Restore::new(identity.cluster);
@@ -91,8 +111,7 @@ impl OfflineReplica {
         }
         drop(machine);
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        let start = InitialState { store, applied, term, sources, replaces_sources: true };
-        rebuild(&data_dir, ExistingData::SetAside, identity, start)
+        Ok((identity, InitialState { store, applied, term, sources, replaces_sources: true }))
     }
 }
 

@@ -7,8 +7,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::raft::error::Error;
 use crate::raft::leader::format::new_cluster_id;
+use crate::raft::local::RecoveryRequest;
+use crate::raft::node::engine::raft_error;
 use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::node::state::{Disk, Phase};
+use crate::raft::offline::OfflineReplica;
 use crate::raft::peers::incarnations;
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::data_dir;
@@ -16,11 +19,11 @@ use crate::raft::recovery::recovered::Recovered;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
-use crate::storage::{Identity, Lineage, NO_CLUSTER};
+use crate::storage::{Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
 
 use super::join;
 use super::monitor::Monitor;
-use super::rules::{Action, decide};
+use super::rules::{Action, check_recovery, decide};
 use super::starting::{FirstAction, Starting, close};
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
@@ -51,8 +54,19 @@ impl Supervisor {
         if matches!(self.starting.replica.state().disk, Disk::Unread(_)) {
             self.load().await?;
         }
+        // Taken first, so that the request is judged by probes that are newer than it.
+        let recovery = self.starting.replica.local().next_recovery();
         let round = self.monitor.probe(self.recovered.as_ref()).await?;
-        let action = decide(&self.starting.replica.state(), &round);
+        let state = self.starting.replica.state();
+        let action = decide(&state, &round);
+        if let Some(RecoveryRequest { dry_run, reply }) = recovery {
+            let allowed = check_recovery(&state, &round, &action);
+            if allowed.is_ok() && !dry_run {
+                drop(reply.send(self.force_new_cluster().await?));
+                return Ok(());
+            }
+            drop(reply.send(allowed));
+        }
         // After any other action, the next round starts at once.
         let pause = matches!(
             action,
@@ -189,6 +203,34 @@ impl Supervisor {
             }
         })?;
         Ok(())
+    }
+
+    /// Does what `quorumgate recover` does to a stopped replica. The next step starts from the disk.
+    /// The inner error leaves the old data in place.
+    async fn force_new_cluster(&mut self) -> Result<Result<(), String>, Error> {
+        self.stop().await?;
+        if let Some(recovered) = self.recovered.take() {
+            close(recovered).await?;
+        }
+        let Starting { replica, data_dir, .. } = &self.starting;
+        let locked = Arc::clone(data_dir);
+        let stage = move || OfflineReplica::read_locked(locked)?.stage_new_cluster();
+        let (staged, identity) = match blocking::spawn_blocking(stage).await.map_err(raft_error)? {
+            Ok(staged) => staged,
+            Err(err) => {
+                tracing::error!(err = %err, "cannot create a new cluster; keeping the old one");
+                blocking::in_place(|| data_dir.remove_staging())?;
+                return Ok(Err(err.to_string()));
+            }
+        };
+        let moved_to = replica.replace_identity(identity, || {
+            let moved_to = data_dir.set_aside()?;
+            data_dir.commit_staging(staged)?;
+            Ok(moved_to)
+        })?;
+        replica.change_state(|state| state.disk = Disk::Unread(PeerDurableIndexes::new()));
+        tracing::warn!(aside = %moved_to.display(), "an operator has forced a new cluster");
+        Ok(Ok(()))
     }
 
     async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {

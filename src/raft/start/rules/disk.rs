@@ -3,6 +3,7 @@
 //! An old copy of a disk rolls back a voter's votes and log. Peers know what was durable on it, so
 //! the member waits for confirmation from enough peers to form a quorum with it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
@@ -171,6 +172,7 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
         return None;
     }
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
-    let best = disks.max_by_key(|peer| (peer.last_index, !peer.is_fenced))?;
+    // The name breaks a tie, so that all replicas choose the same disk.
+    let best = disks.max_by_key(|&it| (it.last_index, !it.is_fenced, Reverse(&it.member.name)))?;
     Some(RecoveryCandidate { replica: best.member.name.clone(), last_index: best.last_index })
 }

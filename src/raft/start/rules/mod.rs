@@ -10,6 +10,7 @@ mod disk;
 mod duplicates;
 mod identity;
 mod outvoted;
+mod recover;
 mod running;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,8 @@ use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::timings::SILENCE_WAIT;
 use crate::raft::types::Member;
+
+pub(super) use recover::check_recovery;
 
 /// What the supervisor does next.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,6 +4,7 @@ mod clones;
 mod combinations;
 mod disks;
 mod other_clusters;
+mod recover;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
