@@ -1,5 +1,8 @@
 # The source of manifests/, which `make manifests` renders from the chart. See docs/setups/headless.md.
 containerPortName: pushgateway
+# Admits every address, even if other policies of the namespace deny it.
+networkPolicy:
+  allowAll: true
 service:
   clusterIP: None
   portName: pushgateway

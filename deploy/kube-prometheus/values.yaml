@@ -7,6 +7,9 @@ extraArgs:
 resources:
   requests: {cpu: 50m, memory: 50Mi}
   limits: {cpu: 200m, memory: 200Mi}
+# Admits every address, even if other policies of the namespace deny it.
+networkPolicy:
+  allowAll: true
 service:
   extraPorts: [80]
 cleanup:

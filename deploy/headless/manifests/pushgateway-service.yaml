@@ -6,10 +6,10 @@ metadata:
   name: pushgateway
   namespace: default
   labels:
+    app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
     app.kubernetes.io/version: 0.2.0
-    app: pushgateway
   annotations:
     prometheus.io/probe: pushgateway
 spec:

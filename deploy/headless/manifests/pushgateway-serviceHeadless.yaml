@@ -22,3 +22,7 @@ spec:
     port: 9092
     targetPort: peers
     protocol: TCP
+  - name: tcp-replica
+    port: 9091
+    targetPort: pushgateway
+    protocol: TCP

@@ -98,6 +98,8 @@ spec:
             configMapKeyRef:
               name: pushgateway-cluster
               key: expect
+        - name: QUORUMGATE_SHUTDOWN_QUORUM_WAIT
+          value: 80s
         ports:
         - name: pushgateway
           containerPort: 9091

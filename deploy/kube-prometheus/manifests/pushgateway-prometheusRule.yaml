@@ -3,16 +3,16 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: pushgateway
-  namespace: monitoring
   labels:
+    app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
     app.kubernetes.io/version: 0.2.0
     prometheus: k8s
     release: kube-prometheus
     role: alert-rules
-    app: pushgateway
+  name: pushgateway
+  namespace: monitoring
 spec:
   groups:
   - name: quorumgate
@@ -264,7 +264,10 @@ spec:
         description: The last run of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} failed.
         runbook_url: docs/runbooks.md#batchjobfailure
         summary: A batch job failed.
-      expr: batch_job_success{job!=""} == 0
+      expr: |-
+        batch_job_success{job!=""} == 0
+        unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
+          max without (job_id) (push_time_seconds{job!=""} and batch_job_success{job!=""} > 0)
       for: 5m
       labels:
         severity: critical
@@ -273,7 +276,10 @@ spec:
         description: The last run of {{ $labels.job }} took {{ $value | humanizeDuration }}.
         runbook_url: docs/runbooks.md#batchjobdurationhigh
         summary: A batch job took long.
-      expr: batch_job_duration_seconds{job!=""} > 300
+      expr: |-
+        batch_job_duration_seconds{job!=""} > 300
+        unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
+          max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""} <= 300)
       for: 1m
       labels:
         severity: warning

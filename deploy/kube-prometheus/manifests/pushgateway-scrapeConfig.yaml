@@ -3,14 +3,14 @@
 apiVersion: monitoring.coreos.com/v1alpha1
 kind: ScrapeConfig
 metadata:
-  name: pushgateway
-  namespace: monitoring
   labels:
+    app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
     app.kubernetes.io/version: 0.2.0
     release: kube-prometheus
-    app: pushgateway
+  name: pushgateway
+  namespace: monitoring
 spec:
   jobName: pushgateway
   staticConfigs:

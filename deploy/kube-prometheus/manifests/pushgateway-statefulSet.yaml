@@ -100,6 +100,8 @@ spec:
             configMapKeyRef:
               name: pushgateway-cluster
               key: expect
+        - name: QUORUMGATE_SHUTDOWN_QUORUM_WAIT
+          value: 50s
         ports:
         - name: metrics
           containerPort: 9091
