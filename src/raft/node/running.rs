@@ -269,6 +269,11 @@ impl Running {
         self.log.last_index().max(applied).unwrap_or(0)
     }
 
+    /// The term of the last entry in the log or the applied state.
+    pub(in crate::raft) fn last_term(&self) -> Option<u64> {
+        self.raft.data_metrics().borrow_watched().last_log.map(|id| id.leader_id.term)
+    }
+
     /// The highest index that is both durable here and known to be committed. Later entries may still
     /// be lost or overwritten, so peers must not take their absence for an outdated disk.
     pub(in crate::raft) fn durable_index(&self) -> u64 {

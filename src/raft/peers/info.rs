@@ -77,6 +77,8 @@ pub(in crate::raft) struct PeerInfo {
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(in crate::raft) quorum_age: Duration,
     pub(in crate::raft) last_index: u64,
+    /// The term of its last log entry; `None` for older versions.
+    pub(in crate::raft) last_term: Option<u64>,
     /// A sample of the newest entry with changes that it knows to be committed.
     pub(in crate::raft) committed: Option<Sample>,
     /// The incarnation of its running Raft; 0 if Raft is not running.
@@ -143,6 +145,7 @@ impl PeerInfo {
             is_leader: pb.leader_id == pb.node_id,
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             last_index: pb.last_log_index,
+            last_term: pb.last_log_term,
             committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
             incarnation: pb.incarnation,
             last_incarnation: pb.lives,

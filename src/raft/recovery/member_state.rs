@@ -2,7 +2,7 @@
 
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
-use crate::raft::log::store::known_committed;
+use crate::raft::log::store::{known_committed, last_log_id};
 use crate::raft::state::history::History;
 use crate::raft::types::Membership;
 use crate::storage::PeerDurableIndexes;
@@ -13,6 +13,8 @@ use super::recovered::{Recovered, unreadable_entry};
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct PersistedMemberState {
     pub(in crate::raft) last_index: u64,
+    /// The term of the entry at `last_index`.
+    pub(in crate::raft) last_term: Option<u64>,
     /// The last applied index, capped at `last_index`. Later entries may be committed too.
     pub(in crate::raft) durable_index: u64,
     pub(in crate::raft) membership: Membership,
@@ -36,10 +38,12 @@ impl PersistedMemberState {
         let committed = committed.map(|id| id.index).max(last_applied.index());
         let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
+        let last_id = last_log_id(&recovered.log).map_err(unreadable_entry)?;
         let history = committed_history(&memberships, committed.min(Some(last_index)));
         let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
         Ok(PersistedMemberState {
             last_index,
+            last_term: last_id.max(last_applied.log_id).map(|id| id.leader_id.term),
             durable_index: last_applied.index().unwrap_or(0).min(last_index),
             membership,
             was_member,

@@ -172,7 +172,12 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
         return None;
     }
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
-    // The name breaks a tie, so that all replicas choose the same disk.
-    let best = disks.max_by_key(|&it| (it.last_index, !it.is_fenced, Reverse(&it.member.name)))?;
+    // The term comes first, as in an election: a deposed leader's log may be longer and still lack
+    // acknowledged pushes. The name breaks a tie, so that all replicas choose the same disk.
+    let has_terms = disks.clone().all(|peer| peer.last_term.is_some());
+    let best = disks.max_by_key(|&it| {
+        let term = it.last_term.filter(|_| has_terms);
+        (term, it.last_index, !it.is_fenced, Reverse(&it.member.name))
+    })?;
     Some(RecoveryCandidate { replica: best.member.name.clone(), last_index: best.last_index })
 }

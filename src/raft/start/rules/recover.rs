@@ -34,6 +34,14 @@ pub(in crate::raft::start) fn check_recovery(
     let Some(best) = recovery_candidate(&Input { state, round, me }) else {
         return Err("enough disks are usable to elect a leader".to_owned());
     };
+    let mut survivors = round.responding_members().filter(|peer| peer.initialized);
+    if let Some(peer) = survivors.find(|peer| peer.last_term.is_none()) {
+        return Err(format!(
+            "{} runs an older version and may have the newest log; stop all replicas, and compare \
+             their disks with `quorumgate recover --dry-run`",
+            peer.member.name
+        ));
+    }
     if best.replica != me.member.name {
         return Err(format!("{} has the newest log; run the command there", best.replica));
     }

@@ -65,6 +65,7 @@ fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
     let membership = membership(voters);
     let persisted = PersistedMemberState {
         last_index: 50,
+        last_term: Some(2),
         membership,
         was_member: true,
         ..PersistedMemberState::default()

@@ -48,10 +48,16 @@ fn only_one_of_two_survivors_may_recover() {
         peers.push(info(other));
         rejection(me, &peers, &[])
     };
-    let (one, mut two) = (stopped(1, OLD, FIVE), stopped(2, OLD, FIVE));
+    let (mut one, mut two) = (stopped(1, OLD, FIVE), stopped(2, OLD, FIVE));
     assert_eq!(beside(&one, &two), "");
     assert!(beside(&two, &one).starts_with("gate-1 has the newest log"));
     change_log(&mut two, |log| log.last_index += 1);
     assert_eq!(beside(&two, &one), "");
     assert!(beside(&one, &two).starts_with("gate-2 has the newest log"));
+    // The longer log ends with entries of a deposed leader.
+    change_log(&mut one, |log| log.last_term = Some(3));
+    assert_eq!(beside(&one, &two), "");
+    assert!(beside(&two, &one).starts_with("gate-1 has the newest log"));
+    change_log(&mut one, |log| log.last_term = None);
+    assert!(beside(&two, &one).starts_with("gate-1 runs an older version"));
 }
