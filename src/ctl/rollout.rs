@@ -47,6 +47,10 @@ pub(super) fn skipped(failure: &Failure) -> Output {
 async fn voters(args: &Invocation, names: &[&str]) -> Result<Vec<Member>, Failure> {
     let views = args.endpoints.chunks(1).map(|endpoint| async move {
         let members = Cluster::find(endpoint, args.timeout).await?.info.members;
+        // A hook's names are generated. They may add members while others are about to be removed.
+        if args.hook_advice.is_none() {
+            check_spelling(names, &members)?;
+        }
         let position = |member: &Member| names.iter().position(|name| *name == member.name);
         let mut voters: Vec<Member> =
             members.into_iter().filter(|it| it.voter && position(it).is_some()).collect();
@@ -57,6 +61,18 @@ async fn voters(args: &Invocation, names: &[&str]) -> Result<Vec<Member>, Failur
     let best = join_all(views).await.into_iter().max_by_key(rank).transpose()?;
     let unknown = || Failure::Local("none of the names is a voter; see `ctl status`".to_owned());
     best.filter(|voters| !voters.is_empty()).ok_or_else(unknown)
+}
+
+/// Rejects an unknown name beside an omitted voter: with a typo, the cluster would look smaller.
+fn check_spelling(names: &[&str], members: &[Member]) -> Result<(), Failure> {
+    let unknown = names.iter().find(|name| members.iter().all(|it| it.name != **name));
+    let omitted = members.iter().find(|it| it.voter && !names.contains(&it.name.as_str()));
+    unknown.zip(omitted).map_or(Ok(()), |(unknown, omitted)| {
+        let omitted = &omitted.name;
+        Err(Failure::Local(format!(
+            "{unknown} is not a member, and the voter {omitted} is not named; check the names"
+        )))
+    })
 }
 
 /// Whether a voter responds and replicates.

@@ -9,13 +9,15 @@ use super::replica::Replica;
 
 /// How often the need is evaluated. The peers' reports change once per probe.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a voter must fail before it counts as down. A pause or a restart must not end the wait.
+const DOWN_AFTER: Duration = Duration::from_secs(10);
 
 /// What a stopping voter knows about another voter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Peer {
-    /// It does not respond, or does not replicate.
+    /// It has not responded or replicated for [`DOWN_AFTER`].
     Down,
-    /// It replicates, but is not ready, or has not responded since this replica began to stop.
+    /// It is not ready, has just failed, or has not responded since this replica began to stop.
     Unconfirmed,
     Ready,
     /// It began to stop before this replica, and so may exit first.
@@ -58,8 +60,10 @@ impl Replica {
         let classify = |voter: &MemberStatus| {
             let report = self.peer_table().report(voter.id).unwrap_or_default();
             let is_current = self.peer_table().has_responded_since(voter.id, since);
+            let failing_since = self.peer_table().failing_since(voter.id);
             match report.stopping_since_nanos {
-                _ if !voter.follows => Peer::Down,
+                _ if failing_since.is_some_and(|at| at.elapsed() >= DOWN_AFTER) => Peer::Down,
+                _ if !voter.follows => Peer::Unconfirmed,
                 Some(at) if (at, voter.id) < my_turn => Peer::StopsEarlier,
                 Some(_) => Peer::StopsLater,
                 None if report.ready && is_current => Peer::Ready,

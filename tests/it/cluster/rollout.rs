@@ -55,6 +55,7 @@ fn a_rollout_that_would_lose_the_quorum_is_rejected() {
     assert_eq!(exit_code(&cluster, "g3,g2,g1", true, "keeps its quorum"), 0);
     assert_eq!(exit_code(&cluster, "g5,g4,g3,g2,g1", true, "keeps its quorum"), 0);
     assert_eq!(exit_code(&cluster, "g1", true, "fewer than 3 voters"), 0);
+    assert_eq!(exit_code(&cluster, "g3,g2,h1", false, "h1 is not a member"), 1);
 
     kill_first(&mut cluster);
     assert_eq!(exit_code(&cluster, "g3,g2,g1", true, "down (g1). Or override it."), 1);
@@ -79,6 +80,12 @@ fn a_stopping_voter_serves_until_the_quorum_can_spare_it() {
     cluster.server("g3").signal("TERM");
     cluster.server("g3").wait_for_log(WAITING);
     assert_eq!(cluster.ready("g3").status, 503);
+    // A pause of the only other voter does not end the wait.
+    cluster.server("g2").signal("STOP");
+    eventually(WAIT_TIMEOUT, "g2 to be unreachable", || {
+        (cluster.member("g3", "g2", "reachable") == false).then_some(())
+    });
+    cluster.server("g2").signal("CONT");
     eventually(WAIT_TIMEOUT, "a push that needs the vote of g3", || {
         (cluster.send("g2", "PUT", "/metrics/job/held", "held 1\n").status == 200).then_some(())
     });
