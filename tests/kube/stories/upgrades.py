@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 
 from stories.gate import RELEASE, Failed, Gate, claim_of, run, until
-from stories.load import Load, Loads
+from stories.load import Loads
 
 NAME = f"{RELEASE}-pushgateway"
 OVERRIDE = "rolloutGuard.enabled=false"
@@ -53,7 +53,7 @@ def upgrade_one_down(gate: Gate, loads: Loads) -> str:
     """While a pod is down, an upgrade is rejected; with the override, it keeps the quorum."""
     gate.install()
     gate.settled(3)
-    with loads.on(*gate.address()) as load:
+    with loads.on(*gate.address()):
         with _first_pod_down(gate):
             before = gate.uids("pods"), gate.set()["metadata"]["generation"]
             try:
@@ -67,7 +67,7 @@ def upgrade_one_down(gate: Gate, loads: Loads) -> str:
             if (gate.uids("pods"), gate.set()["metadata"]["generation"]) != before:
                 raise Failed("the rejected upgrade changed the StatefulSet or its pods")
             gate.upgrade("podLabels.revision=b", OVERRIDE, wait=False)
-            _outlast_shutdown(gate, load)
+            _outlast_shutdown(gate)
         return f"healthy {gate.settled(3)} after the node's return"
 
 
@@ -75,10 +75,10 @@ def restart_one_down(gate: Gate, loads: Loads) -> str:
     """While a pod is down, `kubectl rollout restart`, which runs no hook, keeps the quorum."""
     gate.install()
     gate.settled(3)
-    with loads.on(*gate.address()) as load:
+    with loads.on(*gate.address()):
         with _first_pod_down(gate):
             gate.kubectl("rollout", "restart", f"statefulset/{NAME}")
-            _outlast_shutdown(gate, load)
+            _outlast_shutdown(gate)
         return f"healthy {gate.settled(3)} after the node's return"
 
 
@@ -100,14 +100,14 @@ def _first_pod_down(gate: Gate) -> Iterator[None]:
         run("kubectl", "uncordon", node)
 
 
-def _outlast_shutdown(gate: Gate, load: Load) -> None:
-    """Waits until the controller deletes a second pod, and for longer than that pod normally takes to stop."""
+def _outlast_shutdown(gate: Gate) -> None:
+    """Waits until the controller deletes a second pod, and expects that pod to keep running."""
 
-    def untouched() -> str:
-        deleted = any("deletionTimestamp" in pod["metadata"] for pod in gate.pods().values())
-        return "" if deleted else "the controller deleted no second pod, which it does from Kubernetes 1.31"
+    def terminating() -> bool:
+        return "deletionTimestamp" in gate.pods().get(f"{NAME}-2", {}).get("metadata", {})
 
-    until(untouched)
+    until(lambda: "" if terminating() else f"the controller did not delete {NAME}-2, as it does from Kubernetes 1.31")
     time.sleep(DOWN_SECONDS)
-    if load.faults:
-        raise Failed("the quorum was lost while a pod was down")
+    # The load alone would miss this: requests wait out a short loss of the quorum.
+    if not terminating():
+        raise Failed(f"{NAME}-2 stopped although the quorum needed it")
