@@ -44,7 +44,7 @@ def emptydirs_lost(gate: Gate, loads: Loads) -> str:
             return ""
 
         with load.outage():
-            gate.kubectl("delete", "pods", *(gate.pods().keys() - {survivor}), "--grace-period=1")
+            gate.kubectl("delete", "pods", *(gate.pods().keys() - {survivor}), "--grace-period=1", "--wait=false")
             until(impossible)
             gate.kubectl(*recover, "--force-new-cluster")
             elapsed = gate.settled(3)
