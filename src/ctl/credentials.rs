@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
+use clap::Args;
+
 use super::flags::Flag;
+use super::usage::non_empty;
 use crate::tls::client::ClientFlags;
 use crate::tls::peers::PeerFlags;
 
@@ -29,6 +32,52 @@ impl Environment {
     pub(super) fn get(&self, name: &str) -> Result<Option<&str>, String> {
         let value = self.0.get(&OsString::from(name)).filter(|value| !value.is_empty());
         value.map(|value| value.to_str().ok_or_else(|| format!("{name} is not UTF-8"))).transpose()
+    }
+}
+
+/// The heading of the TLS and authentication flags in `--help`.
+const HEADING: &str = "Credentials";
+
+/// The TLS and authentication flags for the client port. Holds paths, never secrets.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+pub(crate) struct ClientCredentials {
+    /// CA certificates for https endpoints. Default: the system's
+    #[arg(long = "tls.ca-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_ca_file: Option<String>,
+    /// Client certificate for https endpoints
+    #[arg(long = "tls.cert-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_cert_file: Option<String>,
+    /// Private key of --tls.cert-file
+    #[arg(long = "tls.key-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_key_file: Option<String>,
+    /// Name expected in the server certificate. Default: the host
+    #[arg(long = "tls.server-name", value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_server_name: Option<String>,
+    /// User name for basic authentication
+    #[arg(long, value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(super) user: Option<String>,
+    /// File that contains the password of --user
+    #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(super) password_file: Option<String>,
+    /// File that contains a bearer token, instead of a user and password
+    #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(super) token_file: Option<String>,
+}
+
+impl From<ClientCredentials> for Credentials {
+    fn from(client: ClientCredentials) -> Credentials {
+        Credentials {
+            tls: ClientFlags {
+                ca_file: client.tls_ca_file.unwrap_or_default(),
+                cert_file: client.tls_cert_file.unwrap_or_default(),
+                key_file: client.tls_key_file.unwrap_or_default(),
+                server_name: client.tls_server_name.unwrap_or_default(),
+            },
+            user: client.user.unwrap_or_default(),
+            password_file: client.password_file.unwrap_or_default(),
+            token_file: client.token_file.unwrap_or_default(),
+            cluster: PeerFlags::default(),
+        }
     }
 }
 

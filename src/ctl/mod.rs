@@ -19,6 +19,7 @@ pub(crate) mod endpoint;
 pub(crate) mod flags;
 mod groups;
 pub(crate) mod help;
+pub(crate) mod hints;
 mod import;
 mod invocation;
 mod keep;
@@ -40,6 +41,7 @@ mod timestamped;
 pub(crate) mod tree;
 mod unfence;
 mod upgrade;
+pub(crate) mod usage;
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};

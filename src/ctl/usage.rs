@@ -1,0 +1,195 @@
+//! Parses the command line of a tool with clap, by the conventions that all tools share.
+//!
+//! A flag may precede its subcommand, may be repeated, and may have a value that starts with a dash.
+//! `--help` takes precedence over invalid values. A usage error is one line with exit code 2, and
+//! contains neither the password of a URL nor control characters.
+
+use std::ffi::OsString;
+use std::fmt::Write as _;
+
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Arg, Command, Parser, ValueHint};
+
+use super::{Answer, hints, one_line};
+use crate::os::escape;
+
+/// The width of the help, in columns.
+const WIDTH: usize = 80;
+
+/// Parses `args`, which start with the name of the tool. The error is the help or a usage error.
+pub(crate) fn parse<T: Parser>(args: impl Iterator<Item = OsString>) -> Result<T, Answer> {
+    CommandLine::new(T::command(), args).parse()
+}
+
+/// The usage error of the command with these words, such as `ctl member add`.
+pub(crate) fn error(words: &str, text: &str) -> Answer {
+    let text = format!("{}, try quorumgate {words} --help", one_line(text));
+    Answer::error(2, &escape::line(&text))
+}
+
+/// The end of a command's help: its example command lines and its exit codes.
+pub(crate) fn footer(examples: &[&str], exit_codes: &[(u8, &str)]) -> String {
+    let mut text = "Examples:".to_owned();
+    text.extend(examples.iter().flat_map(|example| example.lines()).flat_map(|l| ["\n  ", l]));
+    text.push_str("\n\nExit codes:");
+    for (code, meaning) in exit_codes {
+        write!(text, "\n  {code}  {meaning}").unwrap_or_default();
+    }
+    text
+}
+
+/// A value parser that rejects the empty string, which is usually an unset shell variable.
+pub(crate) fn non_empty<T: From<String>>(value: &str) -> Result<T, &'static str> {
+    if value.is_empty() { Err("must not be empty") } else { Ok(value.to_owned().into()) }
+}
+
+/// Applies the shared conventions to a command and its subcommands.
+pub(crate) fn with_conventions(command: Command) -> Command {
+    let command = command.mut_args(|arg| {
+        let hint =
+            match arg.get_value_names().and_then(<[_]>::first).map(clap::builder::Str::as_str) {
+                Some("FILE" | "SOURCE") => ValueHint::AnyPath,
+                Some("DIR") => ValueHint::DirPath,
+                _ if takes_value(&arg) => ValueHint::Other,
+                _ => return arg,
+            };
+        let is_flag = !arg.is_positional();
+        arg.value_hint(hint).allow_hyphen_values(is_flag)
+    });
+    let command = command.args_override_self(true).arg_required_else_help(false);
+    command.term_width(WIDTH).mut_subcommands(with_conventions)
+}
+
+fn takes_value(arg: &Arg) -> bool {
+    !arg.is_positional() && arg.get_action().takes_values()
+}
+
+/// A command line, split into the names of its subcommands and the other arguments.
+pub(crate) struct CommandLine {
+    tool: Command,
+    /// The innermost command that the line names.
+    pub(super) command: Command,
+    /// The names from the tool to that command.
+    path: Vec<String>,
+    /// The other arguments, without `--help`.
+    rest: Vec<OsString>,
+    /// Whether the line asks for help.
+    pub(super) help: bool,
+}
+
+impl CommandLine {
+    /// Splits `args`, which start with the name of `tool`.
+    pub(crate) fn new(tool: Command, args: impl Iterator<Item = OsString>) -> CommandLine {
+        let tool = with_conventions(tool);
+        let (mut command, mut path) = (&tool, vec![tool.get_name().to_owned()]);
+        let (mut rest, mut unknown) = (Vec::new(), Vec::new());
+        let (mut help, mut help_word, mut has_unknown_flag) = (false, false, false);
+        let mut flags_ended = false;
+        let mut args = args.skip(1);
+        while let Some(arg) = args.next() {
+            let text = arg.to_string_lossy().into_owned();
+            if flags_ended || text == "-" || !text.starts_with('-') {
+                match command.find_subcommand(&text).filter(|_| unknown.is_empty()) {
+                    Some(subcommand) => {
+                        (command, path) = (subcommand, [path, vec![text]].concat());
+                    }
+                    None if command.has_subcommands() && text == "help" => help_word = true,
+                    // After an unknown flag, this may be its value.
+                    None if command.has_subcommands() && !has_unknown_flag => unknown.push(arg),
+                    None => {
+                        flags_ended |= command.get_positionals().any(Arg::is_trailing_var_arg_set);
+                        rest.push(arg);
+                    }
+                }
+            } else if text == "--help" || text == "-h" {
+                help = true;
+            } else {
+                rest.push(arg);
+                match find_flag(&tool, &text) {
+                    Some((flag, false)) if takes_value(flag) => rest.extend(args.next()),
+                    Some(_) => {}
+                    None if text == "--" => flags_ended = true,
+                    None => has_unknown_flag = true,
+                }
+            }
+        }
+        let help = (help || help_word && unknown.is_empty()) && !has_unknown_flag;
+        // Without a subcommand, its flags are not the problem.
+        if command.has_subcommands() && !(has_unknown_flag && unknown.is_empty()) {
+            rest = unknown;
+        }
+        CommandLine { command: command.clone(), tool, path, rest, help }
+    }
+
+    /// The names from the tool to the innermost command, such as `ctl member add`.
+    pub(super) fn words(&self) -> String {
+        self.path.join(" ")
+    }
+
+    /// Parses the line. The error is the help or a usage error.
+    pub(crate) fn parse<T: Parser>(&self) -> Result<T, Answer> {
+        if self.help {
+            return Err(self.help_text());
+        }
+        self.try_parse(self.rest.iter().cloned()).map_err(|err| match err.kind() {
+            ErrorKind::DisplayHelp => self.help_text(),
+            kind => {
+                // clap quotes arguments, so report its error for a line that has no passwords.
+                let masked: Vec<_> = self.rest.iter().map(without_password).collect();
+                let err = self.try_parse::<T>(masked.iter().map(OsString::from)).err();
+                let err = err.unwrap_or_else(|| clap::Error::new(kind));
+                let hint = hints::for_error(&err, &self.tool, &self.path, &self.command, &masked);
+                error(&self.words(), &format!("{}{hint}", message(err)))
+            }
+        })
+    }
+
+    fn try_parse<T: Parser>(&self, rest: impl Iterator<Item = OsString>) -> Result<T, clap::Error> {
+        let args = self.path.iter().map(OsString::from).chain(rest);
+        T::from_arg_matches(&self.tool.clone().try_get_matches_from(args)?)
+    }
+
+    /// The whole description, with the flags in clap's compact layout.
+    pub(crate) fn help_text(&self) -> Answer {
+        let mut command = self.command.clone().bin_name(format!("quorumgate {}", self.words()));
+        if let Some(description) = command.get_long_about().cloned() {
+            command = command.about(description).long_about(None);
+        }
+        Answer { out: command.render_help().to_string(), ..Answer::default() }
+    }
+}
+
+/// Finds a flag of `command` or its subcommands, and whether `text` already contains the value.
+fn find_flag<'a>(command: &'a Command, text: &str) -> Option<(&'a Arg, bool)> {
+    let mut flags = command.get_arguments();
+    let found = if let Some(long) = text.strip_prefix("--") {
+        let name = long.split('=').next();
+        flags.find(|flag| flag.get_long() == name).map(|flag| (flag, long.contains('=')))
+    } else {
+        let letter = text.chars().nth(1)?;
+        flags.find(|flag| flag.get_short() == Some(letter)).map(|flag| (flag, text.len() > 2))
+    };
+    found.or_else(|| command.get_subcommands().find_map(|command| find_flag(command, text)))
+}
+
+/// Replaces what lies between the first colon and the last `@`, as in `https://...@host`.
+fn without_password(arg: &OsString) -> String {
+    let arg = arg.to_string_lossy();
+    let masked = arg.rsplit_once('@').and_then(|(head, host)| {
+        let (start, secret) = head.split_once(':')?;
+        let slashes = if secret.starts_with("//") { "//" } else { "" };
+        Some(format!("{start}:{slashes}...@{host}"))
+    });
+    masked.unwrap_or_else(|| arg.into_owned())
+}
+
+/// clap's message, without the usage and the tips that follow it.
+fn message(mut err: clap::Error) -> String {
+    use ContextKind::{Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage};
+    for kind in [Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage] {
+        err.remove(kind);
+    }
+    let text = err.to_string();
+    let text = text.rsplit_once("\n\nFor more").map_or(text.as_str(), |(message, _)| message);
+    text.trim_start_matches("error: ").to_owned()
+}
