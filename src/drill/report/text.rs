@@ -6,7 +6,8 @@ use super::{Counts, PHASES, Report};
 use crate::ctl::table::{columns, pairs};
 
 impl Report {
-    /// Renders the report for a terminal.
+    /// Renders the report for a terminal. It begins with the verdict and its reasons. The last line
+    /// repeats the verdict, for scripts and for a screen that shows only the end.
     pub(in super::super) fn text(&self) -> String {
         let (total, survivors) = (self.total, self.at_survivors);
         let [digests, bytes] = self.identical();
@@ -28,14 +29,16 @@ impl Report {
         let latencies =
             columns(&["FAULT", "PHASE", "PUSHES", "P50", "P99", "MAX"], &self.latency_rows());
         let tables = [summary, self.fault_table(), detections, latencies, self.endpoint_table()];
-        let mut text = tables.join("\n") + "\n";
+        let verdict = if self.passed() { "verdict: PASS\n" } else { "verdict: FAIL\n" };
+        let reasons = self.reasons.iter().map(|reason| format!("FAILED: {reason}\n"));
+        let mut text = verdict.to_owned();
+        text.extend(reasons);
+        text.extend(["\n", &tables.join("\n"), "\n"]);
         let skipped = self.record.skipped.iter();
         let skipped = skipped.map(|(fault, why)| format!("skipped {}: {why}\n", fault.name()));
         let remarks = self.record.remarks.iter().map(|remark| format!("note: {remark}\n"));
-        let reasons = self.reasons.iter().map(|reason| format!("FAILED: {reason}\n"));
-        text.extend(skipped.chain(remarks).chain(reasons));
-        text.push_str(if self.passed() { "verdict: PASS\n" } else { "verdict: FAIL\n" });
-        text
+        text.extend(skipped.chain(remarks));
+        text + verdict
     }
 
     fn fault_table(&self) -> String {

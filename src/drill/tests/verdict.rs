@@ -114,6 +114,8 @@ fn each_threshold_and_each_finding_fails_a_drill() {
         let report = report(line, round);
         let text = report.text();
         assert!(!report.passed() && text.contains(part), "{part}: {text}");
+        let (head, _) = text.split_once("\n\n").unwrap();
+        assert!(head.starts_with("verdict: FAIL\nFAILED: ") && head.contains(part), "{text}");
         assert!(text.ends_with("verdict: FAIL\n"), "{text}");
     }
     let mut missing = round();
@@ -134,6 +136,15 @@ fn all_endpoints_count_if_all_replicas_were_down() {
     some.down = vec![1];
     assert!(some.is_survivor(0) && !some.is_survivor(1));
     assert_eq!(some.gap().length(), ms(4010));
+}
+
+#[test]
+fn text_and_html_begin_with_the_verdict() {
+    let report = report("drill", round());
+    assert!(report.text().starts_with("verdict: PASS\n\nrun "), "{}", report.text());
+    let page = report.html().unwrap();
+    let first = page.split_once("<body>\n").unwrap().1.lines().next().unwrap();
+    assert!(first.starts_with("<h1>") && first.contains(">passed<"), "{first}");
 }
 
 #[test]
