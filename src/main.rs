@@ -10,7 +10,7 @@ use quorumgate::cli::{self, Command};
 use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
 use quorumgate::os::service_manager::{self, READY, STOPPING};
-use quorumgate::os::{signals, terminal};
+use quorumgate::os::{signals, status_line, terminal};
 use quorumgate::server::{self, Error, Server};
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
 use quorumgate::{completion, drill};
@@ -81,6 +81,7 @@ fn dispatch() -> ExitCode {
 fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     telemetry::init(&LogConfig { level: LogLevel::Warn, format: LogFormat::Logfmt });
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
+    terminal::detect();
     let mut stdout = terminal::open(std::io::stdout());
     let output = run(&mut *stdout);
     telemetry::flush();
@@ -121,6 +122,7 @@ fn exit_on_signal() -> std::io::Result<()> {
     let wait_and_exit = move || {
         let code = runtime.block_on(signaled);
         ctl::drop_unfinished();
+        status_line::close();
         std::process::exit(code.into());
     };
     std::thread::Builder::new().name("signals".to_owned()).spawn(wait_and_exit).map(drop)

@@ -1,8 +1,8 @@
 //! `ctl snapshot save`: writes a snapshot of a cluster or stopped replica to a file or stream.
 
 use std::fs::OpenOptions;
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, IsTerminal as _, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,13 +14,15 @@ use super::client::ResponseStream;
 use super::invocation::Invocation;
 use super::overwrite::Overwrite;
 use super::peers::{Cluster, PeerError};
+use super::progress::Progress;
 use super::target::{PartialFile, Target};
-use super::{Failure, Output, client, timestamped};
+use super::{Failure, Output, client, local_path, timestamped};
+use crate::os::terminal;
 use crate::pb::v1;
 use crate::raft::{self, Lane, offline};
 
 pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
-    let dir = Some(Path::new(&args.operand)).filter(|path| path.is_dir());
+    let dir = Some(local_path::destination(&args.operand)?).filter(|path| path.is_dir());
     if dir.is_none() && args.keep.is_some() {
         return Err(Failure::Local(format!("{}: --keep needs a directory", args.operand)));
     }
@@ -30,21 +32,27 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
     let target = match Target::from_path(&requested).map_err(path_error)? {
         Target::File(path) => path,
         _ if args.dry_run => return Ok(Overwrite::default().dry_run(args, &requested)),
-        Target::Stdout => return stream_to(args, out, Failure::Stdout).await,
+        Target::Stdout => {
+            return stream_to(args, out, terminal::is_stdout_terminal(), Failure::Stdout).await;
+        }
         Target::Stream(path) => {
             let mut stream = OpenOptions::new().write(true).open(path).map_err(path_error)?;
-            return stream_to(args, &mut stream, path_error).await;
+            let is_terminal = stream.is_terminal();
+            return stream_to(args, &mut stream, is_terminal, path_error).await;
         }
     };
     let plan = || Overwrite::plan(args, &target, dir).map_err(path_error);
     if args.dry_run {
         return Ok(plan()?.dry_run(args, &target));
     }
-    let mut source = open(args).await?;
+    let progress = Progress::new(args);
+    let mut source = open(args, &progress).await?;
     let mut part = PartialFile::create_beside(&target).map_err(path_error)?;
     while let Some(bytes) = source.next(args.timeout).await? {
         part.file.write_all(&bytes).map_err(path_error)?;
+        progress.advance(bytes.len());
     }
+    progress.step("Verifying the snapshot");
     part.file.sync_all().map_err(path_error)?;
     let inspected = offline::inspect(&part.path)?;
     let mut overwrite = plan()?;
@@ -61,12 +69,15 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
 async fn stream_to(
     args: &Invocation,
     out: &mut dyn Write,
+    is_terminal: bool,
     failed: impl Fn(io::Error) -> Failure,
 ) -> Result<Output, Failure> {
-    let mut source = open(args).await?;
+    let progress = if is_terminal { Progress::shown_if(false) } else { Progress::new(args) };
+    let mut source = open(args, &progress).await?;
     let (mut length, mut trailer) = (0, Vec::new());
     while let Some(bytes) = source.next(args.timeout).await? {
         out.write_all(&bytes).map_err(&failed)?;
+        progress.advance(bytes.len());
         length += bytes.len();
         trailer.extend_from_slice(&bytes);
         trailer.drain(..trailer.len().saturating_sub(offline::SNAPSHOT_END_BYTES));
@@ -89,7 +100,14 @@ enum Source {
     Disk(mpsc::Receiver<Bytes>),
 }
 
-async fn open(args: &Invocation) -> Result<Source, Failure> {
+async fn open(args: &Invocation, progress: &Progress) -> Result<Source, Failure> {
+    progress.step("Preparing the snapshot");
+    let source = request(args).await?;
+    progress.count_bytes("Saving the snapshot");
+    Ok(source)
+}
+
+async fn request(args: &Invocation) -> Result<Source, Failure> {
     if args.endpoints.is_empty() {
         let stopped = offline::ReadOnlyDataDir::open_stopped(&args.storage_path)?;
         return Ok(Source::Disk(stopped.replica().export().blocks));

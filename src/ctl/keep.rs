@@ -9,8 +9,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::invocation::Invocation;
-use super::members::{RETRY_PAUSE, submit, submit_request};
+use super::members::{CONNECTING, RETRY_PAUSE, submit, submit_request};
 use super::peers::{Cluster, PeerError};
+use super::progress::Progress;
 use super::removal::RemovalPlan;
 use super::{Failure, Output, one_line, table};
 use crate::api::cluster::Member;
@@ -42,6 +43,8 @@ pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
     if args.dry_run {
         return Ok(plan.dry_run(args));
     }
+    let progress = Progress::after_output(args);
+    progress.step("Setting the target voter count");
     if plan.remove.is_empty() {
         let notice = set_target_voters(&cluster, &names).await;
         let output = plan.done(args, "no members to remove", json!({ "removed": [] }));
@@ -51,7 +54,7 @@ pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
     cluster.restrict_to(&plan.keep);
     // Before any removal, or a learner would be promoted to fill the gap.
     let notice = set_target_voters(&cluster, &names).await;
-    drain_and_remove(&cluster, &plan, args.drain).await?;
+    drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
     Ok(Output { notice, ..plan.done(args, &text, json!({ "removed": removed })) })
@@ -61,12 +64,15 @@ async fn drain_and_remove(
     cluster: &Cluster,
     plan: &RemovalPlan,
     drain: Duration,
+    progress: &Progress,
 ) -> Result<(), Failure> {
+    progress.step(&format!("Draining for {drain:?}: {}", plan.removed_names().join(", ")));
     transfer_to_kept_member(cluster, &plan.keep, &plan.remove).await;
     if set_draining(cluster, &plan.remove, drain + DRAIN_MARGIN).await {
         sleep(drain).await;
     }
-    for member in &plan.remove {
+    for (member, number) in plan.remove.iter().zip(1..) {
+        progress.step(&format!("Removing {} ({number} of {})", member.name, plan.remove.len()));
         let failure = match submit(cluster, &MemberChange::Remove(member.id)).await {
             Ok(()) => continue,
             Err(PeerError::Failed(failure)) => failure,
@@ -99,6 +105,7 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
 
 /// Finds the cluster, retrying until `--timeout` in case all endpoints are restarting.
 async fn find_with_retry(args: &Invocation) -> Result<Cluster, Failure> {
+    let _progress = Progress::start(args, CONNECTING);
     let deadline = Instant::now() + args.timeout;
     loop {
         match Cluster::find(&args.endpoints, args.timeout).await {

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::endpoint::Endpoint;
 use super::invocation::Invocation;
 use super::peers::{Cluster, PeerError};
+use super::progress::Progress;
 use super::removal::RemovalPlan;
 use super::subcommands::{ChangeKind, ClusterChange, REMOVE, TRANSFER_LEADER};
 use super::{Failure, Output, client, table};
@@ -20,11 +21,15 @@ use crate::raft::{Lane, Peer as _};
 
 /// The delay before retrying a change that was rejected temporarily.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// The progress text while [`Cluster::find`] runs.
+pub(super) const CONNECTING: &str = "Connecting to the cluster";
 
 /// Runs `ctl member add`, `ctl member promote` or `ctl leader transfer`.
 pub(super) async fn change(args: &Invocation, change: &ClusterChange) -> Result<Output, Failure> {
     let operand = args.operand.as_str();
+    let progress = Progress::start(args, CONNECTING);
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+    progress.step(&step(change.kind, operand));
     let before = cluster.info.leader.clone();
     let endpoint = execute(cluster, &args.endpoints, args.timeout, change, operand).await?;
     let next_leader = if operand.is_empty() { next_leader(args, &before).await } else { None };
@@ -40,7 +45,9 @@ pub(super) async fn change(args: &Invocation, change: &ClusterChange) -> Result<
 
 /// Prints the plan, checks it, and removes one member.
 pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
+    let progress = Progress::start(args, CONNECTING);
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+    drop(progress);
     let plan = RemovalPlan::for_member(&cluster, cluster.member(&args.operand)?.id);
     plan.print(args, out);
     if args.dry_run {
@@ -53,9 +60,24 @@ pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Out
     if args.dry_run {
         return Ok(plan.dry_run(args));
     }
+    let progress = Progress::after_output(args);
+    progress.step(&step(ChangeKind::Remove, &args.operand));
     let endpoint = execute(cluster, &args.endpoints, args.timeout, &REMOVE, &args.operand).await?;
     let text = REMOVE.message.replace("{}", &args.operand);
     Ok(plan.done(args, &text, json!({ "done": text, "endpoint": endpoint })))
+}
+
+/// The progress text of a change.
+pub(super) fn step(kind: ChangeKind, operand: &str) -> String {
+    match kind {
+        ChangeKind::Add => format!("Adding {operand}"),
+        ChangeKind::Remove => format!("Removing {operand}"),
+        ChangeKind::Promote => format!("Promoting {operand}"),
+        ChangeKind::TransferLeader if operand.is_empty() => "Transferring leadership".to_owned(),
+        ChangeKind::TransferLeader => format!("Transferring leadership to {operand}"),
+        ChangeKind::FinishUpgrade => "Finishing the upgrade".to_owned(),
+        ChangeKind::Unfence => format!("Lifting the fence of {operand}"),
+    }
 }
 
 /// Waits for a leader other than `before`: an endpoint may learn of it shortly after the transfer.

@@ -4,7 +4,7 @@
 //! Guarantees: an error is one line on standard error and an exit code. A change that may have been
 //! applied is not resent to another replica, unless it has an idempotency key. Replica data is moved,
 //! never deleted, and a file is renamed into place only once it is complete and durable. This module
-//! never prints or exits by itself, and reads only the environment that it is given.
+//! never exits by itself, prints nothing but progress, and reads only the environment that it is given.
 
 pub(crate) mod access;
 mod args;
@@ -23,10 +23,12 @@ pub(crate) mod hints;
 mod import;
 mod invocation;
 mod keep;
+mod local_path;
 pub(crate) mod members;
 mod overwrite;
 mod peers;
 mod probes;
+mod progress;
 mod recover;
 mod removal;
 mod rollout;

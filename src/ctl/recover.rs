@@ -4,8 +4,9 @@
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::members::submit;
+use super::members::{CONNECTING, submit};
 use super::peers::{Cluster, PeerError};
+use super::progress::Progress;
 use super::snapshot::{member_table, render_new_replica, summary_json, summary_rows};
 use super::table::pairs;
 use super::{DRY_RUN, Failure, Output, client, table};
@@ -28,6 +29,7 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 const UNCONFIRMED: &str = "nothing was changed: add --force-new-cluster to create the new cluster";
 
 pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
+    let progress = Progress::start(args, "Reading the data directory");
     if args.dry_run {
         let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
         return Ok(Output::ok(if args.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
@@ -38,6 +40,7 @@ pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
     }
     let replica = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &replica);
+    progress.step("Creating the new cluster");
     let result = render_new_replica(args, &replica.force_new_cluster()?, None);
     Ok(Output::ok(if args.json { result } else { format!("{plan}\n{result}") }))
 }
@@ -49,12 +52,14 @@ pub(super) async fn recover_running(args: &Invocation) -> Result<Output, Failure
             "give one --endpoint: that of the surviving replica".to_owned(),
         ));
     };
+    let progress = Progress::start(args, CONNECTING);
     let response = client::fetch(endpoint, CLUSTER_PATH, args.timeout).await;
     let info: ClusterInfo = response.map_err(Failure::NoResponse)?.data()?;
     let replica = info.replica.clone();
     let member = info.members.iter().find(|member| member.name == replica && member.reachable);
     let node_id = member.map(|it| it.id).or_else(|| info.waiting.as_ref().map(|it| it.id));
     let dry_run = args.dry_run || !args.force_new_cluster;
+    progress.step(if dry_run { "Checking the other members" } else { "Creating the new cluster" });
     let change = Change::Recover(v1::Recover { node_id: node_id.unwrap_or(0), dry_run });
     let mut cluster = Cluster::new(info, endpoint, args.timeout);
     cluster.restrict_to_endpoint();

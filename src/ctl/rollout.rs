@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep};
 use super::invocation::Invocation;
 use super::members::RETRY_PAUSE;
 use super::peers::Cluster;
+use super::progress::Progress;
 use super::{Failure, Output};
 use crate::api::cluster::Member;
 
@@ -18,6 +19,7 @@ pub(super) const HOOK_VARIABLE: &str = "QUORUMGATE_ROLLOUT_HOOK";
 /// Repeats the check until it passes or `--timeout` ends, because a voter may be about to return.
 pub(super) async fn check(args: &Invocation) -> Result<Output, Failure> {
     let names: Vec<&str> = args.operand.split(',').map(str::trim).collect();
+    let _progress = Progress::start(args, "Checking the voters");
     let deadline = Instant::now() + args.timeout;
     let mut rejection = None;
     let failure = loop {

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::invocation::Invocation;
+use super::progress::Progress;
 use super::table::{columns, or_dash, pairs, yes_no};
-use super::{DRY_RUN, Failure, Output, cluster_id, host_name, table, timestamped};
+use super::{DRY_RUN, Failure, Output, cluster_id, host_name, local_path, table, timestamped};
 use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
 pub(super) fn inspect(args: &Invocation) -> Result<Output, Failure> {
-    let file = Path::new(&args.operand);
+    let file = local_path::source(&args.operand)?;
+    let _progress = Progress::start(args, "Verifying the snapshot");
     let inspected = offline::inspect(file)?;
     if args.json {
         return Ok(Output::ok(table::json(&file_document(file, &inspected))));
@@ -82,6 +84,7 @@ pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
     if args.dry_run {
         return plan_restore(args, &file, &name);
     }
+    let _progress = Progress::start(args, &format!("Restoring {}", file.display()));
     let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
     let new = offline::restore(&file, &args.storage_path, &name, options)?;
     let out = render_new_replica(args, &new, Some(&file));
@@ -96,6 +99,7 @@ pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
 
 /// Verifies the file and checks the data directory, without changing either.
 fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Failure> {
+    let _progress = Progress::start(args, &format!("Verifying {}", file.display()));
     let view = offline::StoredGroups::read(file)?.view;
     let sets_aside = offline::would_set_aside(&args.storage_path, args.force)?;
     let [file, path] = [file, &args.storage_path].map(|path| path.display().to_string());
@@ -126,7 +130,7 @@ fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Fa
 
 /// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.
 fn source_file(args: &Invocation) -> Result<PathBuf, Failure> {
-    let path = PathBuf::from(&args.operand);
+    let path = local_path::source(&args.operand)?.to_path_buf();
     if !path.is_dir() {
         return Ok(path);
     }

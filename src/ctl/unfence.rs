@@ -5,8 +5,9 @@ use std::slice;
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::members::execute;
+use super::members::{CONNECTING, execute, step};
 use super::peers::Cluster;
+use super::progress::Progress;
 use super::subcommands::UNFENCE;
 use super::table::{self, cell};
 use super::{DRY_RUN, Failure, Output, client};
@@ -14,6 +15,7 @@ use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 
 /// Lifts the fence of the first endpoint that has one.
 pub(super) async fn unfence(args: &Invocation) -> Result<Output, Failure> {
+    let progress = Progress::start(args, CONNECTING);
     let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
     for endpoint in &args.endpoints {
         let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, args.timeout).await {
@@ -30,6 +32,7 @@ pub(super) async fn unfence(args: &Invocation) -> Result<Output, Failure> {
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
         if !args.dry_run {
             let cluster = Cluster::new(status, endpoint, args.timeout);
+            progress.step(&step(UNFENCE.kind, &replica));
             execute(cluster, slice::from_ref(endpoint), args.timeout, &UNFENCE, "").await?;
         }
         return Ok(Output::ok(if args.json {

@@ -3,8 +3,9 @@
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::members::execute;
+use super::members::{CONNECTING, execute, step};
 use super::peers::Cluster;
+use super::progress::Progress;
 use super::subcommands::FINISH_UPGRADE;
 use super::table::{self, cell};
 use super::{DRY_RUN, Failure, Output};
@@ -12,6 +13,7 @@ use crate::api::cluster::UpgradeState;
 
 /// Ends `--storage.downgrade-window` now, after which the previous version cannot open the data.
 pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
+    let progress = Progress::start(args, CONNECTING);
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
     let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };
     let upgrade = cluster.info.upgrade.clone();
@@ -31,6 +33,7 @@ pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
         if args.dry_run {
             format!("{plan}\n{DRY_RUN}")
         } else {
+            progress.step(&step(FINISH_UPGRADE.kind, ""));
             execute(cluster, &args.endpoints, args.timeout, &FINISH_UPGRADE, "").await?;
             format!("{plan}\n{}", FINISH_UPGRADE.message_without_operand)
         }

@@ -4,4 +4,5 @@ pub(crate) mod escape;
 pub(crate) mod private;
 pub mod service_manager;
 pub mod signals;
+pub mod status_line;
 pub mod terminal;

@@ -1,8 +1,44 @@
-//! Escapes control characters on a terminal, so that pushed names cannot inject escape sequences.
+//! Detects a terminal, and escapes control characters on it, so that pushed names cannot inject escape
+//! sequences.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
+
+use rustix::fs::{FileType, fstat};
 
 use super::escape;
+
+/// What the standard streams are connected to.
+struct Streams {
+    is_stdout_terminal: bool,
+    can_redraw_stderr: bool,
+}
+
+static STREAMS: OnceLock<Streams> = OnceLock::new();
+
+/// Lets the tools show progress and summaries on those standard streams that are terminals. Without
+/// this call, as in a program that embeds them, their output is that for a pipe.
+pub fn detect() {
+    let has_cursor =
+        std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
+    STREAMS.get_or_init(|| Streams {
+        is_stdout_terminal: io::stdout().is_terminal(),
+        can_redraw_stderr: has_cursor && io::stderr().is_terminal(),
+    });
+}
+
+pub(crate) fn is_stdout_terminal() -> bool {
+    STREAMS.get().is_some_and(|streams| streams.is_stdout_terminal)
+}
+
+/// Whether standard error is a terminal that can erase a line.
+pub(crate) fn can_redraw_stderr() -> bool {
+    STREAMS.get().is_some_and(|streams| streams.can_redraw_stderr)
+}
+
+pub(crate) fn is_stdout_pipe() -> bool {
+    fstat(io::stdout()).is_ok_and(|stat| FileType::from_raw_mode(stat.st_mode) == FileType::Fifo)
+}
 
 /// Wraps `stream` so that control characters are escaped, if it is a terminal.
 pub fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {

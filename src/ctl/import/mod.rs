@@ -5,11 +5,11 @@
 
 mod missing;
 mod pusher;
+mod summary;
 #[cfg(test)]
 mod tests;
 
 use std::cell::RefCell;
-use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
@@ -18,12 +18,15 @@ use serde_json::{Map, Value, json};
 use self::missing::{MissingGroups, scraped_labels};
 use self::pusher::Pusher;
 use super::invocation::Invocation;
+use super::members::CONNECTING;
 use super::probes::server_status;
+use super::progress::Progress;
 use super::table::columns;
-use super::{Failure, Output, table};
+use super::{Failure, Output, local_path, table};
 use crate::api::ServerStatus;
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey};
+use crate::os::terminal;
 use crate::raft::offline::StoredGroups;
 
 /// The minimum number of groups between two scrapes.
@@ -57,12 +60,18 @@ struct Item<'a> {
 }
 
 pub(super) async fn import(args: &Invocation) -> Result<Output, Failure> {
-    let source = StoredGroups::read(Path::new(&args.operand))?;
+    let path = local_path::source(&args.operand)?;
+    let progress = Progress::start(args, &format!("Reading {}", path.display()));
+    let source = StoredGroups::read(path)?;
+    progress.step(CONNECTING);
     let server = server_status(args).await?;
     let item = |group| Item { group, series: scraped_labels(group), outcome: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
     let mut pushers: Vec<Pusher> = (0..CONCURRENCY).map(|_| Pusher::new(args)).collect();
-    let abort_reason = import_groups(args, &server, &mut pushers, &mut items).await.err();
+    progress
+        .count_to(if args.dry_run { "Checking groups" } else { "Importing groups" }, items.len());
+    let abort_reason =
+        import_groups(args, &server, &mut pushers, &mut items, &progress).await.err();
     let used_older_replica = pushers.iter().any(|pusher| pusher.used_older_replica);
     Ok(report(args, &items, abort_reason, used_older_replica))
 }
@@ -73,6 +82,7 @@ async fn import_groups(
     server: &ServerStatus,
     pushers: &mut [Pusher],
     items: &mut [Item<'_>],
+    progress: &Progress,
 ) -> Result<(), String> {
     let mut missing = MissingGroups::new(items.iter().map(|item| Arc::clone(&item.series)));
     let utf8_names = server.allows_utf8_names();
@@ -91,11 +101,13 @@ async fn import_groups(
                 item.outcome = Some(if exists { Outcome::Replaces } else { Outcome::Imported });
             }
         }
+        progress.advance(block.iter().filter(|item| item.outcome.is_some()).count());
         let rest = RefCell::new(block.iter_mut().filter(|item| item.outcome.is_none()));
         let next = || rest.borrow_mut().next();
         try_join_all(pushers.iter_mut().map(|pusher| async {
             while let Some(item) = next() {
                 item.outcome = Some(pusher.push(item.group, utf8_names).await?);
+                progress.advance(1);
             }
             Ok::<_, String>(())
         }))
@@ -143,9 +155,13 @@ fn report(
         }))
     } else {
         let word = if args.dry_run { "would be taken" } else { "taken" };
-        let rows: Vec<Vec<String>> = items.iter().filter_map(|item| row(item, word)).collect();
-        let rows = columns(&["RESULT", "GROUP", "WHY"], &rows);
-        format!("{rows}\n{imported} {word}, {skipped} skipped, {rejected} refused\n")
+        let totals = format!("{imported} {word}, {skipped} skipped, {rejected} refused");
+        if terminal::is_stdout_terminal() {
+            summary::render(items, word, &totals, remaining)
+        } else {
+            let rows: Vec<Vec<String>> = items.iter().filter_map(|item| row(item, word)).collect();
+            format!("{}\n{totals}\n", columns(&["RESULT", "GROUP", "WHY"], &rows))
+        }
     };
     let postponed = items.iter().find_map(|item| match &item.outcome {
         Some(Outcome::Postponed(why)) => Some(why.clone()),

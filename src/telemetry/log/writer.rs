@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use crate::limits::LOG_QUEUE_BYTES_MAX;
+use crate::os::status_line;
 use crate::telemetry::line_queue::{LineQueue, wait_for_flush};
 
 /// Delay before retrying a write to a full stream that another process has made non-blocking.
@@ -46,7 +47,8 @@ impl LogWriter {
     /// several processes do not interleave.
     pub(super) fn run(&self, mut stream: impl Write) {
         loop {
-            write(&mut stream, &self.next_line());
+            let line = self.next_line();
+            status_line::suspend(|| write(&mut stream, &line));
         }
     }
 

@@ -15,6 +15,7 @@ pub(crate) mod process;
 pub(crate) mod prometheus;
 pub(crate) mod proto;
 pub(crate) mod secrets_dir;
+pub(crate) mod terminal;
 pub(crate) mod tunnel;
 pub(crate) mod web_config;
 
