@@ -90,6 +90,7 @@ services:
       - ${PROMETHEUS_FILES:-./deploy/compose}:/config:ro
       - ${PROMETHEUS_FILES:-./deploy/compose}/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./helm/pushgateway/files/alerts.yml:/etc/prometheus/alerts.yml:ro
+      - ./deploy/compose/batch-job-alerts.yml:/etc/prometheus/batch-job-alerts.yml:ro
       - prometheus:/prometheus
 
   # docker compose --profile dashboards up --wait

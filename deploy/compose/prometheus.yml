@@ -2,7 +2,7 @@ global:
   scrape_interval: 15s
   evaluation_interval: 15s
 
-rule_files: [alerts.yml]
+rule_files: [alerts.yml, batch-job-alerts.yml]
 
 scrape_configs:
   # What was pushed, once: all replicas answer with the same, so one address stands for them.

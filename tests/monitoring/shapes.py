@@ -8,7 +8,7 @@ from typing import Any
 
 from grafana_foundation_sdk.models import units
 from replicas import ROOT, Site, conda_tool, run
-from shipped import COMPOSE, DASHBOARDS, read
+from shipped import ALERTS, COMPOSE, DASHBOARDS, read
 
 PANEL_TYPES = {"stat", "timeseries", "state-timeline", "table", "heatmap"}
 UNITS = {unit for name, unit in vars(units).items() if name[0].isupper()}
@@ -63,13 +63,22 @@ def mounted(service: dict[str, Any], folder: str) -> Path:
     return found[0]
 
 
+def compose_alerts(_: Site) -> None:
+    """the Prometheus of docker-compose.yml has the gateway's alerts and BatchJobFailure, as the chart has them"""
+    prometheus = services()["prometheus"]
+    files = [mounted(prometheus, f"/etc/prometheus/{name}") for name in read(COMPOSE / "prometheus.yml")["rule_files"]]
+    loaded = {rule["alert"]: rule for file in files for group in read(file)["groups"] for rule in group["rules"]}
+    wanted = {name: rule for name, rule in ALERTS.items() if name.startswith("Quorumgate") or name == "BatchJobFailure"}
+    different = [name for name in loaded | wanted if loaded.get(name) != wanted.get(name)]
+    assert not different, f"these differ: {different}"
+
+
 def dashboards_profile(_: Site) -> None:
-    """the profile `dashboards` gives Grafana both dashboards and a Prometheus data source that has the alerts"""
+    """the profile `dashboards` gives Grafana both dashboards and a Prometheus data source"""
     assert "grafana" not in services(), "Grafana runs without its profile"
     found = services("COMPOSE_PROFILES=dashboards")
     grafana, prometheus = found["grafana"], found["prometheus"]
     scrapes = read(COMPOSE / "prometheus.yml")
-    mounted(prometheus, f"/etc/prometheus/{scrapes['rule_files'][0]}")
     (source,) = read(mounted(grafana, "/etc/grafana/provisioning/datasources/"))["datasources"]
     assert source["url"] == f"http://prometheus:{prometheus['ports'][0]['target']}", source
     assert source["jsonData"]["timeInterval"] == scrapes["global"]["scrape_interval"], source
@@ -107,4 +116,4 @@ def cluster_label(_: Site) -> None:
             assert f"--cluster.label={wanted}" in found[name]["command"], f"{variables}: {found[name]['command']}"
 
 
-CHECKS = (up_to_date, panels, dashboards_profile, traces_profile, cluster_label)
+CHECKS = (up_to_date, panels, compose_alerts, dashboards_profile, traces_profile, cluster_label)
