@@ -21,6 +21,7 @@ PUSHED = f"push_time_seconds{JOBS}"
 REFUSED = f"push_failure_time_seconds{JOBS} > {PUSHED}"
 SUCCESS = f"batch_job_success{JOBS}"
 DURATION = f"batch_job_duration_seconds{JOBS}"
+LAST_SUCCESS = f"batch_job_last_success_timestamp_seconds{JOBS}"
 # A group whose first push was rejected has a push time of 0.
 AGE = f"time() - ({PUSHED} > 0)"
 
@@ -47,6 +48,20 @@ def overview() -> Panels:
         listing("Failed jobs", "By batch_job_success.", "success", "bool_yes_no", f"{SUCCESS} == 0"),
         listing("Refused pushes", "The gateway's page says why.", "ago", "s", f"time() - ({REFUSED})"),
         listing("Last push", "Of any group of the job.", "ago", "s", f"min by (job) ({AGE})"),
+        listing(
+            "Last success",
+            "By batch_job_last_success_timestamp_seconds. A job that has never succeeded is not listed.",
+            "ago",
+            "s",
+            f"time() - max without (job_id) ({LAST_SUCCESS})",
+        ).span(12),
+        listing(
+            "Exit code",
+            "Of the last run, by batch_job_exit_code. 127: command not found; 128 + N: killed by signal N.",
+            "code",
+            "none",
+            f"batch_job_exit_code{JOBS}",
+        ).span(12),
     ]
 
 

@@ -62,6 +62,27 @@ BatchJobDurationHigh:
     at: 2m
     series:
       batch_job_duration_seconds{job="backup"}: 300x2
+  - when: it takes an hour of the two that it allows itself
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup",db="orders"}: 3600x2
+      batch_job_max_duration_seconds{job="backup",db="orders"}: 7200x2
+  - when: it exceeds its own threshold, which is below the default
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup",db="users"}: 61x2
+      batch_job_max_duration_seconds{job="backup",db="users"}: 60x2
+      batch_job_duration_seconds{job="backup",db="orders"}: 61x2
+    says: The last run of backup took 1m 1s.
+    labels: {job: backup, db: users}
+  - when: a later run with another job_id stays within its own threshold
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="etl",job_id="a"}: 400x2
+      push_time_seconds{job="etl",job_id="a"}: 1x2
+      batch_job_duration_seconds{job="etl",job_id="b"}: 400x2
+      batch_job_max_duration_seconds{job="etl",job_id="b"}: 600x2
+      push_time_seconds{job="etl",job_id="b"}: 2x2
 
 BatchJobMissing:
   - when: it pushes every hour, and the next scrape is still to come

@@ -62,9 +62,11 @@ class MonitoredCluster:
     def load(self) -> None:
         """A round of good and bad pushes at each replica."""
         counts = "records_processed", "files_deleted", "errors_total", "retries_total"
+        results = "exit_code", "last_success_timestamp_seconds"
         for at, replica in enumerate(self.replicas):
             for n, job in enumerate(("data-processing", "log-cleanup", "daily-backup", "my-cron-job")):
-                figures = {"success": min(n, 1), "duration_seconds": 120 * n} | dict.fromkeys(counts, n)
+                figures = {"success": min(n, 1), "duration_seconds": 120 * n, "max_duration_seconds": 300}
+                figures |= dict.fromkeys(counts + results, n)
                 body = "".join(f"batch_job_{name} {value}\n" for name, value in figures.items())
                 request(replica, "PUT", f"/metrics/job/{job}/instance/{at}", body)
             request(replica, "PUT", "/metrics/job/twice", "a 1\na 2\n")

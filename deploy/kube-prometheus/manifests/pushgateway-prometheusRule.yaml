@@ -277,9 +277,11 @@ spec:
         runbook_url: docs/runbooks.md#batchjobdurationhigh
         summary: A batch job took long.
       expr: |-
-        batch_job_duration_seconds{job!=""} > 300
+        batch_job_duration_seconds{job!=""}
+          > (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300)
         unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-          max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""} <= 300)
+          max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""}
+            <= (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300))
       for: 1m
       labels:
         severity: warning

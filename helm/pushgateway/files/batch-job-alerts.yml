@@ -1,5 +1,6 @@
-# Alerts for those who push. Copy the last two for each job that must run, with its name; the chart does so for
-# prometheusRule.batchJobs.hourly and daily.
+# Alerts for batch jobs. The first two use the metrics of `quorumgate run`.
+# Copy the last two for each job that must run, with its name, or delete them: they fire if their job does not exist.
+# The chart copies them for prometheusRule.batchJobs.hourly and daily.
 groups:
   - name: batch-jobs
     rules:
@@ -16,11 +17,14 @@ groups:
           description: 'The last run of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} failed.'
           runbook_url: docs/runbooks.md#batchjobfailure
 
+      # The threshold is 300 s, unless the job pushes its own.
       - alert: BatchJobDurationHigh
         expr: |-
-          batch_job_duration_seconds{job!=""} > 300
+          batch_job_duration_seconds{job!=""}
+            > (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300)
           unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-            max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""} <= 300)
+            max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""}
+              <= (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300))
         for: 1m
         labels: {severity: warning}
         annotations:
