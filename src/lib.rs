@@ -37,6 +37,7 @@ pub mod ctl;
 pub mod drill;
 #[doc(hidden)]
 pub mod harness;
+pub mod job;
 pub mod server;
 
 #[doc(hidden)]

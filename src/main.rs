@@ -13,7 +13,7 @@ use quorumgate::os::service_manager::{self, READY, STOPPING};
 use quorumgate::os::{signals, status_line, terminal};
 use quorumgate::server::{self, Error, Server};
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
-use quorumgate::{completion, drill};
+use quorumgate::{completion, drill, job};
 use tokio::signal::unix::{SignalKind, signal};
 
 #[cfg(feature = "jemalloc")]
@@ -40,6 +40,9 @@ fn dispatch() -> ExitCode {
             }
             ctl::run(args, &pid1_cmdline, &std::env::vars_os().collect(), out)
         });
+    }
+    if args.peek().is_some_and(|first| job::is_command(first)) {
+        return run_job(args);
     }
     if args.peek().is_some_and(|first| drill::is_command(first)) {
         return run_tool(|_| drill::run(args, &std::env::vars_os().collect()));
@@ -86,6 +89,17 @@ fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     let output = run(&mut *stdout);
     telemetry::flush();
     print_output(&mut *stdout, &output)
+}
+
+/// Runs `push` or `run`. They do not log, so no other thread receives the signals of `run`.
+fn run_job(args: impl Iterator<Item = std::ffi::OsString>) -> ExitCode {
+    let pid1_cmdline = std::fs::read("/proc/1/cmdline").unwrap_or_default();
+    let exit = job::run(args, pid1_cmdline, std::env::vars_os().collect());
+    let code = print_output(&mut std::io::stdout(), &exit.answer);
+    if let Some(signal) = exit.signal {
+        job::exit_by_signal(signal);
+    }
+    code
 }
 
 /// Prints a command's output and returns the exit code.

@@ -15,6 +15,8 @@ use crate::tls::client::ClientTls;
 use crate::tls::peers::PeerCredentials;
 use crate::tls::{BoxedIo, client};
 
+/// The endpoint if nothing else names one.
+pub(crate) const DEFAULT_ENDPOINT: &str = "localhost:9091";
 /// The environment variable that is used when `--endpoint` is not given.
 const ENDPOINT_VARIABLE: &str = "QUORUMGATE_ENDPOINT";
 /// How long to wait for the task of a failed connection to return its error.

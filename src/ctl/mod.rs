@@ -33,6 +33,7 @@ mod recover;
 mod removal;
 mod rollout;
 mod secrets;
+pub(crate) mod selection;
 mod snapshot;
 mod subcommands;
 pub(crate) mod table;

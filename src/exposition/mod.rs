@@ -24,6 +24,7 @@ mod rules;
 pub mod text;
 pub mod wire;
 
+pub(crate) use lenient::normalize::{ends_within_sample, normalize};
 pub(crate) use lenient::parse_push;
 pub use lenient::{ParsedBody, parse_lenient};
 pub(crate) use meter::Meter;

@@ -226,6 +226,8 @@ pub const HANDSHAKE_WARNINGS_MAX: u32 = 20;
 /// The former interval between logged handshakes after that burst.
 #[deprecated(note = "unused: failed handshakes have the quotas of all warnings about clients")]
 pub const HANDSHAKE_WARNING_INTERVAL: Duration = Duration::from_secs(3);
+/// Bytes that `push` and `run` read for one push: the default of `--limits.body-bytes`.
+pub(crate) const JOB_INPUT_BYTES_MAX: usize = 64 * MIB;
 /// Groups or jobs per page of the web UI.
 pub const PAGE_ROWS_MAX: usize = 50;
 /// Words in a web UI search, each of which is matched against every group.

@@ -8,10 +8,9 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Returns a future that resolves on SIGTERM, SIGINT or SIGHUP to the shell's exit code for that
 /// signal (128 + its number). Must be called within a tokio runtime.
 pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
     // Installing a handler would override `nohup`.
-    if !ignores_hangup(&status) {
+    if !Ignored::read().contains(SignalKind::hangup().as_raw_value()) {
         kinds.push(SignalKind::hangup());
     }
     let signals = kinds.into_iter().map(|kind| Ok((kind, signal(kind)?)));
@@ -27,11 +26,23 @@ pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
     })
 }
 
-/// Whether `status`, the content of `/proc/self/status`, shows SIGHUP as ignored, as under `nohup`.
-fn ignores_hangup(status: &str) -> bool {
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|set| u64::from_str_radix(set.trim(), 16).ok());
-    ignored.is_some_and(|set| set & 1 == 1)
+/// The signals that this process ignores, such as SIGHUP under `nohup`.
+pub(crate) struct Ignored(u128);
+
+impl Ignored {
+    /// The current set; empty without `/proc`.
+    pub(crate) fn read() -> Ignored {
+        Ignored::parse(&std::fs::read_to_string("/proc/self/status").unwrap_or_default())
+    }
+
+    fn parse(status: &str) -> Ignored {
+        let set = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+        Ignored(set.and_then(|set| u128::from_str_radix(set.trim(), 16).ok()).unwrap_or(0))
+    }
+
+    pub(crate) fn contains(&self, signal: i32) -> bool {
+        (self.0 >> (signal - 1)) & 1 == 1
+    }
 }
 
 #[cfg(test)]
@@ -45,7 +56,7 @@ mod tests {
             ("Name:\tx\nSigIgn:\t0000000000001000\nSigCgt:\t0000000000000001\n", false),
             ("", false),
         ] {
-            assert_eq!(ignores_hangup(status), ignored, "{status}");
+            assert_eq!(Ignored::parse(status).contains(1), ignored, "{status}");
         }
     }
 }

@@ -37,6 +37,7 @@ mod flags;
 mod harness;
 mod http_server;
 mod import;
+mod job;
 mod life;
 mod lifecycle;
 mod limits;

@@ -4,7 +4,7 @@
 //! strict parsing has failed or left a CR in a help text, so a valid body pays nothing for this.
 
 mod cause;
-mod normalize;
+pub(super) mod normalize;
 mod protocol;
 
 use std::borrow::Cow;

@@ -14,7 +14,7 @@ pub(super) fn bytes_needed(body: &[u8]) -> usize {
 
 /// Converts the body to UTF-8, and removes byte-order marks and each line's trailing CR, spaces and
 /// tabs. Fails with a cause if the body is not valid in the encoding of its byte-order mark.
-pub(super) fn normalize(body: &[u8]) -> Result<Vec<u8>, String> {
+pub(crate) fn normalize(body: &[u8]) -> Result<Vec<u8>, String> {
     let mut text = Vec::with_capacity(bytes_needed(body));
     match body {
         [0xff, 0xfe, 0, 0, rest @ ..] => utf32(rest, u32::from_le_bytes, &mut text)?,
@@ -28,7 +28,7 @@ pub(super) fn normalize(body: &[u8]) -> Result<Vec<u8>, String> {
 }
 
 /// Whether the last line lacks its newline and is not a comment.
-pub(super) fn ends_within_sample(text: &[u8]) -> bool {
+pub(crate) fn ends_within_sample(text: &[u8]) -> bool {
     let start = memrchr(b'\n', text).map_or(0, |at| at + 1);
     !matches!(text.get(start..).unwrap_or_default().trim_ascii_start(), [] | [b'#', ..])
 }

@@ -76,6 +76,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["hyper", "hyper_util", "tokio"],
     ),
     ("drill", &["api", "cli", "time", "ctl", "os"], &["hyper", "hyper_util", "tokio"]),
+    ("job", &["cli", "ctl", "exposition", "limits", "os", "time"], &["tokio", "rand"]),
     (
         "server",
         &["limits", "time", "config", "grpc", "http", "raft", "telemetry", "reload", "tls"],

@@ -1,0 +1,140 @@
+//! The command lines of `push` and `run`.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Parser, ValueEnum, ValueHint};
+
+use crate::cli;
+use crate::ctl::credentials::ClientCredentials;
+use crate::ctl::usage::non_empty;
+use crate::time::period;
+
+const PUSH_HELP: &str = "\
+Examples:
+  some-exporter | quorumgate push --job nightly --ttl 7d
+  quorumgate push --job backup --label db=orders --method post *.prom
+
+Exit codes:
+  0  the gateway accepted the push
+  1  the input is unusable, or the push was rejected or timed out
+  2  invalid usage";
+
+const RUN_HELP: &str = "\
+Pushed gauges:
+  batch_job_success                         1 or 0
+  batch_job_exit_code                       128 + N after signal N
+  batch_job_duration_seconds
+  batch_job_last_success_timestamp_seconds  a failed run keeps it
+
+The command can write more metrics to the file $QUORUMGATE_METRICS_FILE. A \
+successful run replaces the whole group, and a failed run only the metrics \
+that it pushes.
+
+Examples:
+  quorumgate run --job backup --expect-every 25h -- pg_dump orders
+  quorumgate run --job etl -- sh -c 'echo rows 7 > $QUORUMGATE_METRICS_FILE'
+
+Exit codes:
+  The command's exit code or fatal signal, except:
+  2    invalid usage; the command was not started
+  125  with --fail-on-push-error: the command succeeded, but the push failed
+  126  the command cannot be run
+  127  the command was not found";
+
+/// Push metrics from files or standard input
+///
+/// Reads the Prometheus text format and sends it as one push, to quorumgate or a Pushgateway.
+/// Warnings go to standard error.
+#[derive(Debug, Parser)]
+#[command(name = "push", after_help = PUSH_HELP)]
+pub(super) struct PushArgs {
+    /// Files to push; `-` is standard input, which is the default
+    #[arg(value_name = "FILE")]
+    pub(super) files: Vec<PathBuf>,
+    /// `put` replaces the whole group, `post` only the metrics with the pushed names
+    #[arg(long, value_enum, ignore_case = true, default_value_t = PushMethod::Put)]
+    pub(super) method: PushMethod,
+    /// Push even if the input has no samples; with `put`, this empties the group
+    #[arg(long)]
+    pub(super) allow_empty: bool,
+    #[command(flatten)]
+    pub(super) gateway: GatewayArgs,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(super) enum PushMethod {
+    Put,
+    Post,
+}
+
+/// Run a command, and push whether it succeeded and how long it took
+///
+/// Standard streams, signals and the exit status pass through. The command runs even if the gateway
+/// is down. A signal that arrives after the command has exited ends the retries.
+#[derive(Debug, Parser)]
+#[command(
+    name = "run",
+    override_usage = "quorumgate run [OPTIONS] --job <NAME> -- <COMMAND>...",
+    after_help = RUN_HELP
+)]
+pub(super) struct RunArgs {
+    /// The program and its arguments; no shell interprets them
+    #[arg(required = true, trailing_var_arg = true, value_hint = ValueHint::CommandWithArguments)]
+    pub(super) command: Vec<OsString>,
+    /// Exit with 125 if the command succeeded, but not all its metrics were pushed
+    #[arg(long)]
+    pub(super) fail_on_push_error: bool,
+    #[command(flatten)]
+    pub(super) gateway: GatewayArgs,
+}
+
+// Which group to push, and where. Not a doc comment, which clap would show as the description.
+#[derive(Debug, Args)]
+pub(super) struct GatewayArgs {
+    /// The group's job name
+    #[arg(long, value_name = "NAME", value_parser = non_empty::<String>)]
+    pub(super) job: String,
+    /// Another label of the grouping key, with any value; may be repeated
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_label)]
+    pub(super) labels: Vec<(String, String)>,
+    /// Delete the group this long after its last push, such as 7d, or `never`
+    #[arg(long, value_name = "DURATION", value_parser = period::parse_or_never)]
+    pub(super) ttl: Option<Duration>,
+    /// Mark the group as overdue after this long without a push, such as 25h, or `never`
+    #[arg(long, value_name = "DURATION", value_parser = period::parse_or_never)]
+    pub(super) expect_every: Option<Duration>,
+    /// URL of the gateway, with its route prefix if it has one. Repeat the flag or separate URLs with
+    /// commas to fail over. Default: `QUORUMGATE_ENDPOINT`, else the server's address in a container,
+    /// else localhost:9091
+    // Parsed at the push, so that an invalid URL does not keep a job from running.
+    #[arg(long = "endpoint", value_name = "URL")]
+    pub(super) endpoints: Vec<String>,
+    /// How long to retry the push
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = cli::parse_timeout)]
+    pub(super) timeout: Duration,
+    #[command(flatten)]
+    pub(super) credentials: ClientCredentials,
+}
+
+impl GatewayArgs {
+    /// Checks what clap cannot: a gateway would silently use one of a label's two values.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let mut seen = BTreeSet::new();
+        match self.labels.iter().find(|(name, _)| !seen.insert(name)) {
+            Some((name, _)) => Err(format!("--label {name} is given more than once")),
+            None => Ok(()),
+        }
+    }
+}
+
+fn parse_label(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once('=') {
+        None | Some(("", _)) => Err("must be NAME=VALUE, such as db=orders"),
+        Some(("job", _)) => Err("set the job name with --job"),
+        Some((name, _)) if name.starts_with("__") => Err("names that start with __ are reserved"),
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+    }
+}

@@ -1,0 +1,197 @@
+//! Pushes to one group: builds its path and headers, and interprets the gateway's response.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, HeaderName, LOCATION, USER_AGENT};
+use http::{Method, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use tokio::time::Instant;
+
+use super::args::GatewayArgs;
+use super::retry::{self, Request};
+use crate::ctl::client::Response;
+use crate::ctl::endpoint::Endpoint;
+use crate::ctl::selection::Selection;
+use crate::ctl::{Environment, one_line};
+use crate::exposition::name::path_label_name;
+use crate::time::period;
+
+const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
+const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
+/// How much of an error response is shown.
+const ERROR_CHARS_MAX: usize = 1000;
+const ESCAPED_IN_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
+
+/// The sources of endpoints and credentials, besides the flags.
+pub(super) struct Context {
+    pub(super) pid1_cmdline: Vec<u8>,
+    pub(super) environment: Environment,
+}
+
+impl Context {
+    pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, String> {
+        Selection::new(&args.endpoints, &self.pid1_cmdline, &self.environment)
+    }
+}
+
+/// Why a push failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PushError {
+    /// The gateway rejected the metrics; it may accept others. `text` is the entire response.
+    #[error("{summary}")]
+    Content { summary: String, text: String },
+    /// The gateway rejected the request for another reason.
+    #[error("{0}")]
+    Rejected(String),
+    #[error("no endpoint accepted the push in time: {0}")]
+    TimedOut(String),
+}
+
+/// A client for one group.
+pub(super) struct Gateway {
+    endpoints: Vec<Endpoint>,
+    path: String,
+    /// The flag, header and value of `--ttl` and `--expect-every`, if they are set.
+    schedule: Vec<(&'static str, HeaderName, Duration)>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Gateway {
+    /// Loads the credentials.
+    pub(super) fn new(
+        args: &GatewayArgs,
+        selection: Selection,
+        context: &Context,
+    ) -> Result<Gateway, String> {
+        let endpoints = selection.with_credentials(&args.credentials, &context.environment)?;
+        let schedule =
+            [("--ttl", TTL, args.ttl), ("--expect-every", EXPECT_EVERY, args.expect_every)];
+        let schedule =
+            schedule.into_iter().filter_map(|(flag, header, value)| Some((flag, header, value?)));
+        let mut warnings = Vec::new();
+        if args
+            .ttl
+            .zip(args.expect_every)
+            .is_some_and(|(ttl, every)| !ttl.is_zero() && ttl <= every)
+        {
+            warnings.push(
+                "the group expires before it can be overdue; make --ttl longer than --expect-every"
+                    .to_owned(),
+            );
+        }
+        let labels = args.labels.iter().map(|(name, value)| path_segments(name, value));
+        let path =
+            format!("/metrics{}{}", path_segments("job", &args.job), labels.collect::<String>());
+        Ok(Gateway { endpoints, path, schedule: schedule.collect(), warnings })
+    }
+
+    /// Pushes a text body, with retries until the deadline.
+    pub(super) async fn push(
+        &mut self,
+        method: &Method,
+        body: &Bytes,
+        deadline: Instant,
+    ) -> Result<(), PushError> {
+        let mut response = self.send(method, body, deadline).await?;
+        if header(&response, "x-quorumgate-error").starts_with("upgrade_pending")
+            && !self.schedule.is_empty()
+        {
+            self.drop_schedule(
+                "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`",
+            );
+            response = self.send(method, body, deadline).await?;
+        }
+        let text = String::from_utf8_lossy(&response.body).into_owned();
+        // With --push.disable-consistency-check, a rejected push has a success status.
+        if !response.status.is_success() || text.starts_with("warning: nothing was stored") {
+            return Err(rejection(&response, text));
+        }
+        if response.index().is_none() {
+            self.drop_schedule(&format!(
+                "{} responds like a Pushgateway, not like quorumgate",
+                response.endpoint
+            ));
+        }
+        let warnings = text.lines().filter_map(|line| line.strip_prefix("warning: "));
+        self.warnings.extend(warnings.map(str::to_owned));
+        Ok(())
+    }
+
+    async fn send(
+        &self,
+        method: &Method,
+        body: &Bytes,
+        deadline: Instant,
+    ) -> Result<Response, PushError> {
+        let mut headers = vec![
+            (CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8".to_owned()),
+            (USER_AGENT, concat!("quorumgate/", env!("CARGO_PKG_VERSION")).to_owned()),
+        ];
+        headers.extend(
+            self.schedule.iter().map(|(_, name, value)| (name.clone(), period::format(*value))),
+        );
+        let request = Request { method, path: &self.path, headers: &headers, body };
+        retry::send(&self.endpoints, &request, deadline).await.map_err(PushError::TimedOut)
+    }
+
+    /// Stops sending the schedule, and warns unless it was `never`.
+    fn drop_schedule(&mut self, why: &str) {
+        let set = self.schedule.drain(..).filter(|(_, _, value)| !value.is_zero());
+        let flags: Vec<_> = set.map(|(flag, ..)| flag).collect();
+        if !flags.is_empty() {
+            self.warnings.push(format!("{} had no effect: {why}", flags.join(" and ")));
+        }
+    }
+}
+
+fn header<'a>(response: &'a Response, name: &str) -> &'a str {
+    response.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+fn rejection(response: &Response, text: String) -> PushError {
+    let status = response.status;
+    let shown: String = one_line(&text).chars().take(ERROR_CHARS_MAX).collect();
+    let summary = format!("{} returned {}: {shown}", response.endpoint, status.as_u16());
+    match status {
+        _ if status.is_redirection() => PushError::Rejected(format!(
+            "{} redirects to {}; correct --endpoint, because redirects are not followed",
+            response.endpoint,
+            header(response, LOCATION.as_str())
+        )),
+        StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => {
+            PushError::Rejected(format!("{summary}; check --endpoint and its route prefix"))
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => PushError::Rejected(summary),
+        _ => PushError::Content { summary, text },
+    }
+}
+
+/// Encodes a label as `/name/value`. A simple value stays readable, for logs and the path rules of
+/// proxies; any other is base64, which no proxy normalizes.
+fn path_segments(name: &str, value: &str) -> String {
+    let name = path_label_name(name);
+    let name = utf8_percent_encode(&name, ESCAPED_IN_NAMES);
+    let is_simple = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte);
+    match value {
+        "" => format!("/{name}@base64/="),
+        _ if value.bytes().all(is_simple) && !value.starts_with('.') => format!("/{name}/{value}"),
+        _ => format!("/{name}@base64/{}", URL_SAFE_NO_PAD.encode(value)),
+    }
+}
+
+/// Runs `work` on a new runtime, without waiting for DNS lookups that it has abandoned.
+pub(super) fn block_on(work: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|err| err.to_string())?;
+    let result = runtime.block_on(work);
+    runtime.shutdown_background();
+    result
+}
+
+/// Formats warnings for standard error.
+pub(super) fn warning_lines(warnings: &[String]) -> String {
+    warnings.iter().flat_map(|warning| ["quorumgate: warning: ", warning, "\n"]).collect()
+}

@@ -1,0 +1,55 @@
+//! The client for batch jobs: `quorumgate push` sends metrics from files, and `quorumgate run` runs a
+//! command and pushes its result. Both also work against a Pushgateway.
+//!
+//! Guarantees: every retry of a request has the same `Idempotency-Key`. `run` starts its command
+//! before it resolves an endpoint or reads a credential, and writes nothing to standard output.
+
+mod args;
+mod body;
+mod gateway;
+mod metrics_file;
+mod process;
+mod push;
+mod report;
+mod retry;
+mod run;
+
+use std::ffi::{OsStr, OsString};
+
+use clap::CommandFactory as _;
+
+use self::args::{PushArgs, RunArgs};
+pub use self::process::exit_by_signal;
+pub use self::run::Exit;
+use crate::ctl::{Environment, usage};
+use crate::os::escape;
+
+/// Whether the first argument is `push` or `run`.
+pub fn is_command(first: &OsStr) -> bool {
+    first == "push" || first == "run"
+}
+
+/// The command lines of `push` and `run`, for help, completion and man pages.
+pub fn commands() -> [clap::Command; 2] {
+    [PushArgs::command(), RunArgs::command()]
+}
+
+/// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is as for
+/// `ctl::run`. Call it while the process has one thread: `run` relies on that to order signals.
+pub fn run(
+    args: impl Iterator<Item = OsString>,
+    pid1_cmdline: Vec<u8>,
+    environment: Environment,
+) -> Exit {
+    let mut args = args.peekable();
+    let context = gateway::Context { pid1_cmdline, environment };
+    let exit = if args.peek().is_some_and(|first| first == "run") {
+        usage::parse(args).and_then(|args| run::run(args, context))
+    } else {
+        usage::parse(args).and_then(|args| push::push(&args, &context)).map(Exit::from)
+    };
+    let mut exit = exit.unwrap_or_else(Exit::from);
+    // Messages quote the gateway, which quotes pushed names.
+    exit.answer.err = escape::lines(&exit.answer.err).into_owned();
+    exit
+}

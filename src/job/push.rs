@@ -1,0 +1,66 @@
+//! `quorumgate push`.
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
+
+use http::Method;
+use tokio::time::Instant;
+
+use super::args::{PushArgs, PushMethod};
+use super::body::Body;
+use super::gateway::{Context, Gateway, block_on, warning_lines};
+use super::process;
+use crate::ctl::{Answer, usage};
+
+/// Pushes the input. A usage error is returned as `Err`.
+pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer> {
+    let usage = |why: String| usage::error("push", &why);
+    args.gateway.check().map_err(usage)?;
+    let selection = context.select_endpoints(&args.gateway).map_err(usage)?;
+    if args.files.is_empty() && io::stdin().is_terminal() {
+        return Err(usage("no input: name a file or pipe the metrics in".to_owned()));
+    }
+    process::exit_on_signal_as_init();
+    let mut warnings = Vec::new();
+    let result = read_input(args).and_then(|mut body| {
+        let mut gateway = Gateway::new(&args.gateway, selection, context)?;
+        let method = match args.method {
+            PushMethod::Put => Method::PUT,
+            PushMethod::Post => Method::POST,
+        };
+        let (text, deadline) = (body.take_text(), Instant::now() + args.gateway.timeout);
+        let result = block_on(async {
+            gateway
+                .push(&method, &text, deadline)
+                .await
+                .map_err(|err| body.locate(&err.to_string()))
+        });
+        warnings = [body.warnings, gateway.warnings].concat();
+        result
+    });
+    let mut answer = result.map_or_else(|why| Answer::error(1, &why), |()| Answer::default());
+    answer.err.insert_str(0, &warning_lines(&warnings));
+    Ok(answer)
+}
+
+fn read_input(args: &PushArgs) -> Result<Body, String> {
+    let mut body = Body::default();
+    let stdin = [PathBuf::from("-")];
+    for path in if args.files.is_empty() { &stdin[..] } else { &args.files[..] } {
+        if path.as_os_str() == "-" {
+            body.append("standard input", io::stdin(), &[])?;
+        } else {
+            let name = path.display().to_string();
+            body.append(&name, File::open(path).map_err(|err| format!("{name}: {err}"))?, &[])?;
+        }
+    }
+    // An exporter that has crashed must not empty its group or count as a successful push.
+    if !body.has_samples && !args.allow_empty {
+        return Err(
+            "the input has no samples, so nothing was pushed; --allow-empty pushes it anyway"
+                .to_owned(),
+        );
+    }
+    Ok(body)
+}

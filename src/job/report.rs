@@ -1,0 +1,115 @@
+//! Pushes the result of a run, even if the gateway rejects the command's own metrics.
+//!
+//! A successful run is a PUT. A failed run is a POST, which keeps the time of the last success
+//! without reading it back: that would need the `read` permission, and race with other runs.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Method;
+use tokio::time::Instant;
+
+use super::body::Body;
+use super::gateway::{Gateway, PushError};
+use crate::time::clock::UnixNanos;
+
+const SUCCESS: &str = "batch_job_success";
+const EXIT_CODE: &str = "batch_job_exit_code";
+const DURATION: &str = "batch_job_duration_seconds";
+const LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
+/// The metrics that `run` sets.
+pub(super) const NAMES: [&str; 4] = [SUCCESS, EXIT_CODE, DURATION, LAST_SUCCESS];
+
+/// The result of a run.
+pub(super) struct Report {
+    code: u8,
+    duration: Duration,
+    ended: UnixNanos,
+    /// The metrics that other groups store without a type, as most shell scripts push them.
+    untyped: BTreeSet<&'static str>,
+}
+
+impl Report {
+    pub(super) fn new(code: u8, duration: Duration, ended: UnixNanos) -> Report {
+        Report { code, duration, ended, untyped: BTreeSet::new() }
+    }
+
+    /// Pushes the result and `custom` atomically, or else the result alone, which is still an error.
+    pub(super) async fn push(
+        &mut self,
+        gateway: &mut Gateway,
+        mut custom: Body,
+        timeout: Duration,
+    ) -> Result<(), String> {
+        let (start, text) = (Instant::now(), custom.take_text());
+        let mut result = Ok(());
+        if custom.has_samples {
+            // Leave time for the result alone, in case the size of the body is the problem.
+            match self.push_with(gateway, &text, start + timeout * 3 / 4).await {
+                Ok(()) => return Ok(()),
+                Err(PushError::Rejected(why)) => return Err(not_pushed(&why)),
+                Err(err) => result = Err(pushed_alone(&custom.locate(&err.to_string()))),
+            }
+        }
+        let alone = self.push_with(gateway, &[], start + timeout).await;
+        alone.map_err(|err| not_pushed(&err.to_string())).and(result)
+    }
+
+    /// Pushes the result after `custom`. A metric has one type in all groups, so this follows theirs.
+    async fn push_with(
+        &mut self,
+        gateway: &mut Gateway,
+        custom: &[u8],
+        deadline: Instant,
+    ) -> Result<(), PushError> {
+        let method = if self.code == 0 { Method::PUT } else { Method::POST };
+        loop {
+            let body = Bytes::from([custom, self.render().as_bytes()].concat());
+            let result = gateway.push(&method, &body, deadline).await;
+            let Err(PushError::Content { text, .. }) = &result else { return result };
+            let before = self.untyped.len();
+            self.untyped.extend(NAMES.into_iter().filter(|name| has_type_conflict(text, name)));
+            if self.untyped.len() == before {
+                return result;
+            }
+        }
+    }
+
+    fn render(&self) -> String {
+        let is_success = self.code == 0;
+        let metrics = [
+            (SUCCESS, "Whether the last run succeeded.", Some(f64::from(u8::from(is_success)))),
+            (
+                EXIT_CODE,
+                "Exit code of the last run; 128 + N after signal N.",
+                Some(self.code.into()),
+            ),
+            (DURATION, "Duration of the last run.", Some(self.duration.as_secs_f64())),
+            (
+                LAST_SUCCESS,
+                "Unix time at which the last successful run ended.",
+                is_success.then(|| self.ended.as_seconds()),
+            ),
+        ];
+        let render = |(name, help, value): (&str, &str, Option<f64>)| {
+            let kind = if self.untyped.contains(name) { "untyped" } else { "gauge" };
+            Some(format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {}\n", value?))
+        };
+        metrics.into_iter().filter_map(render).collect()
+    }
+}
+
+/// Whether a rejection, in the Pushgateway's words, is about the type of the metric `name`.
+fn has_type_conflict(rejection: &str, name: &str) -> bool {
+    let subject = format!("collected metric \"{name}\"");
+    rejection.lines().any(|line| line.contains(&subject) && line.contains(" is not a "))
+}
+
+pub(super) fn not_pushed(why: &str) -> String {
+    format!("cannot push the job's result: {why}")
+}
+
+pub(super) fn pushed_alone(why: &str) -> String {
+    format!("pushed the job's result without the command's metrics: {why}")
+}

@@ -1,0 +1,161 @@
+//! Sends one request to several endpoints until one gives a final response.
+//!
+//! An endpoint joins when the previous one has failed or is slow, and then retries on its own
+//! schedule. A slow attempt is not cancelled: the idempotency key makes a duplicate harmless.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use http::header::{HeaderName, RETRY_AFTER};
+use http::{HeaderMap, Method, StatusCode};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::ctl::client::{Client, Response};
+use crate::ctl::endpoint::Endpoint;
+use crate::time::clock::{self, Clock, UnixNanos};
+
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+/// How long an endpoint may be silent before the next one joins.
+const HEAD_START: Duration = Duration::from_secs(2);
+/// The timeout of an attempt; it doubles whenever it expires. Above a replica's own request timeout.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+
+/// A request without its idempotency key.
+pub(super) struct Request<'a> {
+    pub(super) method: &'a Method,
+    pub(super) path: &'a str,
+    pub(super) headers: &'a [(HeaderName, String)],
+    pub(super) body: &'a Bytes,
+}
+
+/// Returns the first final response, or else the last error of each endpoint.
+pub(super) async fn send(
+    endpoints: &[Endpoint],
+    request: &Request<'_>,
+    deadline: Instant,
+) -> Result<Response, String> {
+    let key = format!("{:032x}", rand::random::<u128>());
+    // The last endpoint joins before half of the time has passed.
+    let share =
+        time_until(deadline) / 2 / u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
+    let mut previous_yields = None;
+    let mut running = FuturesUnordered::new();
+    for endpoint in endpoints {
+        let (key, yields) = (&key, CancellationToken::new());
+        let turn = previous_yields.replace(yields.clone());
+        running.push(async move {
+            if let Some(turn) = turn {
+                turn.cancelled().await;
+            }
+            let head_start = async {
+                sleep(share.min(HEAD_START)).await;
+                yields.cancel();
+                std::future::pending().await
+            };
+            let result = tokio::select! {
+                result = retry(endpoint, request, key, deadline, || yields.cancel()) => result,
+                never = head_start => never,
+            };
+            result.map_err(|why| format!("{}: {why}", endpoint.url))
+        });
+    }
+    let mut errors = Vec::new();
+    while let Some(result) = running.next().await {
+        match result {
+            Ok(response) => return Ok(response),
+            Err(why) => errors.push(why),
+        }
+    }
+    errors.sort();
+    Err(errors.join("; "))
+}
+
+/// Tries one endpoint until the deadline, calling `on_failure` after each failed attempt.
+async fn retry(
+    endpoint: &Endpoint,
+    request: &Request<'_>,
+    key: &str,
+    deadline: Instant,
+    on_failure: impl Fn(),
+) -> Result<Response, String> {
+    let Request { method, path, headers, body } = *request;
+    let headers = headers.iter().map(|(name, value)| (name.clone(), value.as_str()));
+    let headers: Vec<_> = headers.chain([(IDEMPOTENCY_KEY, key)]).collect();
+    let (mut timeout, mut backoff, mut last_error) = (ATTEMPT_TIMEOUT, BACKOFF_MIN, None);
+    loop {
+        let until = deadline.min(Instant::now() + timeout);
+        // A new connection each time, so that a load balancer can choose another replica.
+        let mut client = Client::new(endpoint.clone());
+        let result = client.exchange(method.clone(), path, &headers, body.clone(), until).await;
+        let (error, asked) = match result {
+            Ok(response) if !is_transient(response.status) => return Ok(response),
+            Ok(response) => {
+                (response.summary(), retry_after(&response.headers, Clock::System.now()))
+            }
+            Err(err) => (err.to_string(), Duration::ZERO),
+        };
+        on_failure();
+        let left = time_until(deadline);
+        if left.is_zero() {
+            // An earlier error says more than an attempt that the deadline has cut short.
+            return Err(last_error.unwrap_or(error));
+        }
+        if asked >= left {
+            return Err(format!("{error} (its Retry-After is longer than --timeout allows)"));
+        }
+        if left < BACKOFF_MIN {
+            return Err(error);
+        }
+        if Instant::now() >= until {
+            timeout *= 2;
+        }
+        let jittered = backoff.mul_f64(rand::random_range(0.5..1.0));
+        sleep(asked + jittered.min(left.saturating_sub(asked) / 2)).await;
+        (backoff, last_error) = (BACKOFF_MAX.min(backoff * 2), Some(error));
+    }
+}
+
+fn time_until(deadline: Instant) -> Duration {
+    deadline.saturating_duration_since(Instant::now())
+}
+
+/// Whether a retry may get another status. A 507 reports a storage limit, which needs an operator.
+fn is_transient(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 408 | 429 | 500 | 502..=504 | 508..)
+}
+
+/// The wait that `Retry-After` asks for, in seconds or as a date; zero without a valid one.
+fn retry_after(headers: &HeaderMap, now: UnixNanos) -> Duration {
+    let value = headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let until_date = || {
+        let date = jiff::fmt::rfc2822::parse(value).ok()?.timestamp();
+        date.duration_since(clock::timestamp(now)).try_into().ok()
+    };
+    value.parse().ok().map(Duration::from_secs).or_else(until_date).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let now = UnixNanos(1_700_000_000_000_000_000);
+        for (value, seconds) in [
+            ("7", 7),
+            ("Tue, 14 Nov 2023 22:13:50 GMT", 30),
+            ("Tue, 14 Nov 2023 22:00:00 GMT", 0),
+            ("-1", 0),
+            ("soon", 0),
+        ] {
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
+            assert_eq!(retry_after(&headers, now), Duration::from_secs(seconds), "{value}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Retries, and failover between endpoints.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use super::{Running, down, finish, script, tool, url, value};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::eventually;
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+
+#[test]
+fn the_result_arrives_although_the_leader_is_killed() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    let leader = cluster.leader();
+    let mut names = THREE.to_vec();
+    names.sort_by_key(|name| *name != leader);
+    let urls: Vec<_> = names.iter().map(|name| url(cluster.server(name))).collect();
+    let mut command = script(&urls.join(","), "--job j --timeout 50s", "echo ready; read line");
+    let mut running = Running::start(&mut command, Stdio::piped());
+    running.until_output("ready");
+    cluster.kill(leader);
+    running.write("\n");
+    running.finish().assert(0, "");
+    assert_eq!(value(cluster.server(names[1]), "batch_job_success", "j"), Some(1.0));
+}
+
+#[test]
+fn a_hanging_endpoint_does_not_use_up_the_deadline() {
+    let server = Server::start(&[]);
+    let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
+    let urls = format!("{},{},{}", hanging.local_addr().unwrap(), down(), url(&server));
+    // Less than the timeout of one attempt.
+    finish(&mut tool(&urls, "push --job j --timeout 11s"), "m 1\n").assert(0, "");
+    assert_eq!(value(&server, "m", "j"), Some(1.0));
+}
+
+/// Gives the next push a response, as a failing proxy would. Returns the push's idempotency key.
+fn respond(listener: &TcpListener, response: &str) -> String {
+    let (mut stream, _) = eventually(WAIT_TIMEOUT, "an attempt", || listener.accept().ok());
+    stream.set_nonblocking(false).unwrap();
+    let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+    let head: Vec<_> = lines.take_while(|line| line != "m 1").collect();
+    if !response.is_empty() {
+        write!(stream, "HTTP/1.1 {response}\r\nContent-Length: 0\r\n\r\n").unwrap();
+    }
+    head.iter().find_map(|line| line.strip_prefix("idempotency-key: ")).unwrap().to_owned()
+}
+
+#[test]
+fn retries_share_one_key_and_stop_at_a_final_status() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "m 1\n").unwrap();
+    let start = || {
+        let mut push =
+            tool(&listener.local_addr().unwrap().to_string(), "push --job j --timeout 1h");
+        Running::start(push.arg(file.path()), Stdio::null())
+    };
+
+    let running = start();
+    let key = respond(&listener, "502 Bad Gateway");
+    assert_eq!(respond(&listener, ""), key);
+    let before = Instant::now();
+    assert_eq!(respond(&listener, "429 Too Many Requests\r\nRetry-After: 2"), key);
+    assert_eq!(respond(&listener, "200 OK"), key);
+    assert!(before.elapsed() >= Duration::from_secs(2));
+    running.finish().assert(0, "");
+
+    for (response, error) in [
+        ("400 Bad Request", "returned 400"),
+        ("308 Permanent Redirect\r\nLocation: /elsewhere", "redirects to /elsewhere"),
+        ("503 Service Unavailable\r\nRetry-After: 7200", "Retry-After is longer"),
+    ] {
+        let running = start();
+        assert_ne!(respond(&listener, response), key);
+        running.finish().assert(1, error);
+    }
+}
