@@ -7,6 +7,7 @@ import live
 import rules
 import scraped_once
 import shapes
+import wrapped_jobs
 from replicas import new_site
 
 
@@ -21,7 +22,11 @@ def passes(check: Callable[..., None], *arguments: object) -> bool:
 
 
 with new_site() as site:
+    # Started first, because Prometheus takes 5 s to find its targets.
+    jobs = wrapped_jobs.MonitoredJobs(site)
     results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS, *scraped_once.CHECKS)]
+    results += [passes(check, jobs) for check in wrapped_jobs.CHECKS]
+    jobs.stop()
     monitored = live.MonitoredCluster(site)
     results += [passes(check, monitored) for check in live.CHECKS]
 print(f"{sum(results)} passed, {results.count(False)} failed")
