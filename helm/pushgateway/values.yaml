@@ -313,7 +313,7 @@ prometheusRule:
   selectors: {gateway: "", replicas: "", pushed: ""}
   # By the name of an alert: `enabled`, `for` and `severity`, such as QuorumgateReplicaDown: {for: 15m}.
   rules: {}
-  # Those of files/batch-job-alerts.yml as well.
+  # Those of files/batch-job-alerts.yml as well: for jobs that fail or run long under `quorumgate run` (docs/jobs.md).
   batchJobs:
     enabled: false
     # Jobs that must have pushed within the last hour, and within the last day.

@@ -69,6 +69,17 @@ def changed(chart: Chart) -> None:
 
 
 @check(
+    "the notes name the value that enables the alert for failed jobs, until it is in effect",
+    ("templates/NOTES.txt", "(and $rule.enabled ", "(or $rule.enabled "),
+)
+def failed_jobs(chart: Chart) -> None:
+    batch_jobs: Values = {"prometheusRule": {"batchJobs": {"enabled": True}}}
+    cases: list[Values] = [{}, ALERTS, batch_jobs, merged(ALERTS, batch_jobs)]
+    hints = ["prometheusRule.batchJobs.enabled" in chart.render(values).notes for values in cases]
+    expect(hints == [True, True, True, False], f"the hint is shown: {hints}")
+
+
+@check(
     "the dashboards are unchanged, and have the label that Grafana discovers",
     ("templates/dashboards.yaml", " | toString", ""),
     ("templates/dashboards.yaml", "/*.json", "/b*.json"),

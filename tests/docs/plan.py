@@ -45,6 +45,17 @@ make() {{
 """
 MAKE_CLUSTER = "kill $!; wait $!; make cluster; until grep -q 'push to any' cluster.log; do sleep 0.2; done"
 PUSH_PY = "".join(block.code for block in blocks("docs/clients.md", "python"))
+# Stand-ins for the jobs' programs, and the command lines of the crontab, the unit and the CronJob.
+JOB_PROGRAMS = 'mkdir bin; ln -s /bin/echo bin/pg_dump; ln -s /bin/echo bin/vacuumdb; PATH="$PWD/bin:$PATH"'
+SCHEDULED = r"""
+page=$REPOSITORY/docs/jobs.md
+sed -n 's/^30 2 \* \* \* //p' "$page" | sed 's/\([^\\]\)%.*/\1/; s/\\%/%/g' | sh
+test -s orders-????-??-??.sql
+sed -n 's|^ExecStart=/usr/local/bin/||p' "$page" | sh
+$(sed -En 's/^ *(command|args): \[(.*)\]/\2/p' "$page" | tr -d ,)
+test "$(scraped batch_job_success | grep -c ' 1$')" = 6
+scraped export_size_bytes; scraped report_rows; scraped report_pages
+"""
 
 RUN = {
     "README.md": Page(MAKE, before={"/-/quit": MAKE_CLUSTER}),
@@ -58,6 +69,7 @@ RUN = {
     "docs/drills.md": Page(),
     "docs/expiry.md": Page(REPLICA),
     "docs/installation.md": Page(skip={"cargo install": CARGO}),
+    "docs/jobs.md": Page(REPLICA + JOB_PROGRAMS, verify=SCHEDULED),
     "docs/migration.md": Page(
         f'{REPLICA}cp "$REPOSITORY/tests/data/persistence/pushgateway-1.11.2.data" pushgateway.data',
         skip={
