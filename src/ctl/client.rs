@@ -13,7 +13,9 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout_at};
 
 use super::Failure;
-use super::endpoint::{Driver, Endpoint, describe_connection_error, describe_request_error};
+use super::endpoint::{
+    Driver, Endpoint, describe_connection_error, describe_request_error, scheme_hint,
+};
 use super::invocation::Invocation;
 use crate::api::SuccessBody;
 
@@ -194,8 +196,9 @@ impl ResponseStream {
                 ));
             }
         }
-        if let Some(hint) = self.auth_hint {
-            body = format!("{}: {hint}", String::from_utf8_lossy(&body).trim_end()).into_bytes();
+        if let Some(hint) = self.auth_hint.or_else(|| scheme_hint(&body)) {
+            let text = String::from_utf8_lossy(&body);
+            body = format!("{}: {hint}", text.trim_end().trim_end_matches('.')).into_bytes();
         }
         let headers = std::mem::take(self.response.headers_mut());
         Ok(Response { endpoint: self.url.clone(), status: self.response.status(), headers, body })

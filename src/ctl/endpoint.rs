@@ -141,9 +141,18 @@ impl Endpoint {
     }
 }
 
+/// Advice for the user if `body` is the response of a TLS port to plain HTTP.
+pub(super) fn scheme_hint(body: &[u8]) -> Option<&'static str> {
+    body.starts_with(b"Client sent an HTTP request to an HTTPS server")
+        .then_some("use https:// in the endpoint")
+}
+
 /// Describes a connection error. TLS 1.3 rejects a client certificate only after the handshake, so
 /// that error surfaces here.
 pub(super) fn describe_connection_error(err: &hyper::Error) -> String {
+    if err.is_parse() {
+        return format!("{err}: the response is not HTTP/1; is this a replica's peer port?");
+    }
     let source = std::error::Error::source(err);
     let mut causes = std::iter::successors(source, |cause| (*cause).source());
     causes.find_map(|cause| client::explain_with_hint(cause.downcast_ref()?)).unwrap_or_else(|| {

@@ -12,6 +12,7 @@ mod route;
 mod security;
 mod server;
 mod spans;
+mod wrong_port;
 
 pub(crate) use client::{Connection, TcpTransport};
 pub(crate) use security::PeerSecurity;

@@ -16,6 +16,7 @@ use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
 
 use super::accept::AcceptedConnection;
+use super::wrong_port;
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT, PEER_HANDSHAKE_TIMEOUT};
 use crate::raft::LogThrottle;
 use crate::telemetry::Metrics;
@@ -111,11 +112,15 @@ impl PeerSecurity {
 
     /// Runs the TLS handshake if the caller starts one. Returns `None` if the caller is rejected.
     async fn admit(&self, stream: TcpStream) -> Option<BoxedIo> {
-        let Some((mode, tls)) = &self.tls else { return Some(Box::new(stream)) };
-        let (from, mut first) = (stream.peer_addr().ok()?, [0]);
+        let (from, mut first) = (stream.peer_addr().ok()?, [0; 3]);
         // Do not log health checks that connect without sending anything.
-        stream.peek(&mut first).await.ok().filter(|count| *count > 0)?;
-        if first == [TLS_HANDSHAKE_BYTE] {
+        let count = stream.peek(&mut first).await.ok().filter(|count| *count > 0)?;
+        if wrong_port::is_http1(first.get(..count)?) {
+            let _ended = wrong_port::reject_http1(stream).await;
+            return None;
+        }
+        let Some((mode, tls)) = &self.tls else { return Some(Box::new(stream)) };
+        if first.starts_with(&[TLS_HANDSHAKE_BYTE]) {
             return tls.accept(stream).await.inspect_err(|why| self.log_rejection(from, why)).ok();
         }
         if *mode != Mode::Require {
@@ -138,8 +143,10 @@ impl PeerSecurity {
 
 /// Fails every call with [`TLS_REQUIRED`], which explains more than a closed connection would.
 async fn reject_calls(stream: TcpStream) {
-    let reject = service_fn(|_| async {
-        Ok::<_, Infallible>(Status::failed_precondition(TLS_REQUIRED).into_http::<String>())
+    let reject = service_fn(|request| {
+        let response = wrong_port::reject_non_grpc(&request)
+            .unwrap_or_else(|| Status::failed_precondition(TLS_REQUIRED).into_http());
+        std::future::ready(Ok::<_, Infallible>(response))
     });
     let mut server = http2::Builder::new(TokioExecutor::new());
     server.max_concurrent_streams(REJECTED_STREAMS_MAX);

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{FutureExt as _, Stream, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
+use tonic::body::Body;
 use tonic::{Request, Response, Status, Streaming};
+use tower::{ServiceExt as _, service_fn};
 
 use super::accept::{AcceptedConnection, limit_connections};
-use super::{PeerSecurity, audit, propose, route, spans};
+use super::{PeerSecurity, audit, propose, route, spans, wrong_port};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CALLER_PING_INTERVAL, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
@@ -57,6 +59,13 @@ async fn serve_all<C, I>(
     let cluster = ClusterServer::new(ClusterService { service, stop: stop.clone() })
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
+    let grpc_only =
+        service_fn(move |request: http::Request<Body>| {
+            match wrong_port::reject_non_grpc(&request) {
+                Some(hint) => std::future::ready(Ok(hint.map(Body::new))).left_future(),
+                None => cluster.clone().oneshot(request).right_future(),
+            }
+        });
     let serving = tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(PEER_CALLER_PING_INTERVAL))
         // Use the longer timeout, because only the client knows the connection's lane.
@@ -64,8 +73,7 @@ async fn serve_all<C, I>(
         .max_concurrent_streams(Some(PEER_STREAMS_MAX))
         .initial_stream_window_size(PEER_WINDOW_BYTES)
         .initial_connection_window_size(PEER_WINDOW_BYTES)
-        .add_service(cluster)
-        .serve_with_incoming_shutdown(connections, stop.clone().cancelled_owned());
+        .serve_with_incoming_shutdown(grpc_only, connections, stop.clone().cancelled_owned());
     let stopped = async {
         stop.cancelled().await;
         tokio::time::sleep(STOP_TIMEOUT).await;

@@ -16,6 +16,7 @@ use x509_parser::parse_x509_certificate;
 
 use super::certificate::{check_validity_period, date_problem};
 use super::duplex::{BoxedIo, Duplex};
+use super::issue::MEMBER_NAME;
 use super::signatures::verify_signatures;
 use super::{explain, files, provider, subject_alt_names};
 use crate::reload::Sources;
@@ -109,6 +110,9 @@ pub(crate) fn explain_with_hint(err: &io::Error) -> Option<String> {
     Some(explain(err)? + remedy)
 }
 
+const PEER_CERTIFICATE: &str = "its certificate is that of a replica's peer port \
+    (--cluster.listen-address); use the web port (--web.listen-address, 9091 by default)";
+
 /// Verifies server certificates. Also accepts the pinned one and trusted self-signed ones.
 #[derive(Debug)]
 struct ServerVerifier {
@@ -128,6 +132,10 @@ impl ServerCertVerifier for ServerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         if self.pinned.as_ref() == Some(leaf) {
             return Ok(ServerCertVerified::assertion());
+        }
+        // This would fail below too, but with a remedy that does not help.
+        if name.to_str() != MEMBER_NAME && subject_alt_names(leaf) == [MEMBER_NAME] {
+            return Err(Error::General(PEER_CERTIFICATE.to_owned()));
         }
         let parsed = ParsedCertificate::try_from(leaf)?;
         // Like curl and Go, but unlike rustls, accept a trusted CA as the leaf (`openssl req -x509`).

@@ -5,6 +5,7 @@ mod files;
 mod joining;
 mod leadership;
 mod startup;
+mod wrong_port;
 
 use std::process::Command;
 
