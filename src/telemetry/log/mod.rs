@@ -25,6 +25,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 use writer::LogWriter;
 
+use super::BuildInfo;
 use super::trace::{self, Span};
 use crate::time::clock::Clock;
 
@@ -143,18 +144,27 @@ pub fn init(config: &LogConfig) {
     install(config, subscriber(config, || LineSink));
 }
 
-/// Initializes logging, and trace export if `OTEL_*` variables enable it. Invalid variables do not
-/// prevent startup, because platforms set them for every workload.
+/// Initializes logging, with the version as the first line, and trace export if `OTEL_*` variables
+/// enable it. Invalid variables do not prevent startup, because platforms set them for every workload.
 pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
     let mut variables = trace::Variables::from_environment();
+    let log_version = || {
+        let BuildInfo { version, revision, .. } = BuildInfo::current();
+        tracing::info!(version, revision, "starting quorumgate");
+    };
     match trace::start(&mut variables, read_tls) {
-        Ok(None) => init(config),
+        Ok(None) => {
+            init(config);
+            log_version();
+        }
         Ok(Some((layer, endpoint))) => {
             install(config, subscriber(config, || LineSink).with(layer));
+            log_version();
             tracing::info!(to = endpoint, "exporting traces");
         }
         Err(err) => {
             init(config);
+            log_version();
             tracing::error!(err, "tracing disabled: cannot start the exporter");
         }
     }
