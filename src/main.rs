@@ -50,9 +50,9 @@ fn dispatch() -> ExitCode {
     if args.peek().is_some_and(|first| completion::is_command(first)) {
         return run_tool(|_| completion::run(args));
     }
-    let config = match cli::parse(args) {
-        Ok(Command::Run(config)) => *config,
-        Ok(Command::Print(out)) => {
+    let (config, variables) = match cli::parse_with_environment(args, std::env::vars_os()) {
+        Ok((Command::Run(config), variables)) => (*config, variables),
+        Ok((Command::Print(out), _)) => {
             return print_output(&mut std::io::stdout(), &Answer { out, ..Answer::default() });
         }
         Err(err) => {
@@ -61,6 +61,7 @@ fn dispatch() -> ExitCode {
         }
     };
     server::start_telemetry(&config.log);
+    log_variables(&variables);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
     match quorumgate::instrument::fault_injection::begin() {
@@ -144,6 +145,24 @@ fn exit_on_signal() -> std::io::Result<()> {
 
 /// How long blocking disk tasks may continue after everything else has stopped.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Logs the names of the environment variables that set a flag, and of those that did not.
+fn log_variables(report: &cli::VariableReport) {
+    let cli::VariableReport { applied, tools_only, unknown, .. } = report;
+    if !applied.is_empty() {
+        tracing::info!(variables = applied.join(","), "environment variables set flags");
+    }
+    if !tools_only.is_empty() {
+        tracing::info!(
+            variables = tools_only.join(","),
+            "not using peer credentials from the environment: there is no peer port, or flags set them"
+        );
+    }
+    for (variable, closest) in unknown {
+        let did_you_mean = closest.as_deref();
+        tracing::warn!(variable, did_you_mean, "ignoring an unknown environment variable");
+    }
+}
 
 /// Runs the server until it stops or fails.
 fn run(config: Config) -> Result<(), Error> {

@@ -23,6 +23,13 @@ impl Flag {
         Flag { help, ..self }
     }
 
+    /// The heading in [`TOPICS`] with the longest prefix of the flag's name.
+    pub(super) fn topic(&self) -> &'static str {
+        let prefixes = TOPICS.iter().flat_map(|(topic, all)| all.iter().map(move |it| (it, topic)));
+        let matching = prefixes.filter(|(prefix, _)| self.name.starts_with(**prefix));
+        matching.max_by_key(|(prefix, _)| prefix.len()).map_or("", |(_, topic)| *topic)
+    }
+
     /// Whether the flag takes no value and has a `--no-` form.
     pub(super) fn is_switch(&self) -> bool {
         matches!((self.slot)(&mut Settings::defaults()), Slot::Bool(_))
@@ -38,7 +45,19 @@ const CONCURRENCY: RangeInclusive<u64> = 1..=1 << 24;
 /// The valid range for a header size limit: hyper needs a buffer of at least 8 KiB.
 const HEADER_BYTES: RangeInclusive<u64> = 8 << 10..=64 << 20;
 
-/// All flags, in the order of `--help`.
+/// The headings of `--help`, in order, each with the prefixes of its flags.
+pub(super) const TOPICS: [(&str, &[&str]); 8] = [
+    ("Web server", &["web.", "auth."]),
+    ("Pushes and expiry", &["push.", "ttl."]),
+    ("Scrapes and other reads", &["read."]),
+    ("Storage", &["storage.", "persistence."]),
+    ("Cluster", &["cluster."]),
+    ("TLS between replicas", &["cluster.secret-file", "cluster.tls."]),
+    ("Limits", &["limits."]),
+    ("Logging and auditing", &["log.", "audit."]),
+];
+
+/// All flags. `--help` keeps this order within each topic.
 pub(super) static FLAGS: &[Flag] = &[
     flag("web.systemd-socket", |s| Slot::Bool(&mut s.systemd_socket))
         .help("Use systemd socket activation instead of --web.listen-address."),

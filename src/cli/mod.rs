@@ -2,7 +2,7 @@
 //!
 //! An accepted flag means what it means to the Pushgateway; an unsupported one is rejected, never
 //! ignored. An error is one line that names the flag and the reason. This module never prints,
-//! exits or reads the environment.
+//! exits or reads the environment: the caller passes in the variables.
 
 mod args;
 mod flags;
@@ -13,6 +13,7 @@ mod suggest;
 #[cfg(test)]
 mod tests;
 mod value;
+mod variables;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
@@ -24,6 +25,8 @@ use flags::FLAGS;
 pub(crate) use help::server_manual;
 use settings::{PERSISTENCE_INTERVAL, Settings};
 pub(crate) use value::parse_timeout;
+pub use variables::VariableReport;
+use variables::Variables;
 
 use crate::config::{
     ClusterConfig, Config, PushConfig, StorageConfig, WebConfig, check_path, route_prefix,
@@ -47,9 +50,17 @@ pub struct UsageError(String);
 
 /// Parses the command line, without the program name.
 pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Command, UsageError> {
+    parse_with_environment(args, std::iter::empty()).map(|(command, _)| command)
+}
+
+/// Like [`parse`], but `QUORUMGATE_*` variables set the flags that the command line lacks.
+pub fn parse_with_environment(
+    args: impl Iterator<Item = OsString>,
+    environment: impl Iterator<Item = (OsString, OsString)>,
+) -> Result<(Command, VariableReport), UsageError> {
     let not_utf8 = |arg: OsString| format!("argument \"{}\" is not valid UTF-8", arg.display());
     let args: Result<_, _> = args.map(|arg| arg.into_string().map_err(not_utf8)).collect();
-    args.and_then(parse_command).map_err(UsageError)
+    args.and_then(|args| parse_command(args, &Variables::new(environment))).map_err(UsageError)
 }
 
 /// Returns the reference of all flags as a Markdown table, for the documentation.
@@ -62,14 +73,23 @@ pub(crate) fn all_flags() -> impl Iterator<Item = (&'static str, &'static str, b
     FLAGS.iter().map(|flag| (flag.name, flag.help, flag.is_switch()))
 }
 
-fn parse_command(args: VecDeque<String>) -> Result<Command, String> {
+/// Returns the name of each flag's environment variable.
+pub(crate) fn all_variables() -> impl Iterator<Item = String> {
+    FLAGS.iter().map(|flag| variables::name_for(flag.name))
+}
+
+fn parse_command(
+    args: VecDeque<String>,
+    variables: &Variables,
+) -> Result<(Command, VariableReport), String> {
+    let print = |text| Ok((Command::Print(text), VariableReport::default()));
     // The Pushgateway handles a leading --version before it parses anything else.
     if args.front().is_some_and(|first| first == "--version") {
-        return Ok(Command::Print(BuildInfo::current().version_text()));
+        return print(BuildInfo::current().version_text());
     }
     let parsed = args::split(args)?;
     if parsed.iter().any(|arg| matches!(arg, ParsedFlag::Help)) {
-        return Ok(Command::Print(help::help()));
+        return print(help::help());
     }
     let mut settings = Settings::defaults();
     let mut given = BTreeSet::new();
@@ -85,13 +105,15 @@ fn parse_command(args: VecDeque<String>) -> Result<Command, String> {
     }
     for arg in &parsed {
         match arg {
-            ParsedFlag::ManPage => return Ok(Command::Print(server_manual().man_page())),
-            ParsedFlag::Version => return Ok(Command::Print(BuildInfo::current().version_text())),
+            ParsedFlag::ManPage => return print(server_manual().man_page()),
+            ParsedFlag::Version => return print(BuildInfo::current().version_text()),
             ParsedFlag::Help | ParsedFlag::Flag(..) => {}
         }
     }
-    let storage_path_given = given.contains("storage.path");
-    Ok(Command::Run(Box::new(build_config(settings, storage_path_given)?)))
+    let report = variables.apply(&mut settings, &mut given)?;
+    let config = build_config(settings, given.contains("storage.path"));
+    let config = config.map_err(|error| report.annotate(error))?;
+    Ok((Command::Run(Box::new(config)), report))
 }
 
 /// Validates the settings against each other and builds the configuration.

@@ -23,7 +23,11 @@ pub(crate) fn attach_credentials(
 ) -> Result<(), String> {
     let merged = flags.with_environment(environment)?;
     let authorization = authorization(flags, &merged, environment)?;
-    let peer_credentials = merged.cluster.validate()?.map(|settings| settings.credentials);
+    let peer_credentials = match merged.cluster.validate() {
+        // Beside the server, the variables may be only the part that its flags lack.
+        Err(_) if server.is_some() && flags.cluster.validate() == Ok(None) => None,
+        settings => settings?.map(|settings| settings.credentials),
+    };
     let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
     let wants_tls =

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 
+use super::credentials::Environment;
 use crate::cli::{self, Command};
 use crate::config::{Config, split_host_port};
 use crate::reload::Sources;
@@ -20,7 +21,7 @@ const BINARY_NAMES: [&str; 2] = ["quorumgate", "pushgateway"];
 /// The working directory of PID 1, against which its relative paths are resolved.
 const PID1_CWD: &str = "/proc/1/cwd";
 
-/// The container's server, as configured by the command line of PID 1.
+/// The container's server, as configured by the command line and the environment of PID 1.
 #[derive(Debug)]
 pub(crate) struct ContainerServer {
     /// Its address and route prefix. The scheme is omitted: it depends on the web configuration.
@@ -47,8 +48,8 @@ struct WebCertificate {
 
 impl ContainerServer {
     /// Parses the contents of `/proc/1/cmdline`, skipping an init wrapper. `None` if it is no server.
-    pub(super) fn from_cmdline(command_line: &[u8]) -> Option<ContainerServer> {
-        let config = parse_config(command_line)?;
+    pub(super) fn from_cmdline(command_line: &[u8], own: &Environment) -> Option<ContainerServer> {
+        let config = parse_config(command_line, own)?;
         let flag = |name| config.flags.get(name).filter(|value| !value.is_empty());
         let tls = config.cluster.as_ref().and_then(|cluster| cluster.tls.clone());
         Some(ContainerServer {
@@ -90,7 +91,7 @@ impl ContainerServer {
     }
 }
 
-fn parse_config(command_line: &[u8]) -> Option<Box<Config>> {
+fn parse_config(command_line: &[u8], own: &Environment) -> Option<Box<Config>> {
     let mut words = command_line.split(|byte| *byte == 0).map(OsStr::from_bytes);
     words.find(|word| {
         let name = Path::new(word).file_name();
@@ -99,8 +100,26 @@ fn parse_config(command_line: &[u8]) -> Option<Box<Config>> {
     let mut flags: Vec<OsString> = words.map(OsStr::to_owned).collect();
     // Drop the empty word after the final NUL.
     flags.pop();
-    let Ok(Command::Run(config)) = cli::parse(flags.into_iter()) else { return None };
-    Some(config)
+    // This process has the container's variables too, but not those of an entrypoint script.
+    let variables = pid1_variables(command_line).unwrap_or_else(|| {
+        let with_value = |name: String| Some((name.clone().into(), own.get(&name).ok()??.into()));
+        cli::all_variables().filter_map(with_value).collect()
+    });
+    match cli::parse_with_environment(flags.into_iter(), variables.into_iter()) {
+        Ok((Command::Run(config), _)) => Some(config),
+        _ => None,
+    }
+}
+
+/// The environment of PID 1, if that has `command_line`. Only its own user can read it.
+fn pid1_variables(command_line: &[u8]) -> Option<Vec<(OsString, OsString)>> {
+    std::fs::read("/proc/1/cmdline").ok().filter(|actual| actual == command_line)?;
+    let entries = std::fs::read("/proc/1/environ").ok()?;
+    let variables = entries.split(|byte| *byte == 0).filter_map(|entry| {
+        let mut parts = entry.splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
+        Some((parts.next()?.to_owned(), parts.next()?.to_owned()))
+    });
+    Some(variables.collect())
 }
 
 /// Converts a listen address to the address that a local client connects to.
@@ -120,7 +139,7 @@ mod tests {
 
     fn server_url(words: &[&str]) -> Option<String> {
         let line: String = words.iter().flat_map(|word| [word, "\0"]).collect();
-        ContainerServer::from_cmdline(line.as_bytes())
+        ContainerServer::from_cmdline(line.as_bytes(), &Environment::default())
             .map(|server| format!("http://{}", server.url))
     }
 
@@ -140,6 +159,6 @@ mod tests {
         ] {
             assert_eq!(server_url(words).as_deref(), expected, "{words:?}");
         }
-        assert!(ContainerServer::from_cmdline(b"").is_none());
+        assert!(ContainerServer::from_cmdline(b"", &Environment::default()).is_none());
     }
 }

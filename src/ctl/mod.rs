@@ -93,7 +93,7 @@ pub fn run(
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    let server = container::ContainerServer::from_cmdline(pid1_cmdline);
+    let server = container::ContainerServer::from_cmdline(pid1_cmdline, environment);
     let answer = match args::parse(args, server, environment) {
         Ok(ParsedArgs::Help(out)) => Answer { out, err: String::new(), code: 0 },
         Ok(ParsedArgs::Run(mut invocation)) => execute(&mut invocation, environment, out),

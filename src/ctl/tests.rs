@@ -42,8 +42,10 @@ fn flags_are_accepted_in_any_position() {
 fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
     let endpoints = |line: &str, variable: &str| {
         let environment = [("QUORUMGATE_ENDPOINT".into(), variable.into())].into_iter().collect();
-        let server =
-            container::ContainerServer::from_cmdline(b"quorumgate\0--web.listen-address=:80\0");
+        let server = container::ContainerServer::from_cmdline(
+            b"quorumgate\0--web.listen-address=:80\0",
+            &Environment::default(),
+        );
         match parse(line.split(' ').map(OsString::from), server, &environment) {
             Ok(ParsedArgs::Run(args)) => {
                 let hosts: Vec<_> = args.endpoints.iter().map(|e| e.authority.as_str()).collect();

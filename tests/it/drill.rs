@@ -28,7 +28,10 @@ const RELAXED_TIMEOUTS: &[&str] = &[
 const ADMIN: &str = "--web.enable-admin-api";
 
 fn drill(flags: &[&str]) -> Output {
-    quorumgate_command().arg("drill").args(DRILL_FLAGS).arg("--quiet").args(flags).output().unwrap()
+    let mut command = quorumgate_command();
+    // A replica of `--local` that inherited this variable would not start.
+    command.env("QUORUMGATE_WEB_CONFIG_FILE", "absent.yml");
+    command.arg("drill").args(DRILL_FLAGS).arg("--quiet").args(flags).output().unwrap()
 }
 
 /// The flags for a drill of three local replicas with their data below `dir`.

@@ -61,3 +61,4 @@ mod traces;
 mod trials;
 mod upgrade;
 mod usage;
+mod variables;

@@ -24,8 +24,28 @@ fn help_shows_each_flag_once_and_fits_the_terminal() {
         "      --web.route-prefix=\"\"  Prefix of all HTTP routes. When empty, the path of",
         "      --persistence.interval=5m",
         "      --limits.body-bytes=64MiB",
+        "      --storage.downgrade-window=24h",
     ] {
         assert!(help.lines().any(|found| found == line), "{line}\n{help}");
+    }
+}
+
+#[test]
+fn help_names_the_commands_first_and_groups_the_flags_by_topic() {
+    let help = printed(&["--help"]);
+    let (start, _) = help.split_once("\n  -h").unwrap();
+    for name in ["ctl", "push", "run", "drill", "recover", "completion", "man", "help", "version"] {
+        assert!(start.contains(&format!("\n  quorumgate {name} ")), "{name}\n{start}");
+    }
+    assert!(start.contains("QUORUMGATE_CLUSTER_JOIN"), "{start}");
+    for (topic, flag) in [
+        ("Web server", "auth.config.file"),
+        ("Storage", "persistence.file"),
+        ("Cluster", "cluster.shutdown-delay"),
+        ("TLS between replicas", "cluster.secret-file"),
+    ] {
+        let section = help.split("\n\n").find(|text| text.contains(&format!("\n      --{flag}=")));
+        assert!(section.unwrap().starts_with(&format!("{topic}:\n")), "{flag}");
     }
 }
 
@@ -41,10 +61,26 @@ fn prints_manual_version_and_reference() {
         });
         assert_eq!(rows.count(), 1, "{name}");
     }
+    for variable in all_variables() {
+        assert!(man.contains(&variable) && reference.contains(&variable), "{variable}");
+    }
     for args in [&["--version"][..], &["--version", "--nope"], &["--log.level=info", "--version"]] {
         assert!(printed(args).starts_with("quorumgate, version "), "{args:?}");
     }
 }
+
+const VARIABLES: &str = "\
+## Environment variables
+
+Each flag can also be set by the variable below its name. A flag, including its `--no-` form, replaces its variable entirely.
+
+- A switch takes `true`, `false`, `1` or `0`. A repeatable flag takes a comma-separated list. An empty variable is ignored.
+- The log names the variables in use, and warns about those that look misspelled. \
+The variables that Kubernetes and Docker links set for a service, such as `QUORUMGATE_PORT`, are ignored.
+- [`ctl`](security/tools.md) also reads the variables for the peer secret, certificate, key, CA and allowed names. \
+The server ignores these five if it has no peer port, or if its flags already name a secret or a complete set of certificate files. \
+Otherwise they enable [TLS between replicas](security/replicas.md).
+";
 
 /// `WRITE_FLAGS_DOC=1 cargo test --lib cli::` regenerates the page.
 #[test]
@@ -57,6 +93,7 @@ fn the_reference_in_the_documentation_is_up_to_date() {
          Only `--persistence.interval` stops at `h`.\n\
          The Pushgateway's flags keep their names; differences in meaning are described here \
          and in [compatibility.md](compatibility.md).\n\n\
+         {VARIABLES}\n\
          {}\n\
          This page is generated from the table in `src/cli/flags.rs`: \
          `WRITE_FLAGS_DOC=1 cargo test --lib cli::` regenerates it.\n",

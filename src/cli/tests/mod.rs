@@ -3,6 +3,7 @@
 mod config;
 mod errors;
 mod help;
+mod variables;
 
 use super::*;
 

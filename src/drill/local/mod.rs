@@ -17,6 +17,7 @@ use self::net::Net;
 use self::volume::Volume;
 use super::fault::Fault;
 use super::settings::Settings;
+use crate::cli;
 use crate::ctl::endpoint::Endpoint;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.
@@ -129,6 +130,10 @@ impl LocalCluster {
         }
         let dir = self.dir.join(&replica.name);
         let dir = replica.volume.as_ref().map_or(dir, Volume::mount_point);
+        // The caller's variables may describe a real replica, with its files and addresses.
+        for variable in cli::all_variables() {
+            command.env_remove(variable);
+        }
         command
             .arg(format!("--storage.path={}", dir.join("data").display()))
             .arg(format!("--web.listen-address={}", replica.web))

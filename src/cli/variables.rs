@@ -1,0 +1,157 @@
+//! Sets flags from environment variables: `QUORUMGATE_CLUSTER_JOIN` stands for `--cluster.join`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::{OsStr, OsString};
+
+use super::flags::{FLAGS, Flag};
+use super::settings::Settings;
+use super::suggest;
+use super::value::Slot;
+
+const PREFIX: &str = "QUORUMGATE_";
+
+/// The flags whose variables `ctl` and `drill` read too, and that may be exported only for them.
+const PEER_CREDENTIALS: [&str; 5] = [
+    "cluster.secret-file",
+    "cluster.tls.cert-file",
+    "cluster.tls.key-file",
+    "cluster.tls.ca-file",
+    "cluster.tls.allowed-name",
+];
+
+/// Variables of the chart and the tools that resemble those of flags, without [`PREFIX`].
+const LOOKALIKES: [&str; 4] = ["JOIN", "TLS_CA_FILE", "TLS_CERT_FILE", "TLS_KEY_FILE"];
+
+/// How the `QUORUMGATE_*` variables were treated, for the log. It holds no values.
+#[derive(Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct VariableReport {
+    /// The variables that set a flag.
+    pub applied: Vec<String>,
+    /// Peer credentials that the server does not use: it has no peer port, or flags name its own.
+    pub tools_only: Vec<String>,
+    /// Variables that look misspelled, each with the closest valid name, if one is close.
+    pub unknown: Vec<(String, Option<String>)>,
+}
+
+/// The name of the variable for a flag, which is named without dashes.
+pub(super) fn name_for(flag: &str) -> String {
+    format!("{PREFIX}{}", underscored(flag).to_ascii_uppercase())
+}
+
+fn underscored(name: &str) -> String {
+    name.replace(['.', '-'], "_")
+}
+
+/// The variables that may be meant for the server. Empty counts as unset, since templates render
+/// missing values that way.
+pub(super) struct Variables(BTreeMap<String, OsString>);
+
+impl Variables {
+    pub(super) fn new(environment: impl Iterator<Item = (OsString, OsString)>) -> Variables {
+        let named = environment.map(|(name, value)| (name.to_string_lossy().into_owned(), value));
+        let relevant = named.filter(|(name, value)| {
+            name.to_ascii_uppercase().starts_with(PREFIX)
+                && !value.is_empty()
+                && !is_service_link(name, value)
+        });
+        Variables(relevant.collect())
+    }
+
+    /// Sets the flags that are not in `given`, and adds them to it.
+    pub(super) fn apply(
+        &self,
+        settings: &mut Settings,
+        given: &mut BTreeSet<&'static str>,
+    ) -> Result<VariableReport, String> {
+        let mut report = VariableReport { unknown: self.unknown(), ..VariableReport::default() };
+        let (credentials, others): (Vec<_>, Vec<_>) =
+            FLAGS.iter().partition(|flag| PEER_CREDENTIALS.contains(&flag.name));
+        // The other settings come first, because they decide whether credentials are needed.
+        for (flags, are_credentials) in [(others, false), (credentials, true)] {
+            let is_tools_only = are_credentials && !takes_peer_credentials(settings);
+            for flag in flags {
+                let name = name_for(flag.name);
+                let Some(value) = self.0.get(&name).filter(|_| !given.contains(flag.name)) else {
+                    continue;
+                };
+                if is_tools_only {
+                    report.tools_only.push(name);
+                    continue;
+                }
+                set(flag, settings, value).map_err(|why| format!("{name}: {why}"))?;
+                given.insert(flag.name);
+                report.applied.push(name);
+            }
+        }
+        Ok(report)
+    }
+
+    /// The variables that set no flag, but resemble one or begin like a section of flags. Others
+    /// belong to the tools, or to the user.
+    fn unknown(&self) -> Vec<(String, Option<String>)> {
+        let is_valid = |name: &str| FLAGS.iter().any(|flag| name_for(flag.name) == name);
+        let misspelled = self.0.keys().filter(|name| !is_valid(name)).filter_map(|name| {
+            let rest = name.get(PREFIX.len()..).filter(|rest| !LOOKALIKES.contains(rest))?;
+            let rest = underscored(rest).to_ascii_lowercase();
+            let closest = suggest::closest(&rest, underscored)
+                .map(|flag| name_for(flag.trim_start_matches("no-")));
+            let section = rest.split('_').next();
+            let has_section = FLAGS.iter().any(|flag| flag.name.split('.').next() == section);
+            (closest.is_some() || has_section).then(|| (name.clone(), closest))
+        });
+        misspelled.collect()
+    }
+}
+
+impl VariableReport {
+    /// Adds the variables behind the flags that `error` names or, if there are none, all in use.
+    pub(super) fn annotate(&self, error: String) -> String {
+        let words = error.split([' ', ',', ':', ';', '=']);
+        let named: Vec<_> =
+            words.filter_map(|word| word.strip_prefix("--").map(name_for)).collect();
+        let mut causes = self.applied.clone();
+        if causes.iter().any(|name| named.contains(name)) {
+            causes.retain(|name| named.contains(name));
+        }
+        if causes.is_empty() {
+            return error;
+        }
+        format!("{error} (set in the environment: {})", causes.join(", "))
+    }
+}
+
+/// Whether Kubernetes or a Docker link has set the variable, for a service such as `quorumgate-web`.
+fn is_service_link(name: &str, value: &OsStr) -> bool {
+    // Docker sets ALIAS_NAME to `/container/alias`, which could pass for --cluster.name.
+    let alias = value.to_str().and_then(|path| path.strip_prefix('/')?.rsplit_once('/'));
+    alias.is_some_and(|(_, alias)| name.eq_ignore_ascii_case(&(underscored(alias) + "_NAME")))
+        || name.split('_').any(|word| ["SERVICE", "PORT", "ENV"].contains(&word))
+}
+
+/// Whether variables may supply peer credentials: those of the flags are incomplete, or the peer
+/// port has none.
+fn takes_peer_credentials(settings: &Settings) -> bool {
+    match settings.cluster_tls.validate() {
+        Ok(Some(_)) => false,
+        Ok(None) => !settings.cluster_listen_address.is_empty(),
+        Err(_) => true,
+    }
+}
+
+fn set(flag: &Flag, settings: &mut Settings, value: &OsStr) -> Result<(), String> {
+    let value = value.to_str().ok_or("the value is not valid UTF-8")?;
+    let mut slot = (flag.slot)(settings);
+    let values = match slot {
+        Slot::Bool(_) => match value.to_ascii_lowercase().as_str() {
+            "true" | "1" => vec!["true"],
+            "false" | "0" => vec!["false"],
+            _ => return Err(format!("invalid value {value:?}: expected true or false")),
+        },
+        Slot::Texts(_) => {
+            value.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()).collect()
+        }
+        _ => vec![value],
+    };
+    values.iter().enumerate().try_for_each(|(index, value)| slot.set(flag.name, value, index == 0))
+}
