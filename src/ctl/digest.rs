@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::invocation::Invocation;
+use super::progress::Progress;
 use super::table::{columns, or_dash};
 use super::{Failure, Output, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, StateDigest};
@@ -117,6 +118,7 @@ pub(super) async fn digest(args: &Invocation) -> Result<Output, Failure> {
     let deadline = Instant::now() + args.timeout;
     let mut samples = Samples::default();
     let mut rounds = 0;
+    let _progress = Progress::start(args, "Comparing the replicas");
     loop {
         let requests = args.endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, args.timeout));
         let responses = join_all(requests).await;

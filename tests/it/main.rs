@@ -44,6 +44,7 @@ mod limits;
 mod listeners;
 mod man;
 mod migration;
+mod progress;
 mod push_cost;
 mod released;
 mod released_paths;
