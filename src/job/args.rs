@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Args, Parser, ValueEnum, ValueHint};
 
 use crate::cli;
-use crate::ctl::credentials::ClientCredentials;
+use crate::ctl::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::usage::non_empty;
 use crate::time::period;
 
@@ -49,8 +49,10 @@ Exit codes:
 /// Reads the Prometheus text format and sends it as one push, to quorumgate or a Pushgateway.
 /// Warnings go to standard error.
 #[derive(Debug, Parser)]
-#[command(name = "push", after_help = PUSH_HELP)]
+#[command(name = "push", after_help = format!("{VARIABLES_HELP}\n\n{PUSH_HELP}"))]
 pub(super) struct PushArgs {
+    #[command(flatten)]
+    pub(super) gateway: GatewayArgs,
     /// Files to push; `-` is standard input, which is the default
     #[arg(value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
@@ -60,8 +62,6 @@ pub(super) struct PushArgs {
     /// Push even if the input has no samples; with `put`, this empties the group
     #[arg(long)]
     pub(super) allow_empty: bool,
-    #[command(flatten)]
-    pub(super) gateway: GatewayArgs,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -78,24 +78,24 @@ pub(super) enum PushMethod {
 #[command(
     name = "run",
     override_usage = "quorumgate run [OPTIONS] --job <NAME> -- <COMMAND>...",
-    after_help = RUN_HELP
+    after_help = format!("{VARIABLES_HELP}\n\n{RUN_HELP}")
 )]
 pub(super) struct RunArgs {
+    #[command(flatten)]
+    pub(super) gateway: GatewayArgs,
     /// The program and its arguments; no shell interprets them
     #[arg(required = true, trailing_var_arg = true, value_hint = ValueHint::CommandWithArguments)]
     pub(super) command: Vec<OsString>,
     /// Exit with 125 if the command succeeded, but not all its metrics were pushed
     #[arg(long)]
     pub(super) fail_on_push_error: bool,
-    #[command(flatten)]
-    pub(super) gateway: GatewayArgs,
 }
 
 // Which group to push, and where. Not a doc comment, which clap would show as the description.
 #[derive(Debug, Args)]
 pub(super) struct GatewayArgs {
     /// The group's job name
-    #[arg(long, value_name = "NAME", value_parser = non_empty::<String>)]
+    #[arg(long, value_name = "NAME", value_parser = parse_job)]
     pub(super) job: String,
     /// Another label of the grouping key, with any value; may be repeated
     #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_label)]
@@ -128,6 +128,11 @@ impl GatewayArgs {
             None => Ok(()),
         }
     }
+}
+
+fn parse_job(text: &str) -> Result<String, &'static str> {
+    // An empty shell variable in `--job $NAME -- command`.
+    if text == "--" { Err("the name is missing") } else { non_empty(text) }
 }
 
 fn parse_label(text: &str) -> Result<(String, String), &'static str> {

@@ -122,6 +122,7 @@ fn tls_and_credentials_work_as_in_ctl() {
 fn invalid_usage_starts_nothing() {
     for (flags, error) in [
         ("", "--job"),
+        ("--job --", "the name is missing"),
         ("--job=", "must not be empty"),
         ("--job j --ttl 7", "with its unit"),
         ("--job j --expect-every daily", "with its unit"),

@@ -4,10 +4,11 @@ use std::net::TcpListener;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
 
-use super::{Running, down, finish, script, url, value};
+use super::{Running, finish, script, url, value};
 use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::terminal::Terminal;
 use crate::harness::{eventually, installed, skip};
-use crate::support::process::{program, read_log, signal};
+use crate::support::process::{program, signal};
 
 /// Waits for signals; a shell runs its traps only between commands.
 const WAIT: &str = "echo ready; while sleep 0.05 && kill -0 $PPID; do :; done";
@@ -16,21 +17,12 @@ fn send(running: &Running, name: &str) {
     assert!(signal(name, &[running.process.pid()]));
 }
 
-/// A wrapper program that finds quorumgate in `$Q` and the gateway in the environment.
-fn wrapped(endpoint: &str, wrapper: &str, args: &[&str]) -> Command {
-    let mut command = Command::new(wrapper);
-    command
-        .args(args)
-        .env("Q", program())
-        .env("QUORUMGATE_ENDPOINT", endpoint)
-        .env("SHELL", "/bin/sh");
-    command
-}
-
-/// `quorumgate run` with a script, after `env` has changed the signal actions with these flags.
-fn with_actions(endpoint: &str, env_flags: &[&str], text: &str) -> Command {
-    let mut command = wrapped(endpoint, "env", env_flags);
-    command.arg(program()).args(["run", "--job", "j", "--", "sh", "-c", text]);
+/// `quorumgate run` with a shell script, started by the whitespace-separated `wrapper`.
+fn wrapped(server: &Server, wrapper: &str, text: &str) -> Command {
+    let mut words = wrapper.split_whitespace();
+    let mut command = Command::new(words.next().unwrap());
+    command.args(words).arg(program()).args(["run", "--job", "j", "--endpoint", &url(server)]);
+    command.args(["sh", "-c", text]);
     command
 }
 
@@ -39,7 +31,7 @@ fn signals_reach_the_command_and_its_death_is_reproduced() {
     let server = Server::start(&[]);
     let names = ["HUP", "INT", "QUIT", "USR1", "USR2"];
     let traps: String = names.iter().map(|name| format!("trap 'echo {name}' {name}; ")).collect();
-    let mut command = with_actions(&url(&server), &["--default-signal"], &format!("{traps}{WAIT}"));
+    let mut command = wrapped(&server, "env --default-signal", &format!("{traps}{WAIT}"));
     let running = Running::start(&mut command, Stdio::null());
     running.until_output("ready");
     for name in names {
@@ -64,16 +56,9 @@ fn signals_reach_the_command_and_its_death_is_reproduced() {
         assert_eq!(value(&server, "batch_job_exit_code", "j"), Some((128 + number).into()));
     }
 
-    for flag in ["--ignore-signal=HUP,CHLD", "--block-signal=HUP,CHLD"] {
-        let text = "kill -HUP $PPID $$; exit 4";
-        let run = finish(&mut with_actions(&url(&server), &[flag], text), "");
-        // Some shells clear the inherited mask.
-        assert!(
-            run.status.code() == Some(4)
-                || flag.contains("block") && run.status.signal() == Some(1),
-            "{run:?}"
-        );
-    }
+    let mut nohup = wrapped(&server, "env --ignore-signal=HUP,CHLD", "kill -HUP $PPID $$; exit 4");
+    finish(&mut nohup, "").assert(4, "");
+    finish(&mut wrapped(&server, "env --block-signal=CHLD", "sleep 0.1; exit 6"), "").assert(6, "");
 }
 
 #[test]
@@ -100,37 +85,33 @@ fn on_a_terminal_ctrl_c_arrives_once_and_push_does_not_wait_for_input() {
     if !installed("script") {
         return;
     }
-    let on_terminal = |endpoint: &str, line: &str| {
-        wrapped(endpoint, "env", &["--default-signal", "script", "-qec", line, "/dev/null"])
-    };
-    let server = Server::start(&[]);
+    let (server, dir) = (Server::start(&[]), tempfile::tempdir().unwrap());
+    let flags = format!("--job j --endpoint {}", url(&server));
+    let text = "trap 'echo interrupt' INT; trap 'exit 5' TERM; echo pid $PPID ready; \
+                while kill -0 $PPID; do sleep 0.05; done";
+    std::fs::write(dir.path().join("job"), text).unwrap();
     // The outer shell keeps `script` from noticing that `run` is stopped.
-    let mut command =
-        on_terminal(&url(&server), "trap : INT; \"$Q\" run --job j -- sh -c \"$TEXT\"; exit $?");
-    let traps = "trap 'echo interrupt' INT; trap 'exit 5' TERM; echo pid $PPID.";
-    command.env("TEXT", format!("{traps}; echo ready; while kill -0 $PPID; do sleep 0.05; done"));
-    let mut running = Running::start(&mut command, Stdio::piped());
-    running.until_output("ready");
-    let pid = read_log(&running.out).split([' ', '.']).nth(1).unwrap().to_owned();
+    let line = format!("trap : INT; env --default-signal \"$Q\" run {flags} sh job; exit $?");
+    let mut terminal = Terminal::start(dir.path(), 80, &line);
+    terminal.until_shown("ready");
+    let pid = terminal.raw().split(' ').nth(1).unwrap().to_owned();
     // While `run` is stopped, a forwarded copy cannot merge with the terminal's signal.
     assert!(signal("STOP", &[&pid]));
-    running.write("\x03");
-    running.until_output("interrupt");
+    terminal.press_ctrl_c();
+    terminal.until_shown("interrupt");
     assert!(signal("CONT", &[&pid]) && signal("TERM", &[&pid]));
-    let run = running.finish();
-    assert_eq!((run.status.code(), run.out.matches("interrupt").count()), (Some(5), 1), "{run:?}");
+    assert_eq!(terminal.finish(5).matches("interrupt").count(), 1);
     assert_eq!(value(&server, "batch_job_exit_code", "j"), Some(5.0));
 
-    let push =
-        Running::start(&mut on_terminal(&down(), "\"$Q\" push --job j"), Stdio::piped()).finish();
-    assert!(push.status.code() == Some(2) && push.out.contains("no input"), "{push:?}");
+    let screen = Terminal::start(dir.path(), 80, &format!("\"$Q\" push {flags}")).finish(2);
+    assert!(screen.contains("no input"), "{screen}");
 }
 
 #[test]
 fn as_pid_1_it_reaps_orphans_and_forwards_signals() {
-    let unshare = ["--user", "--map-root-user", "--pid", "--kill-child"];
+    let flags = "--user --map-root-user --pid --kill-child";
     if !Command::new("unshare")
-        .args(unshare)
+        .args(flags.split(' '))
         .arg("true")
         .output()
         .is_ok_and(|run| run.status.success())
@@ -141,8 +122,6 @@ fn as_pid_1_it_reaps_orphans_and_forwards_signals() {
     // `kill -0` succeeds for a zombie.
     let text = "orphan=$(sleep 0.1 > /dev/null & echo $!); \
                 while kill -0 $orphan 2> /dev/null; do sleep 0.05; done; kill -TERM 1; exec sleep 600";
-    let mut command = wrapped(&url(&server), "unshare", &unshare);
-    command.arg(program()).args(["run", "--job", "j", "--", "sh", "-c", text]);
-    finish(&mut command, "").assert(143, "");
+    finish(&mut wrapped(&server, &format!("unshare {flags}"), text), "").assert(143, "");
     assert_eq!(value(&server, "batch_job_exit_code", "j"), Some(143.0));
 }
