@@ -29,7 +29,7 @@ impl Selection {
         }
         let mut server = None;
         if endpoints.is_empty() {
-            server = ContainerServer::from_cmdline(pid1_cmdline);
+            server = ContainerServer::from_cmdline(pid1_cmdline, environment);
             endpoints.push(Endpoint::parse(
                 server.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url),
             )?);
