@@ -50,6 +50,9 @@ fn dispatch() -> ExitCode {
     if args.peek().is_some_and(|first| completion::is_command(first)) {
         return run_tool(|_| completion::run(args));
     }
+    if let Some(error) = completion::near_miss(std::env::args_os().skip(1)) {
+        return print_output(&mut std::io::stdout(), &error);
+    }
     let (config, variables) = match cli::parse_with_environment(args, std::env::vars_os()) {
         Ok((Command::Run(config), variables)) => (*config, variables),
         Ok((Command::Print(out), _)) => {
@@ -81,7 +84,7 @@ fn dispatch() -> ExitCode {
     }
 }
 
-/// Runs a command-line tool (`ctl`, `drill`, `completion`, `man`) and prints its output.
+/// Runs a command-line tool (such as `ctl`, `drill` or `help`) and prints its output.
 fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     telemetry::init(&LogConfig { level: LogLevel::Warn, format: LogFormat::Logfmt });
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);

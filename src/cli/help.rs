@@ -45,17 +45,21 @@ fn topics() -> impl Iterator<Item = (&'static str, impl Iterator<Item = &'static
 
 /// The documentation of the server.
 pub(crate) fn server_manual() -> Manual {
-    let built_in = BUILT_IN.map(|(synopsis, help)| (synopsis.to_owned(), help));
-    let flags = topics().flat_map(|(_, flags)| flags);
-    let flags =
-        flags.map(|flag| (format!("{} [{}]", synopsis(flag), name_for(flag.name)), flag.help));
+    let entry = |(synopsis, help): (&str, &str)| (synopsis.to_owned(), help.to_owned());
+    let with_variable = |flag: &Flag| {
+        (format!("{} [{}]", synopsis(flag), name_for(flag.name)), flag.help.to_owned())
+    };
+    let mut sections = vec![("Options".to_owned(), BUILT_IN.map(entry).into())];
+    sections.extend(
+        topics().map(|(topic, flags)| (topic.to_owned(), flags.map(with_variable).collect())),
+    );
     Manual {
+        words: String::new(),
         arguments: "[<flags>]".to_owned(),
-        description: ABOUT,
-        commands: COMMANDS.map(|(synopsis, help)| (synopsis.to_owned(), help)).into(),
-        flags: built_in.into_iter().chain(flags).collect(),
-        environment: ENVIRONMENT,
-        ..Manual::default()
+        description: ABOUT.to_owned(),
+        commands: COMMANDS.map(entry).into(),
+        sections,
+        footer: format!("Environment:\n{ENVIRONMENT}"),
     }
 }
 

@@ -3,29 +3,28 @@
 use roff::{Inline, Roff, bold, roman};
 
 /// A command or flag as it is typed, and its description.
-pub(crate) type Entry = (String, &'static str);
+pub(crate) type Entry = (String, String);
 
-/// Everything that `--help` and the man page show for a command. Empty parts are omitted.
+/// The content of a man page. Empty parts are omitted.
 #[derive(Debug, Default)]
 pub(crate) struct Manual {
     /// The subcommand, such as `ctl member add`; empty for the server.
-    pub(crate) words: &'static str,
+    pub(crate) words: String,
     /// What follows the words in the synopsis.
     pub(crate) arguments: String,
-    pub(crate) description: &'static str,
+    pub(crate) description: String,
     pub(crate) commands: Vec<Entry>,
-    pub(crate) flags: Vec<Entry>,
-    pub(crate) environment: &'static str,
-    /// Shell commands, of one or more lines each.
-    pub(crate) examples: Vec<String>,
-    /// The meaning of each exit code, starting with 0.
-    pub(crate) exit_codes: &'static [&'static str],
+    /// Operands and flags, under their headings.
+    pub(crate) sections: Vec<(String, Vec<Entry>)>,
+    /// Paragraphs as in `--help`. A line that ends with a colon is a heading, and indented lines keep
+    /// their layout.
+    pub(crate) footer: String,
 }
 
 impl Manual {
     /// The name that `man` finds the page by, such as `quorumgate-ctl-member-add`.
     pub(crate) fn name(&self) -> String {
-        page_name(self.words)
+        page_name(&self.words)
     }
 
     /// Renders the man page.
@@ -39,37 +38,34 @@ impl Manual {
         page.control("nh", []).control("ad", ["l"]);
         page.control("nr", ["HY", "0"]).control("ds", ["AD", "l"]);
 
-        let sentence = self.description.split(". ").next().unwrap_or_default();
+        let sentence = self
+            .description
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .split(". ")
+            .next()
+            .unwrap_or_default();
         let summary = sentence.split([':', '(']).next().unwrap_or_default();
         let summary = summary.trim_end_matches(['.', ' ']);
         page.control("SH", ["NAME"]).text([roman(format!("{name} - {summary}"))]);
         let command = format!("quorumgate {}", self.words);
         page.control("SH", ["SYNOPSIS"]);
         page.text([bold(command.trim_end()), roman(format!(" {}", self.arguments))]);
-        page.control("SH", ["DESCRIPTION"]).text(prose(self.description));
+        page.control("SH", ["DESCRIPTION"]);
+        paragraphs(&mut page, &self.description);
         list(&mut page, "COMMANDS", &self.commands);
-        list(&mut page, "OPTIONS", &self.flags);
-        if !self.environment.is_empty() {
-            page.control("SH", ["ENVIRONMENT"]).text(prose(self.environment));
+        for (heading, entries) in &self.sections {
+            list(&mut page, &heading.to_uppercase(), entries);
         }
-        let codes = self.exit_codes.iter().enumerate();
-        let codes: Vec<Entry> = codes.map(|(code, text)| (code.to_string(), *text)).collect();
-        list(&mut page, "EXIT STATUS", &codes);
-        if !self.examples.is_empty() {
-            // Indented as in `--help`, so that they fit in 80 columns.
-            page.control("SH", ["EXAMPLES"]).control("nf", []).control("in", ["2n"]);
-            for line in self.examples.iter().flat_map(|example| example.lines()) {
-                page.text([roman(line)]);
-            }
-            page.control("fi", []);
-        }
+        paragraphs(&mut page, &self.footer);
         page.control("SH", ["SEE ALSO"]).text(self.related_pages());
         page.render()
     }
 
     /// References to the page of the parent command, and to those of the subcommands.
     fn related_pages(&self) -> Vec<Inline> {
-        let parent = self.words.split_once(' ').map_or("", |(first, _)| first);
+        let parent = self.words.rsplit_once(' ').map_or("", |(parent, _)| parent);
         let parent = (!self.words.is_empty()).then_some(parent);
         let children = self.commands.iter().map(|(synopsis, _)| synopsis.as_str());
         let references = parent.into_iter().chain(children).map(page_name);
@@ -90,6 +86,28 @@ fn list(page: &mut Roff, heading: &str, entries: &[Entry]) {
     }
     for (tag, text) in entries {
         page.control("TP", []).text([bold(tag.trim())]).text(prose(text));
+    }
+}
+
+/// Appends text in the format of [`Manual::footer`].
+fn paragraphs(page: &mut Roff, text: &str) {
+    for paragraph in text.split("\n\n").filter(|paragraph| !paragraph.is_empty()) {
+        let (heading, body) = paragraph.split_once(":\n").unwrap_or(("", paragraph));
+        match heading {
+            "" => page.control("PP", []),
+            "Exit codes" => page.control("SH", ["EXIT STATUS"]),
+            _ => page.control("SH", [heading.to_uppercase().as_str()]),
+        };
+        if body.starts_with(' ') {
+            // Without the section's indentation, so that the lines fit in 80 columns.
+            page.control("nf", []).control("in", ["0"]);
+            for line in body.lines() {
+                page.text([roman(line)]);
+            }
+            page.control("in", []).control("fi", []);
+        } else {
+            page.text(prose(body));
+        }
     }
 }
 

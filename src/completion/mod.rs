@@ -1,76 +1,127 @@
-//! `quorumgate completion SHELL` and `quorumgate man DIR`: shell completion scripts and man pages,
-//! generated from the flag and subcommand tables.
+//! The subcommands that describe the binary: `completion`, `man`, `help` and `version`. Their output
+//! is generated from the server's flag table and from the clap declarations of the tools.
 
 mod man;
 
 use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::path::PathBuf;
 
-use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
+use clap::{Arg, ArgAction, Command, CommandFactory as _, Parser};
 use clap_complete::Shell;
 
-use crate::cli::manual::Manual;
-use crate::ctl::flags::{self, Split, first_sentence};
-use crate::ctl::{Answer, help, tree};
-use crate::{cli, drill};
+use crate::ctl::usage::{self, CommandLine, footer, non_empty};
+use crate::ctl::{self, Answer, hints};
+use crate::os::escape;
+use crate::{cli, drill, job};
 
-/// The documentation of `completion`.
-fn manual() -> Manual {
-    let examples = [
-        "source <(quorumgate completion bash)",
-        "quorumgate completion zsh > \"${fpath[1]}/_quorumgate\"",
-        "quorumgate completion fish > ~/.config/fish/completions/quorumgate.fish",
-    ];
-    Manual {
-        words: "completion",
-        arguments: "SHELL".to_owned(),
-        description: "Print a completion script for bash, zsh, fish, elvish or powershell.",
-        examples: examples.map(str::to_owned).into(),
-        ..Manual::default()
-    }
+const EXIT_CODES: &[(u8, &str)] =
+    &[(0, "success"), (1, "the output cannot be written"), (2, "invalid usage")];
+
+#[derive(Debug, Parser)]
+enum Tool {
+    /// Print a shell completion script
+    #[command(after_help = footer(
+        &[
+            "source <(quorumgate completion bash)",
+            "quorumgate completion zsh > \"${fpath[1]}/_quorumgate\"",
+            "quorumgate completion fish > ~/.config/fish/completions/quorumgate.fish",
+        ],
+        EXIT_CODES,
+    ))]
+    Completion {
+        /// The shell
+        shell: Shell,
+    },
+    /// Write the man pages of the server and of every subcommand
+    #[command(after_help = footer(&["quorumgate man /usr/local/share/man/man1"], EXIT_CODES))]
+    Man {
+        /// The directory. It is created if it is missing, and existing pages are replaced
+        #[arg(value_parser = non_empty::<PathBuf>)]
+        dir: PathBuf,
+    },
+    /// Show the help of a command
+    #[command(after_help = footer(&["quorumgate help ctl snapshot save"], EXIT_CODES))]
+    Help {
+        /// The command. Default: the server
+        command: Vec<String>,
+    },
+    /// Show the version
+    #[command(after_help = footer(&["quorumgate version"], EXIT_CODES))]
+    Version,
 }
 
-/// Whether the first argument is the `completion` or the `man` subcommand.
+/// Whether the first argument is `completion`, `man`, `help` or `version`.
 pub fn is_command(first: &OsStr) -> bool {
-    first == "completion" || first == "man"
+    first.to_str().is_some_and(<Tool as clap::Subcommand>::has_subcommand)
 }
 
 /// Runs a command; the first of `args` must satisfy [`is_command`]. Exit code 2 means bad usage.
 pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
-    let mut args = args.peekable();
-    let is_man = args.peek().is_some_and(|first| first == "man");
-    let manual = if is_man { man::manual() } else { manual() };
-    let Manual { words: name, arguments, .. } = &manual;
-    let answer = flags::split::<()>(args, &[]).and_then(|Split { words, help, .. }| {
-        match words.as_slice() {
-            _ if help => Ok(Answer { out: help::render(&manual), ..Answer::default() }),
-            [_, dir] if is_man && !dir.is_empty() => Ok(man::write_pages(Path::new(dir))),
-            [_, shell] if !is_man => Ok(Answer { out: script(shell)?, ..Answer::default() }),
-            _ => Err(format!("`{name}` needs one operand: {arguments}")),
-        }
-    });
-    answer.unwrap_or_else(|why| Answer::error(2, &format!("{why}, try quorumgate {name} --help")))
+    let args = std::iter::once("quorumgate".into()).chain(args);
+    match CommandLine::new(Tool::command(), args).parse() {
+        Ok(Tool::Completion { shell }) => script(shell),
+        Ok(Tool::Man { dir }) => man::write_pages(&dir, &tools()),
+        Ok(Tool::Help { command }) if command.is_empty() => server_output("--help"),
+        Ok(Tool::Help { command }) => help(&command),
+        Ok(Tool::Version) => server_output("--version"),
+        Err(help_or_error) => help_or_error,
+    }
 }
 
-fn script(shell: &str) -> Result<String, String> {
-    let shell: Shell = shell.parse().map_err(|_| format!("unknown shell {shell:?}"))?;
-    let mut script = Vec::new();
-    clap_complete::generate(shell, &mut root_command(), "quorumgate", &mut script);
-    Ok(String::from_utf8_lossy(&script).into_owned())
+/// The error for arguments that resemble a subcommand, such as `status` for `ctl status`. Its exit code
+/// is 1, as for every argument that the server rejects.
+pub fn near_miss(args: impl Iterator<Item = OsString>) -> Option<Answer> {
+    let words: Vec<_> = args.map(|arg| usage::without_password(&arg)).collect();
+    let first = words.first().filter(|first| first.starts_with(char::is_alphabetic))?;
+    let hint = hints::for_words(&tools(), &words);
+    let text = format!("unexpected {}{hint}, try --help", escape::line(first));
+    (!hint.is_empty()).then(|| Answer::error(1, &text))
 }
 
-/// The `clap` description of all commands and flags; used only for completion.
-fn root_command() -> Command {
+/// The declarations of all subcommands.
+fn tools() -> Vec<Command> {
+    let own: Vec<_> = Tool::command().get_subcommands().cloned().collect();
+    let tools =
+        ctl::commands().into_iter().chain(job::commands()).chain([drill::command()]).chain(own);
+    tools.map(usage::with_conventions).collect()
+}
+
+/// What the server prints for `flag`.
+fn server_output(flag: &str) -> Answer {
+    match cli::parse(std::iter::once(flag.into())) {
+        Ok(cli::Command::Print(out)) => Answer { out, ..Answer::default() },
+        _ => Answer::error(1, &format!("the server prints nothing for {flag}")),
+    }
+}
+
+fn help(words: &[String]) -> Answer {
+    let root = Command::new("quorumgate").subcommands(tools());
+    if let Some(command) = words.iter().try_fold(&root, Command::find_subcommand) {
+        return usage::help(command, &words.join(" "));
+    }
+    let words: Vec<_> = words.iter().map(|word| usage::without_password(word.as_ref())).collect();
+    let hint = hints::for_words(&tools(), &words);
+    usage::error("", &format!("unrecognized subcommand '{}'{hint}", words.join(" ")))
+}
+
+fn script(shell: Shell) -> Answer {
     let server_flags = cli::all_flags().chain([("version", "Show the version", true)]);
     let server_flags = server_flags.map(|(name, help, is_switch)| {
         let action = if is_switch { ArgAction::SetTrue } else { ArgAction::Append };
-        Arg::new(name).long(name).help(first_sentence(help)).action(action)
+        Arg::new(name).long(name).help(help).action(action)
     });
-    let completion = flags::command("completion")
-        .about("Print a shell completion script")
-        .arg(Arg::new("SHELL").value_parser(value_parser!(Shell)));
-    let man = flags::command("man")
-        .about("Write man pages")
-        .arg(Arg::new("DIR").value_hint(ValueHint::DirPath));
-    tree::tree().args(server_flags).subcommands([drill::command(), completion, man])
+    let root = Command::new("quorumgate").disable_help_subcommand(true);
+    let mut root = with_short_help(root.args(server_flags).subcommands(tools()));
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut root, "quorumgate", &mut script);
+    Answer { out: String::from_utf8_lossy(&script).into_owned(), ..Answer::default() }
+}
+
+/// Cuts the description of every flag to its first sentence, so that it fits in a shell's menu.
+fn with_short_help(command: Command) -> Command {
+    let command = command.mut_args(|arg| {
+        let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+        arg.help(help.split(". ").next().unwrap_or_default().trim_end_matches('.').to_owned())
+    });
+    command.mut_subcommands(with_short_help)
 }

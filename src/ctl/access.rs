@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
 
 use super::container::ContainerServer;
-use super::credentials::{Credentials, Environment, PASSWORD, TOKEN};
+use super::credentials::{ClientCredentials, Credentials, Environment, PASSWORD, TOKEN};
 use super::endpoint::{Access, Endpoint, Scheme};
 use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::decode_text;
@@ -21,17 +21,25 @@ pub(crate) fn attach_credentials(
     environment: &Environment,
     server: Option<&ContainerServer>,
 ) -> Result<(), String> {
-    let merged = flags.with_environment(environment)?;
-    let authorization = authorization(flags, &merged, environment)?;
-    let peer_credentials = match merged.cluster.validate() {
+    let merged = flags.client.with_environment(environment)?;
+    let authorization = authorization(&flags.client, &merged, environment)?;
+    let peer_credentials = match flags.peer_flags(environment)?.validate() {
         // Beside the server, the variables may be only the part that its flags lack.
-        Err(_) if server.is_some() && flags.cluster.validate() == Ok(None) => None,
+        Err(_)
+            if server.is_some()
+                && flags.peer_flags(&Environment::default())?.validate() == Ok(None) =>
+        {
+            None
+        }
         settings => settings?.map(|settings| settings.credentials),
     };
     let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
-    let wants_tls =
-        if server.is_some() { server_cert.is_some() } else { merged.tls != ClientFlags::default() };
+    let wants_tls = if server.is_some() {
+        server_cert.is_some()
+    } else {
+        merged.tls() != ClientFlags::default()
+    };
     for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unspecified) {
         if wants_tls {
             *endpoint = Endpoint::parse(&endpoint.url.replacen("http", "https", 1))?;
@@ -43,7 +51,7 @@ pub(crate) fn attach_credentials(
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
-    let tls = needs_tls.then(|| ClientTls::load(&merged.tls, server_cert)).transpose()?;
+    let tls = needs_tls.then(|| ClientTls::load(&merged.tls(), server_cert)).transpose()?;
     let access = Access { tls, authorization, peer_credentials };
     for endpoint in endpoints {
         endpoint.access = access.clone();
@@ -54,12 +62,12 @@ pub(crate) fn attach_credentials(
 /// Builds the `Authorization` header. If flags select basic or bearer authentication, the
 /// environment variables of the other method are ignored.
 fn authorization(
-    flags: &Credentials,
-    merged: &Credentials,
+    flags: &ClientCredentials,
+    merged: &ClientCredentials,
     environment: &Environment,
 ) -> Result<Option<HeaderValue>, String> {
-    let methods = |from: &Credentials| {
-        (!from.user.is_empty() || !from.password_file.is_empty(), !from.token_file.is_empty())
+    let methods = |from: &ClientCredentials| {
+        (from.user.is_some() || from.password_file.is_some(), from.token_file.is_some())
     };
     let (basic, bearer) = match (methods(flags), methods(merged)) {
         ((false, false), (basic, bearer)) => (
@@ -68,6 +76,7 @@ fn authorization(
         ),
         (chosen, _) => chosen,
     };
+    let user = merged.user.as_deref().unwrap_or_default();
     let value = match (basic, bearer) {
         (false, false) => return Ok(None),
         (true, true) => {
@@ -77,21 +86,21 @@ fn authorization(
         }
         (false, true) => format!(
             "Bearer {}",
-            secret(&merged.token_file, TOKEN, environment)?.unwrap_or_default().trim()
+            secret(merged.token_file.as_deref(), TOKEN, environment)?.unwrap_or_default().trim()
         ),
-        _ if merged.user.is_empty() => {
+        _ if user.is_empty() => {
             return Err("a password needs --user or QUORUMGATE_USER".to_owned());
         }
-        _ if merged.user.contains(':') => {
+        _ if user.contains(':') => {
             return Err(format!(
                 "--user must not contain a colon: pass the password with --password-file or {PASSWORD}"
             ));
         }
         (true, false) => {
-            let password = secret(&merged.password_file, PASSWORD, environment)?;
+            let password = secret(merged.password_file.as_deref(), PASSWORD, environment)?;
             let password =
                 password.ok_or_else(|| format!("--user needs --password-file or {PASSWORD}"))?;
-            format!("Basic {}", STANDARD.encode(format!("{}:{password}", merged.user)))
+            format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
         }
     };
     let mut value = HeaderValue::try_from(value).map_err(|_| "the token has control characters")?;
@@ -99,12 +108,16 @@ fn authorization(
     Ok(Some(value))
 }
 
-/// Reads a secret from `file`, or from the environment variable if `file` is empty.
-fn secret(file: &str, variable: &str, environment: &Environment) -> Result<Option<String>, String> {
-    if file.is_empty() {
+/// Reads a secret from `file`, or from the environment variable if there is none.
+fn secret(
+    file: Option<&str>,
+    variable: &str,
+    environment: &Environment,
+) -> Result<Option<String>, String> {
+    let Some(file) = file else {
         let value = environment.get(variable)?;
         return value.map(|value| read_line(value.as_bytes(), variable)).transpose();
-    }
+    };
     read_line_from_file(file).map(Some)
 }
 

@@ -1,150 +1,330 @@
-//! Parses the command line of `ctl` and `recover` against the subcommand and flag tables.
+//! The operands and flags of each subcommand of `ctl`, and of `recover`.
 
-use std::ffi::OsString;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use super::container::ContainerServer;
-use super::credentials::Environment;
-use super::endpoint::Endpoint;
-use super::flags::{self, FlagValue, Split};
-use super::invocation::{Invocation, all_flags};
-use super::subcommands::{Action, Operand, SUBCOMMANDS, Subcommand};
-use super::{help, rollout, tree};
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use clap::{ArgAction, Args, value_parser};
+use rustls::pki_types::{DnsName, ServerName};
 
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
-const DEFAULT_DRAIN: Duration = Duration::from_secs(10);
-const DEFAULT_ENDPOINT: &str = "localhost:9091";
+use super::remote::Remote;
+use super::usage::non_empty;
+use crate::cli::parse_timeout;
+use crate::time::period;
+use crate::tls::issue::CA_DAYS;
 
-/// A parsed command line.
-#[derive(Debug)]
-pub(super) enum ParsedArgs {
-    Help(String),
-    Run(Box<Invocation>),
+/// `--output`.
+#[derive(Debug, Clone, Copy, Args)]
+pub(super) struct Format {
+    /// Output format
+    #[arg(short = 'o', long = "output", value_name = "FORMAT", default_value = "table")]
+    #[arg(action = ArgAction::Set, value_parser = PossibleValuesParser::new(["table", "json"]).map(|name| name == "json"))]
+    pub(super) json: bool,
 }
 
-/// A command-line error (exit code 2).
-#[derive(Debug)]
-pub(super) struct UsageError {
-    pub(super) text: String,
-    /// The `--help` command to suggest.
-    pub(super) help: String,
+/// The flags of a subcommand that calls a replica and prints a result.
+#[derive(Debug, Args)]
+pub(super) struct Online {
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
 }
 
-/// Parses the arguments that follow the binary's name.
-///
-/// `server` is the container's server, used when neither a flag nor `environment` names an endpoint.
-pub(super) fn parse(
-    args: impl Iterator<Item = OsString>,
-    server: Option<ContainerServer>,
-    environment: &Environment,
-) -> Result<ParsedArgs, UsageError> {
-    let usage = |text: String, words: &str| UsageError {
-        text: super::one_line(&text),
-        help: format!("quorumgate {words} --help"),
-    };
-    let Split { words, flags, help } =
-        flags::split(args, &all_flags()).map_err(|text| usage(text, "ctl"))?;
-    let subcommand = SUBCOMMANDS.iter().find(|subcommand| is_prefix(subcommand.words, &words));
-    let Some(subcommand) = subcommand else {
-        let given = words.join(" ");
-        let is_group = SUBCOMMANDS.iter().any(|known| is_prefix(&given, known.words.split(' ')));
-        if help {
-            return Ok(ParsedArgs::Help(help::for_group(if is_group { &given } else { "ctl" })));
-        }
-        let text = if is_group {
-            format!("{given:?} needs a command")
-        } else {
-            format!("unknown command {given:?}{}", tree::suggest_subcommand(&words))
-        };
-        return Err(usage(text, "ctl"));
-    };
-    let hook_advice = match subcommand.action {
-        Action::CheckRollout => environment.get(rollout::HOOK_VARIABLE),
-        _ => Ok(None),
-    };
-    let hook_advice = hook_advice.map_err(|text| usage(text, subcommand.words))?.map(str::to_owned);
-    if help && hook_advice.is_none() {
-        return Ok(ParsedArgs::Help(help::for_subcommand(subcommand)));
-    }
-    let invocation = invocation(subcommand, &words, &flags, server, environment);
-    let invocation = invocation.map_err(|text| usage(text, subcommand.words))?;
-    Ok(ParsedArgs::Run(Box::new(Invocation { hook_advice, ..invocation })))
+/// `ctl status`.
+#[derive(Debug, Args)]
+pub(super) struct Status {
+    /// Exit with code 5 if the cluster works but needs attention. Useful in cron jobs
+    #[arg(long)]
+    pub(super) check: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
 }
 
-/// Whether `words` starts with the space-separated words of `prefix`.
-fn is_prefix(prefix: &str, words: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
-    let mut words = words.into_iter();
-    prefix.split(' ').all(|word| words.next().is_some_and(|given| given.as_ref() == word))
+/// `ctl metrics`.
+#[derive(Debug, Args)]
+pub(super) struct Metrics {
+    /// Print the replica's self-metrics instead of the pushed metrics
+    #[arg(long)]
+    pub(super) own: bool,
+    #[command(flatten)]
+    pub(super) remote: Remote,
 }
 
-fn invocation(
-    subcommand: &Subcommand,
-    words: &[String],
-    flags: &[FlagValue<Invocation>],
-    server: Option<ContainerServer>,
-    environment: &Environment,
-) -> Result<Invocation, String> {
-    let operands = words.get(subcommand.words.split(' ').count()..).unwrap_or_default();
-    let operand = match (subcommand.operand, operands) {
-        (Operand::None | Operand::Optional(_), []) => String::new(),
-        (Operand::Required(_) | Operand::Optional(_), [one]) if !one.is_empty() => one.clone(),
-        (Operand::Required(name), [] | [_]) => {
-            return Err(format!("`{}` needs an operand: {name}", subcommand.words));
-        }
-        (_, [.., surplus]) => return Err(format!("unexpected {surplus:?}")),
-    };
-    let mut invocation = Invocation {
-        action: subcommand.action,
-        operand,
-        timeout: DEFAULT_TIMEOUT,
-        drain: DEFAULT_DRAIN,
-        ..Invocation::default()
-    };
-    for (flag, value) in flags {
-        if !subcommand.accepts(flag.name) {
-            return Err(format!("`{}` has no flag {}", subcommand.words, flag.name));
-        }
-        flag.apply(&mut invocation, value)?;
-    }
-    // Probably an unset shell variable. The default endpoint may belong to another cluster.
-    let names_endpoint = flags.iter().any(|(flag, _)| flag.name == "--endpoint");
-    if names_endpoint && invocation.endpoints.is_empty() && subcommand.accepts("--dry-run") {
-        let command = subcommand.words;
-        return Err(format!("--endpoint contains no URL, and `{command}` does not guess one"));
-    }
-    let is_offline = !invocation.storage_path.as_os_str().is_empty();
-    match (is_offline, subcommand.accepts("--endpoint")) {
-        (true, _) if invocation.stale || !invocation.endpoints.is_empty() => {
-            let why =
-                "--storage.path reads a stopped replica; --endpoint and --stale need a running one";
-            return Err(why.to_owned());
-        }
-        (false, true) => default_endpoints(&mut invocation, server, environment)?,
-        (false, false) if subcommand.accepts("--storage.path") => {
-            return Err("--storage.path is missing".to_owned());
-        }
-        _ => {}
-    }
-    Ok(invocation)
+/// `ctl member remove`.
+#[derive(Debug, Args)]
+pub(super) struct Remove {
+    /// The member to remove
+    #[arg(value_name = "NAME-OR-ID", value_parser = non_empty::<String>)]
+    pub(super) member: String,
+    /// Print and check the plan, and remove nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Remove a reachable voter while another voter is down, even if one more failure would then
+    /// lose the quorum
+    #[arg(long)]
+    pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
 }
 
-/// Without `--endpoint`, uses `QUORUMGATE_ENDPOINT`, then the container's server, then localhost.
-fn default_endpoints(
-    invocation: &mut Invocation,
-    server: Option<ContainerServer>,
-    environment: &Environment,
-) -> Result<(), String> {
-    if invocation.endpoints.is_empty() {
-        invocation.endpoints = Endpoint::from_environment(environment)?;
-    }
-    if invocation.endpoints.is_empty() {
-        let is_probe =
-            matches!(invocation.action, Action::Health(_)) || invocation.metrics_path.is_some();
-        invocation.container_server =
-            if is_probe { server.map(ContainerServer::for_probes) } else { server };
-        let url =
-            invocation.container_server.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url);
-        invocation.endpoints.push(Endpoint::parse(url)?);
-    }
-    Ok(())
+/// `ctl member keep`.
+#[derive(Debug, Args)]
+pub(super) struct Keep {
+    /// The members to keep, including those that have yet to join
+    #[arg(value_name = "NAME,...", value_parser = non_empty::<String>)]
+    pub(super) names: String,
+    /// How long members keep serving before they are removed. Set it longer than the load balancer
+    /// takes to notice that they are not ready
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_timeout)]
+    pub(super) drain: Duration,
+    /// Succeed if there is no cluster, for example before the first installation
+    #[arg(long)]
+    pub(super) allow_absent: bool,
+    /// Print and check the plan, and change nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Remove a reachable voter even if fewer than a majority of the names are members
+    #[arg(long)]
+    pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl rollout check`.
+#[derive(Debug, Args)]
+pub(super) struct Rollout {
+    /// All members that stay, in the order of their restarts
+    #[arg(value_name = "NAME,...", value_parser = non_empty::<String>)]
+    pub(super) names: String,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+    /// Set if the check runs as a deployment hook: the text that follows a rejection.
+    #[arg(skip)]
+    pub(super) hook_advice: Option<String>,
+}
+
+/// `ctl upgrade finish`.
+#[derive(Debug, Args)]
+pub(super) struct Finish {
+    /// Print what would change, and keep the window open
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl unfence`.
+#[derive(Debug, Args)]
+pub(super) struct Unfence {
+    /// Print which replica is fenced and why, and keep the fence
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl recover`.
+#[derive(Debug, Args)]
+pub(super) struct RecoverRunning {
+    /// Confirm that the quorum is permanently lost, and create the new cluster
+    #[arg(long)]
+    pub(super) force_new_cluster: bool,
+    /// Check whether recovery is possible, change nothing, and exit with code 0 if it is
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `recover`.
+#[derive(Debug, Args)]
+pub(super) struct Recover {
+    /// The data directory of the stopped replica
+    #[arg(long = "storage.path", value_name = "DIR", value_parser = non_empty::<PathBuf>)]
+    pub(super) storage_path: PathBuf,
+    /// Confirm that the quorum is permanently lost, and create the new cluster
+    #[arg(long)]
+    pub(super) force_new_cluster: bool,
+    /// Print the plan, change nothing, and exit with code 0
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+}
+
+/// `ctl group list`, and the selection of `ctl group delete`.
+#[derive(Debug, Args)]
+pub(super) struct Groups {
+    /// A Prometheus label selector, matched against the grouping key
+    #[arg(value_name = "SELECTOR", value_parser = non_empty::<String>)]
+    pub(super) selector: Option<String>,
+    /// An additional selector; may be repeated. A group must match at least one selector
+    #[arg(long = "match", value_name = "SELECTOR")]
+    pub(super) selectors: Vec<String>,
+    /// Select only groups that have had no push for this long, such as 7d
+    #[arg(long, value_name = "DURATION", value_parser = |age: &str| period::parse(age).map(|_| age.to_owned()))]
+    pub(super) older_than: Option<String>,
+    /// Exclude groups that have their own TTL (including `never`) or an expected push
+    #[arg(long)]
+    pub(super) keep_scheduled: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl group import`.
+#[derive(Debug, Args)]
+pub(super) struct Import {
+    /// The data directory of a stopped replica, a file from `ctl snapshot save`, or a Pushgateway
+    /// persistence file. It is not modified
+    #[arg(value_name = "SOURCE", value_parser = non_empty::<String>)]
+    pub(super) source: String,
+    /// Replace groups that already exist in the cluster instead of skipping them
+    #[arg(long)]
+    pub(super) replace: bool,
+    /// Print what would be imported, and push nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl snapshot save`.
+#[derive(Debug, Args)]
+pub(super) struct Save {
+    /// The file to write; a directory, in which the snapshot gets a timestamped name; or `-` for
+    /// standard output
+    #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
+    pub(super) file: String,
+    /// Keep this many timestamped snapshots in the directory and delete older ones. Use a separate
+    /// directory for each cluster. Default: keep all
+    #[arg(long, value_name = "COUNT", value_parser = positive)]
+    pub(super) keep: Option<NonZeroUsize>,
+    /// Save the local state of the endpoint's replica, without a quorum. It may lack acknowledged
+    /// pushes
+    #[arg(long)]
+    pub(super) stale: bool,
+    /// Read this data directory of a stopped replica instead of calling an endpoint
+    #[arg(long = "storage.path", value_name = "DIR", value_parser = non_empty::<PathBuf>)]
+    #[arg(conflicts_with_all = ["endpoint", "stale"])]
+    pub(super) storage_path: Option<PathBuf>,
+    /// Print which files would be written and deleted, and fetch no snapshot
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Replace a Pushgateway persistence file, and let an empty snapshot replace or delete a backup
+    /// that holds groups of another cluster
+    #[arg(long)]
+    pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+    #[command(flatten)]
+    pub(super) remote: Remote,
+}
+
+/// `ctl snapshot inspect`.
+#[derive(Debug, Args)]
+pub(super) struct Inspect {
+    /// The snapshot file
+    #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
+    pub(super) file: String,
+    #[command(flatten)]
+    pub(super) output: Format,
+}
+
+/// `ctl snapshot restore`.
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
+pub(super) struct Restore {
+    /// A snapshot, a Pushgateway persistence file, or a directory, whose newest timestamped
+    /// snapshot is used
+    #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
+    pub(super) file: String,
+    /// The data directory to restore into
+    #[arg(long = "storage.path", value_name = "DIR", value_parser = non_empty::<PathBuf>)]
+    pub(super) storage_path: PathBuf,
+    /// The replica's name. Default: the host name
+    #[arg(long = "cluster.name", value_name = "NAME")]
+    pub(super) name: Option<String>,
+    /// Verify the file, print the plan, and change nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Move existing data to set-aside-N inside the data directory instead of failing
+    #[arg(long)]
+    pub(super) force: bool,
+    /// Succeed without changes if the data directory already holds a replica's data. Useful in a
+    /// step that runs before every start
+    #[arg(long)]
+    pub(super) if_new: bool,
+    /// Replace the cluster that the backup comes from: after its first push, the new cluster fences
+    /// the old members in its --cluster.join. Without this flag it is a copy, which never stops a
+    /// running cluster
+    #[arg(long)]
+    pub(super) replace_cluster: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+}
+
+/// `ctl certs`.
+#[derive(Debug, Args)]
+pub(super) struct Certs {
+    /// The directory of the CA and the certificates
+    #[arg(value_name = "DIR", value_parser = non_empty::<String>)]
+    pub(super) dir: String,
+    /// Create server.crt for the web listener, valid for these DNS names and IP addresses
+    #[arg(long, value_name = "HOST,...", value_delimiter = ',', value_parser = host)]
+    pub(super) server: Vec<String>,
+    /// Create client-NAME.crt for a client with this name
+    #[arg(long, value_name = "NAME", value_parser = client_name, conflicts_with = "server")]
+    pub(super) client: Vec<String>,
+    /// How many days the certificate is valid
+    #[arg(long, value_name = "COUNT", default_value = "730", value_parser = value_parser!(u32).range(1..=i64::from(CA_DAYS)))]
+    pub(super) days: u32,
+    /// Print which files would be written, and write none
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Replace an existing certificate and its key. The CA never changes
+    #[arg(long)]
+    pub(super) force: bool,
+    #[command(flatten)]
+    pub(super) output: Format,
+}
+
+/// `ctl password`.
+#[derive(Debug, Args)]
+pub(super) struct Password {
+    /// File that contains the password to hash. Default: a pipe on standard input
+    #[arg(long, value_name = "FILE", value_parser = non_empty::<String>)]
+    pub(super) password_file: Option<String>,
+}
+
+fn positive(count: &str) -> Result<NonZeroUsize, &'static str> {
+    count.parse().map_err(|_| "must be a number above 0")
+}
+
+fn host(value: &str) -> Result<String, &'static str> {
+    let host = value.trim();
+    let name = ServerName::try_from(host.strip_prefix("*.").unwrap_or(host));
+    name.map(|_| host.to_owned()).map_err(|_| "must be DNS names or IP addresses, without a port")
+}
+
+fn client_name(name: &str) -> Result<String, &'static str> {
+    let valid = DnsName::try_from(name).map(|_| name.to_owned());
+    valid.map_err(|_| "must be a valid DNS name, such as ci-runner")
 }

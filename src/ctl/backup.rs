@@ -10,8 +10,8 @@ use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use super::args::Save;
 use super::client::ResponseStream;
-use super::invocation::Invocation;
 use super::overwrite::Overwrite;
 use super::peers::{Cluster, PeerError};
 use super::progress::Progress;
@@ -21,13 +21,13 @@ use crate::os::terminal;
 use crate::pb::v1;
 use crate::raft::{self, Lane, offline};
 
-pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
-    let dir = Some(local_path::destination(&args.operand)?).filter(|path| path.is_dir());
+pub(super) async fn save(args: &Save, out: &mut dyn Write) -> Result<Output, Failure> {
+    let dir = Some(local_path::destination(&args.file)?).filter(|path| path.is_dir());
     if dir.is_none() && args.keep.is_some() {
-        return Err(Failure::Local(format!("{}: --keep needs a directory", args.operand)));
+        return Err(Failure::Local(format!("{}: --keep needs a directory", args.file)));
     }
     let requested =
-        dir.map_or_else(|| PathBuf::from(&args.operand), |dir| dir.join(timestamped::name()));
+        dir.map_or_else(|| PathBuf::from(&args.file), |dir| dir.join(timestamped::name()));
     let path_error = |err: io::Error| Failure::Local(format!("{}: {err}", requested.display()));
     let target = match Target::from_path(&requested).map_err(path_error)? {
         Target::File(path) => path,
@@ -45,10 +45,10 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
     if args.dry_run {
         return Ok(plan()?.dry_run(args, &target));
     }
-    let progress = Progress::new(args);
+    let progress = Progress::new(args.output);
     let mut source = open(args, &progress).await?;
     let mut part = PartialFile::create_beside(&target).map_err(path_error)?;
-    while let Some(bytes) = source.next(args.timeout).await? {
+    while let Some(bytes) = source.next(args.remote.timeout).await? {
         part.file.write_all(&bytes).map_err(path_error)?;
         progress.advance(bytes.len());
     }
@@ -67,15 +67,15 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
 /// Streams the snapshot to stdout, a pipe or a device. Only its trailer is checked; run
 /// `ctl snapshot inspect` on the stored file to verify the rest.
 async fn stream_to(
-    args: &Invocation,
+    args: &Save,
     out: &mut dyn Write,
     is_terminal: bool,
     failed: impl Fn(io::Error) -> Failure,
 ) -> Result<Output, Failure> {
-    let progress = if is_terminal { Progress::shown_if(false) } else { Progress::new(args) };
+    let progress = if is_terminal { Progress::shown_if(false) } else { Progress::new(args.output) };
     let mut source = open(args, &progress).await?;
     let (mut length, mut trailer) = (0, Vec::new());
-    while let Some(bytes) = source.next(args.timeout).await? {
+    while let Some(bytes) = source.next(args.remote.timeout).await? {
         out.write_all(&bytes).map_err(&failed)?;
         progress.advance(bytes.len());
         length += bytes.len();
@@ -100,19 +100,19 @@ enum Source {
     Disk(mpsc::Receiver<Bytes>),
 }
 
-async fn open(args: &Invocation, progress: &Progress) -> Result<Source, Failure> {
+async fn open(args: &Save, progress: &Progress) -> Result<Source, Failure> {
     progress.step("Preparing the snapshot");
     let source = request(args).await?;
     progress.count_bytes("Saving the snapshot");
     Ok(source)
 }
 
-async fn request(args: &Invocation) -> Result<Source, Failure> {
-    if args.endpoints.is_empty() {
-        let stopped = offline::ReadOnlyDataDir::open_stopped(&args.storage_path)?;
+async fn request(args: &Save) -> Result<Source, Failure> {
+    if let Some(storage_path) = &args.storage_path {
+        let stopped = offline::ReadOnlyDataDir::open_stopped(storage_path)?;
         return Ok(Source::Disk(stopped.replica().export().blocks));
     }
-    let mut cluster = match Cluster::find(&args.endpoints, args.timeout).await {
+    let mut cluster = match Cluster::find(&args.remote.endpoints, args.remote.timeout).await {
         Err(Failure::NoCluster(why)) if args.stale => {
             let remedy = "to save its data directory, stop the replica and use --storage.path";
             return Err(Failure::NoCluster(format!("{why}; {remedy}")));
@@ -123,7 +123,7 @@ async fn request(args: &Invocation) -> Result<Source, Failure> {
         cluster.restrict_to_endpoint();
     }
     // Shorter than the client's timeout, so that the server's error arrives first.
-    let timeout_ms = u32::try_from(args.timeout.as_millis() * 9 / 10).unwrap_or(u32::MAX);
+    let timeout_ms = u32::try_from(args.remote.timeout.as_millis() * 9 / 10).unwrap_or(u32::MAX);
     let request = v1::ExportSnapshotRequest { timeout_ms, stale: args.stale };
     let exported =
         cluster.send(Lane::Snapshot, |peer| peer.export_snapshot(cluster.call(), request));
@@ -133,7 +133,7 @@ async fn request(args: &Invocation) -> Result<Source, Failure> {
         Err(PeerError::Failed(failure)) => return Err(failure),
     };
     let query = if args.stale { "?consistency=stale" } else { "" };
-    let stream = client::get(args, &format!("/api/v1/admin/snapshot{query}"), &[]).await?;
+    let stream = client::get(&args.remote, &format!("/api/v1/admin/snapshot{query}"), &[]).await?;
     if stream.response.status().is_success() {
         return Ok(Source::Api(Box::new(stream)));
     }

@@ -8,17 +8,19 @@ use std::path::Path;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use super::invocation::{CertRequest, Invocation};
+use super::args::Certs;
 use super::target::{copy_owner_and_mode, parent_dir, resolve_symlinks};
 use super::{DRY_RUN, Output, table};
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CertificateRole, Issued};
 
-/// The default of `--days`.
-const DAYS: u32 = 730;
-
-pub(super) fn create(args: &Invocation) -> Result<Output, String> {
-    let (dir, CertRequest { holder, days }) = (Path::new(&args.operand), &args.cert_request);
+pub(super) fn create(args: &Certs) -> Result<Output, String> {
+    let dir = Path::new(&args.dir);
+    let holder = &match args.client.first() {
+        Some(name) => CertificateRole::Client(name.clone()),
+        None if args.server.is_empty() => CertificateRole::Cluster,
+        None => CertificateRole::Server(args.server.clone()),
+    };
     let dir_error = |err: io::Error| format!("{}: {err}", dir.display());
     let files =
         |name: &str| ["crt", "key"].map(|extension| dir.join(format!("{name}.{extension}")));
@@ -45,7 +47,7 @@ pub(super) fn create(args: &Invocation) -> Result<Output, String> {
             cert.display()
         ));
     }
-    let issue = || issue::new_certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS));
+    let issue = || issue::new_certificate(&ca, &ca_key, holder, args.days);
     let expiry = if args.dry_run {
         // Checks that the existing CA can sign.
         (!new_ca).then(issue).transpose()?;
@@ -72,14 +74,14 @@ fn lock_dir(directory: &Path) -> io::Result<fs::File> {
 
 /// Formats the result: the files, and which of them are replaced. A dry run has no expiry time.
 fn render_output(
-    args: &Invocation,
+    args: &Certs,
     files: [&Path; 3],
     new_ca: bool,
     replace: Vec<String>,
     expiry: Option<String>,
 ) -> String {
     let [ca, cert, key] = files.map(|path| path.display().to_string());
-    if args.json {
+    if args.output.json {
         return table::json(&json!({
             "ca_file": ca,
             "cert_file": cert,

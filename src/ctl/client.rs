@@ -16,7 +16,7 @@ use super::Failure;
 use super::endpoint::{
     Driver, Endpoint, describe_connection_error, describe_request_error, scheme_hint,
 };
-use super::invocation::Invocation;
+use super::remote::Remote;
 use crate::api::SuccessBody;
 
 /// Caps a per-step timeout while connecting, so that the next endpoint is tried soon.
@@ -324,14 +324,14 @@ pub(crate) async fn fetch(
 
 /// Sends a GET request to each endpoint until one responds. Skips a 503, except from the last one.
 pub(super) async fn get(
-    args: &Invocation,
+    remote: &Remote,
     path: &str,
     headers: Headers<'_>,
 ) -> Result<ResponseStream, Failure> {
     let mut errors = Vec::new();
-    for (index, endpoint) in args.endpoints.iter().enumerate() {
-        let is_last = index + 1 == args.endpoints.len();
-        match open(endpoint, &Method::GET, path, headers, Bytes::new(), args.timeout).await {
+    for (index, endpoint) in remote.endpoints.iter().enumerate() {
+        let is_last = index + 1 == remote.endpoints.len();
+        match open(endpoint, &Method::GET, path, headers, Bytes::new(), remote.timeout).await {
             Ok(stream)
                 if !is_last && stream.response.status() == StatusCode::SERVICE_UNAVAILABLE =>
             {
@@ -347,8 +347,8 @@ pub(super) async fn get(
 }
 
 /// Like [`get`], but also reads the body.
-pub(super) async fn read(args: &Invocation, path: &str) -> Result<Response, Failure> {
-    get(args, path, &[]).await?.read().await.map_err(Failure::NoResponse)
+pub(super) async fn read(remote: &Remote, path: &str) -> Result<Response, Failure> {
+    get(remote, path, &[]).await?.read().await.map_err(Failure::NoResponse)
 }
 
 /// Sends a change at most once: tries the next endpoint only if the request was not sent.

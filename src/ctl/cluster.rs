@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::invocation::Invocation;
+use super::args::{Online, Status};
 use super::table::{cell, columns, or_dash, pairs, yes_no};
 use super::{Failure, Output, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
@@ -13,10 +13,10 @@ pub(super) fn format_voters(voters: usize, target: usize) -> String {
     if target == 0 { voters.to_string() } else { format!("{voters} of {target}") }
 }
 
-pub(super) async fn status(args: &Invocation) -> Result<Output, Failure> {
-    let response = client::read(args, CLUSTER_PATH).await?;
+pub(super) async fn status(args: &Status) -> Result<Output, Failure> {
+    let response = client::read(&args.remote, CLUSTER_PATH).await?;
     let cluster: ClusterInfo = response.data()?;
-    let out = if args.json { table::json(&response.data()?) } else { status_text(&cluster) };
+    let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
         let Some(text) = worst.filter(|_| args.check) else { return Ok(Output::ok(out)) };
@@ -95,9 +95,9 @@ struct RawMembers {
     members: Vec<Value>,
 }
 
-pub(super) async fn members(args: &Invocation) -> Result<Output, Failure> {
-    let response = client::read(args, CLUSTER_PATH).await?;
-    if args.json {
+pub(super) async fn members(args: &Online) -> Result<Output, Failure> {
+    let response = client::read(&args.remote, CLUSTER_PATH).await?;
+    if args.output.json {
         return Ok(Output::ok(table::json(&response.data::<RawMembers>()?.members.into())));
     }
     Ok(Output::ok(member_table(&response.data::<ClusterInfo>()?.members)))

@@ -1,11 +1,10 @@
-//! TLS and authentication settings from flags and environment variables, for `ctl` and `drill`.
+//! TLS and authentication settings from flags and environment variables, for all tools.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
 use clap::Args;
 
-use super::flags::Flag;
 use super::usage::non_empty;
 use crate::tls::client::ClientFlags;
 use crate::tls::peers::PeerFlags;
@@ -13,9 +12,10 @@ use crate::tls::peers::PeerFlags;
 pub(super) const PASSWORD: &str = "QUORUMGATE_PASSWORD";
 pub(super) const TOKEN: &str = "QUORUMGATE_TOKEN";
 
-/// Printed after the flags in `--help`.
-pub(crate) const VARIABLES_HELP: &str = "Each TLS and authentication flag can also be set by an environment \
-    variable, such as QUORUMGATE_TLS_CA_FILE. QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
+/// The section of `--help` that follows the credentials.
+pub(crate) const VARIABLES_HELP: &str = "Environment:
+  Each credentials flag has a variable, such as QUORUMGATE_TLS_CA_FILE.
+  QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
 
 /// The environment variables of the process.
 #[derive(Default)]
@@ -64,144 +64,84 @@ pub(crate) struct ClientCredentials {
     pub(super) token_file: Option<String>,
 }
 
-impl From<ClientCredentials> for Credentials {
-    fn from(client: ClientCredentials) -> Credentials {
-        Credentials {
-            tls: ClientFlags {
-                ca_file: client.tls_ca_file.unwrap_or_default(),
-                cert_file: client.tls_cert_file.unwrap_or_default(),
-                key_file: client.tls_key_file.unwrap_or_default(),
-                server_name: client.tls_server_name.unwrap_or_default(),
-            },
-            user: client.user.unwrap_or_default(),
-            password_file: client.password_file.unwrap_or_default(),
-            token_file: client.token_file.unwrap_or_default(),
-            cluster: PeerFlags::default(),
+impl ClientCredentials {
+    pub(super) fn tls(&self) -> ClientFlags {
+        ClientFlags {
+            ca_file: self.tls_ca_file.clone().unwrap_or_default(),
+            cert_file: self.tls_cert_file.clone().unwrap_or_default(),
+            key_file: self.tls_key_file.clone().unwrap_or_default(),
+            server_name: self.tls_server_name.clone().unwrap_or_default(),
         }
+    }
+
+    /// Returns a copy in which environment variables fill in the unset flags.
+    pub(super) fn with_environment(&self, env: &Environment) -> Result<ClientCredentials, String> {
+        let or_variable = |flag: &Option<String>, name| {
+            env.get(name).map(|variable| flag.as_deref().or(variable).map(str::to_owned))
+        };
+        Ok(ClientCredentials {
+            tls_ca_file: or_variable(&self.tls_ca_file, "QUORUMGATE_TLS_CA_FILE")?,
+            tls_cert_file: or_variable(&self.tls_cert_file, "QUORUMGATE_TLS_CERT_FILE")?,
+            tls_key_file: or_variable(&self.tls_key_file, "QUORUMGATE_TLS_KEY_FILE")?,
+            tls_server_name: or_variable(&self.tls_server_name, "QUORUMGATE_TLS_SERVER_NAME")?,
+            user: or_variable(&self.user, "QUORUMGATE_USER")?,
+            password_file: or_variable(&self.password_file, "QUORUMGATE_PASSWORD_FILE")?,
+            token_file: or_variable(&self.token_file, "QUORUMGATE_TOKEN_FILE")?,
+        })
     }
 }
 
-/// The TLS and authentication flags; an empty string means unset. Holds paths, never secrets.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// The TLS and authentication flags for the client port and the peer port.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct Credentials {
-    pub(super) tls: ClientFlags,
-    pub(super) user: String,
-    pub(super) password_file: String,
-    pub(super) token_file: String,
-    pub(super) cluster: PeerFlags,
+    #[command(flatten)]
+    pub(super) client: ClientCredentials,
+    /// File that contains the shared secret of the peer port
+    #[arg(long = "cluster.secret-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    secret_file: Option<String>,
+    /// CA certificates for the peer port
+    #[arg(long = "cluster.tls.ca-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    ca_file: Option<String>,
+    /// Client certificate for the peer port
+    #[arg(long = "cluster.tls.cert-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    cert_file: Option<String>,
+    /// Private key of --cluster.tls.cert-file
+    #[arg(long = "cluster.tls.key-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    key_file: Option<String>,
+    /// Name to accept in peer certificates, as on the server
+    #[arg(long = "cluster.tls.allowed-name", value_name = "NAME", help_heading = HEADING)]
+    allowed_names: Vec<String>,
 }
 
-impl AsMut<Credentials> for Credentials {
-    fn as_mut(&mut self) -> &mut Credentials {
-        self
+impl From<ClientCredentials> for Credentials {
+    fn from(client: ClientCredentials) -> Credentials {
+        Credentials { client, ..Credentials::default() }
     }
 }
 
 impl Credentials {
-    /// Returns a copy in which environment variables fill in the unset flags.
-    pub(super) fn with_environment(&self, env: &Environment) -> Result<Credentials, String> {
-        let mut from_env = Credentials::default();
-        for flag in flags::<Credentials>() {
-            let name = flag.name.trim_start_matches('-').replace(['.', '-'], "_").to_uppercase();
-            if let Some(value) = env.get(&format!("QUORUMGATE_{name}"))? {
-                flag.apply(&mut from_env, value)?;
-            }
+    /// The `--cluster.*` flags or, if there are none, their variables. They are never mixed, so that
+    /// a secret from a flag cannot conflict with a certificate from variables.
+    pub(super) fn peer_flags(&self, env: &Environment) -> Result<PeerFlags, String> {
+        let flags = PeerFlags {
+            secret_file: self.secret_file.clone().unwrap_or_default(),
+            ca_file: self.ca_file.clone().unwrap_or_default(),
+            cert_file: self.cert_file.clone().unwrap_or_default(),
+            key_file: self.key_file.clone().unwrap_or_default(),
+            allowed_names: self.allowed_names.clone(),
+            ..PeerFlags::default()
+        };
+        if flags != PeerFlags::default() {
+            return Ok(flags);
         }
-        let mut merged = self.clone();
-        for (flag, variable) in [
-            (&mut merged.tls.ca_file, from_env.tls.ca_file),
-            (&mut merged.tls.cert_file, from_env.tls.cert_file),
-            (&mut merged.tls.key_file, from_env.tls.key_file),
-            (&mut merged.tls.server_name, from_env.tls.server_name),
-            (&mut merged.user, from_env.user),
-            (&mut merged.password_file, from_env.password_file),
-            (&mut merged.token_file, from_env.token_file),
-        ] {
-            if flag.is_empty() {
-                *flag = variable;
-            }
-        }
-        // All or nothing, so that a secret from a flag cannot conflict with a certificate from variables.
-        if merged.cluster == PeerFlags::default() {
-            merged.cluster = from_env.cluster;
-        }
-        Ok(merged)
+        let variable = |name| env.get(name).map(|value| value.map(str::to_owned));
+        Ok(PeerFlags {
+            secret_file: variable("QUORUMGATE_CLUSTER_SECRET_FILE")?.unwrap_or_default(),
+            ca_file: variable("QUORUMGATE_CLUSTER_TLS_CA_FILE")?.unwrap_or_default(),
+            cert_file: variable("QUORUMGATE_CLUSTER_TLS_CERT_FILE")?.unwrap_or_default(),
+            key_file: variable("QUORUMGATE_CLUSTER_TLS_KEY_FILE")?.unwrap_or_default(),
+            allowed_names: variable("QUORUMGATE_CLUSTER_TLS_ALLOWED_NAME")?.into_iter().collect(),
+            ..PeerFlags::default()
+        })
     }
-}
-
-/// Whether `name` is a TLS or authentication flag.
-pub(super) fn has_flag(name: &str) -> bool {
-    flags::<Credentials>().iter().any(|flag| flag.name == name)
-}
-
-type Set<T> = fn(&mut T, &str) -> Result<(), String>;
-
-/// A flag whose value is shown as `FILE` in `--help`.
-const fn file<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
-    Flag { name, value: "FILE", help, set }
-}
-
-/// A flag whose value is shown as `NAME` in `--help`.
-const fn name<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
-    Flag { name, value: "NAME", help, set }
-}
-
-fn set_non_empty(to: &mut String, value: &str) -> Result<(), String> {
-    value.clone_into(to);
-    if value.is_empty() { Err("must not be empty".to_owned()) } else { Ok(()) }
-}
-
-/// The TLS and authentication flags, for any settings type that contains [`Credentials`].
-pub(crate) const fn flags<T: AsMut<Credentials>>() -> [Flag<T>; 12] {
-    [
-        file(
-            "--tls.ca-file",
-            "CA certificates for https endpoints. Default: the system's.",
-            |to, v| set_non_empty(&mut to.as_mut().tls.ca_file, v),
-        ),
-        file("--tls.cert-file", "Client certificate for https endpoints.", |to, v| {
-            set_non_empty(&mut to.as_mut().tls.cert_file, v)
-        }),
-        file("--tls.key-file", "Private key of --tls.cert-file.", |to, v| {
-            set_non_empty(&mut to.as_mut().tls.key_file, v)
-        }),
-        name(
-            "--tls.server-name",
-            "Name expected in the server certificate. Default: the host.",
-            |to, v| set_non_empty(&mut to.as_mut().tls.server_name, v),
-        ),
-        name("--user", "User name for basic authentication.", |to, v| {
-            set_non_empty(&mut to.as_mut().user, v)
-        }),
-        file("--password-file", "File that contains the password.", |to, v| {
-            set_non_empty(&mut to.as_mut().password_file, v)
-        }),
-        file(
-            "--token-file",
-            "File that contains a bearer token, instead of a user and password.",
-            |to, v| set_non_empty(&mut to.as_mut().token_file, v),
-        ),
-        file(
-            "--cluster.secret-file",
-            "File that contains the shared secret of the peer port.",
-            |to, v| set_non_empty(&mut to.as_mut().cluster.secret_file, v),
-        ),
-        file("--cluster.tls.ca-file", "CA certificates for the peer port.", |to, v| {
-            set_non_empty(&mut to.as_mut().cluster.ca_file, v)
-        }),
-        file("--cluster.tls.cert-file", "Client certificate for the peer port.", |to, v| {
-            set_non_empty(&mut to.as_mut().cluster.cert_file, v)
-        }),
-        file("--cluster.tls.key-file", "Private key of --cluster.tls.cert-file.", |to, v| {
-            set_non_empty(&mut to.as_mut().cluster.key_file, v)
-        }),
-        name(
-            "--cluster.tls.allowed-name",
-            "Name to accept in peer certificates, as on the server.",
-            |to, v| {
-                to.as_mut().cluster.allowed_names.push(v.to_owned());
-                Ok(())
-            },
-        ),
-    ]
 }

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::invocation::Invocation;
+use super::args::Online;
 use super::progress::Progress;
 use super::table::{columns, or_dash};
 use super::{Failure, Output, client, table};
@@ -114,13 +114,14 @@ impl Samples {
     }
 }
 
-pub(super) async fn digest(args: &Invocation) -> Result<Output, Failure> {
-    let deadline = Instant::now() + args.timeout;
+pub(super) async fn digest(args: &Online) -> Result<Output, Failure> {
+    let (endpoints, timeout) = (&args.remote.endpoints, args.remote.timeout);
+    let deadline = Instant::now() + timeout;
     let mut samples = Samples::default();
     let mut rounds = 0;
-    let _progress = Progress::start(args, "Comparing the replicas");
+    let _progress = Progress::start(args.output, "Comparing the replicas");
     loop {
-        let requests = args.endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, args.timeout));
+        let requests = endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, timeout));
         let responses = join_all(requests).await;
         let mut errors = Vec::new();
         for result in responses {
@@ -146,7 +147,7 @@ pub(super) async fn digest(args: &Invocation) -> Result<Output, Failure> {
     }
 }
 
-fn report(args: &Invocation, samples: &Samples, verdict: &Verdict, errors: &[String]) -> Output {
+fn report(args: &Online, samples: &Samples, verdict: &Verdict, errors: &[String]) -> Output {
     let index = match verdict {
         Verdict::Disagree(index) => *index,
         _ => samples.best().map_or(0, |(index, _)| index),
@@ -166,7 +167,7 @@ fn report(args: &Invocation, samples: &Samples, verdict: &Verdict, errors: &[Str
             (3, format!("{agreement}; not compared: {}", missing.join(", ")))
         }
     };
-    let out = if args.json {
+    let out = if args.output.json {
         let row = |(name, id, digest)| json!({ "id": id, "name": name, "digest": digest });
         let rows: Vec<Value> = digests.into_iter().map(row).collect();
         let agree = *verdict == Verdict::Agree;

@@ -3,8 +3,8 @@
 use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::args::Groups;
 use super::client::{self, Response, ResponseStream};
-use super::invocation::Invocation;
 use super::{Failure, Output, table};
 use crate::api::ErrorBody;
 use crate::api::groups::{GroupEntry, GroupList};
@@ -14,9 +14,11 @@ use crate::exposition::name::is_legacy_label_name;
 /// The response size limit: enough for a million groups with long labels.
 const LIST_BYTES_MAX: usize = 1 << 30;
 
-pub(super) async fn list(args: &Invocation) -> Result<Output, Failure> {
-    let response = read(client::get(args, &path(args), &[]).await?, Failure::NoResponse).await?;
-    if args.json {
+pub(super) async fn list(args: &Groups) -> Result<Output, Failure> {
+    let response =
+        read(client::get(&args.remote, &path(args, false), &[]).await?, Failure::NoResponse)
+            .await?;
+    if args.output.json {
         return Ok(Output::ok(table::json(&response.data()?)));
     }
     let time = |exact: &Option<String>| {
@@ -39,18 +41,20 @@ pub(super) async fn list(args: &Invocation) -> Result<Output, Failure> {
     Ok(Output::ok(table::columns(&header, &rows)))
 }
 
-pub(super) async fn delete(args: &Invocation) -> Result<Output, Failure> {
-    let path = path(args);
-    let stream = client::send_once(&args.endpoints, Method::DELETE, &path, args.timeout).await?;
+pub(super) async fn delete(args: &Groups, dry_run: bool) -> Result<Output, Failure> {
+    let path = path(args, dry_run);
+    let stream =
+        client::send_once(&args.remote.endpoints, Method::DELETE, &path, args.remote.timeout)
+            .await?;
     let response = read(stream, Failure::UnknownOutcome).await?;
-    if args.json {
+    if args.output.json {
         return Ok(Output::ok(table::json(&response.data()?)));
     }
     let list: GroupList = response.data()?;
     let groups = list.groups.iter().flatten();
     let mut lines: Vec<_> =
         groups.map(|group| selector(group) + &schedule_comment(group)).collect();
-    let verb = if args.dry_run { "would delete" } else { "deleted" };
+    let verb = if dry_run { "would delete" } else { "deleted" };
     lines.push(match (list.warning.as_deref(), lines.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
@@ -87,12 +91,11 @@ fn schedule_note(list: &GroupList) -> Option<String> {
 }
 
 /// The API path, with the selectors and flags as its query.
-fn path(args: &Invocation) -> String {
-    let operand = Some(&args.operand).filter(|operand| !operand.is_empty());
-    let pairs = (operand.into_iter().chain(&args.selectors).map(|text| ("match", &**text)))
+fn path(args: &Groups, dry_run: bool) -> String {
+    let pairs = (args.selector.iter().chain(&args.selectors).map(|text| ("match", &**text)))
         .chain(args.older_than.as_deref().map(|age| ("older_than", age)))
         .chain(args.keep_scheduled.then_some(("keep_scheduled", "true")))
-        .chain(args.dry_run.then_some(("dry_run", "true")))
+        .chain(dry_run.then_some(("dry_run", "true")))
         .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
     format!("/api/v1/groups?{}", pairs.collect::<Vec<_>>().join("&"))
 }

@@ -69,11 +69,20 @@ pub(super) fn for_error(
         let similar = context(err, ContextKind::SuggestedArg);
         flag(command, invalid, args).or_else(|| similar.map(str::to_owned))
     };
+    did_you_mean(hint)
+}
+
+/// The suffix for words that name none of `tools`.
+pub(crate) fn for_words(tools: &[Command], typed: &[String]) -> String {
+    did_you_mean(subcommand(tools, typed, ""))
+}
+
+fn did_you_mean(hint: Option<String>) -> String {
     hint.map(|hint| format!(" (did you mean '{hint}'?)")).unwrap_or_default()
 }
 
 /// The command among `tools` that the `typed` words resemble most, other than `current`.
-pub(crate) fn subcommand(tools: &[Command], typed: &[String], current: &str) -> Option<String> {
+fn subcommand(tools: &[Command], typed: &[String], current: &str) -> Option<String> {
     let first = |count| typed.iter().take(count).map(String::as_str).collect::<Vec<_>>().join(" ");
     let known = COMMANDS.iter().find(|(words, _)| *words == first(words.split(' ').count()));
     let mut best = known.map(|(_, ours)| (usize::MAX, (*ours).to_owned()));

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::invocation::Invocation;
+use super::args::Keep;
 use super::members::{CONNECTING, RETRY_PAUSE, submit, submit_request};
 use super::peers::{Cluster, PeerError};
 use super::progress::Progress;
@@ -23,31 +23,31 @@ use crate::raft::Lane;
 const DRAIN_MARGIN: Duration = Duration::from_secs(30);
 
 /// Prints the plan, checks it, and executes it.
-pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
+pub(super) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Output, Failure> {
     let mut cluster = match find_with_retry(args).await {
         Err(Failure::NoResponse(why) | Failure::NoCluster(why)) if args.allow_absent => {
             let text = format!("no cluster found ({why}); nothing was removed\n");
             let document = json!({ "removed": [] });
-            return Ok(Output::ok(if args.json { table::json(&document) } else { text }));
+            return Ok(Output::ok(if args.output.json { table::json(&document) } else { text }));
         }
         found => found?,
     };
-    let names = args.operand.split(',').map(str::trim).filter(|name| !name.is_empty());
+    let names = args.names.split(',').map(str::trim).filter(|name| !name.is_empty());
     let names: BTreeSet<&str> = names.collect();
     let plan = RemovalPlan::for_all_except(&cluster, &names);
-    plan.print(args, out);
+    plan.print(args.output, out);
     plan.check_quorum()?;
     if !args.force {
         plan.check_names()?;
     }
     if args.dry_run {
-        return Ok(plan.dry_run(args));
+        return Ok(plan.dry_run(args.output));
     }
-    let progress = Progress::after_output(args);
+    let progress = Progress::after_output(args.output);
     progress.step("Setting the target voter count");
     if plan.remove.is_empty() {
         let notice = set_target_voters(&cluster, &names).await;
-        let output = plan.done(args, "no members to remove", json!({ "removed": [] }));
+        let output = plan.done(args.output, "no members to remove", json!({ "removed": [] }));
         return Ok(Output { notice, ..output });
     }
     // Call only members that stay: a removed member could not forward to the leader.
@@ -57,7 +57,7 @@ pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Outpu
     drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
-    Ok(Output { notice, ..plan.done(args, &text, json!({ "removed": removed })) })
+    Ok(Output { notice, ..plan.done(args.output, &text, json!({ "removed": removed })) })
 }
 
 async fn drain_and_remove(
@@ -104,11 +104,11 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
 }
 
 /// Finds the cluster, retrying until `--timeout` in case all endpoints are restarting.
-async fn find_with_retry(args: &Invocation) -> Result<Cluster, Failure> {
-    let _progress = Progress::start(args, CONNECTING);
-    let deadline = Instant::now() + args.timeout;
+async fn find_with_retry(args: &Keep) -> Result<Cluster, Failure> {
+    let _progress = Progress::start(args.output, CONNECTING);
+    let deadline = Instant::now() + args.remote.timeout;
     loop {
-        match Cluster::find(&args.endpoints, args.timeout).await {
+        match Cluster::find(&args.remote.endpoints, args.remote.timeout).await {
             Err(Failure::NoResponse(_) | Failure::NoCluster(_)) if Instant::now() < deadline => {
                 sleep(RETRY_PAUSE).await;
             }

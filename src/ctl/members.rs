@@ -8,12 +8,12 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use super::args::{Online, Remove};
+use super::change::{ChangeKind, ClusterChange, REMOVE, TRANSFER_LEADER};
 use super::endpoint::Endpoint;
-use super::invocation::Invocation;
 use super::peers::{Cluster, PeerError};
 use super::progress::Progress;
 use super::removal::RemovalPlan;
-use super::subcommands::{ChangeKind, ClusterChange, REMOVE, TRANSFER_LEADER};
 use super::{Failure, Output, client, table};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
@@ -25,31 +25,35 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(super) const CONNECTING: &str = "Connecting to the cluster";
 
 /// Runs `ctl member add`, `ctl member promote` or `ctl leader transfer`.
-pub(super) async fn change(args: &Invocation, change: &ClusterChange) -> Result<Output, Failure> {
-    let operand = args.operand.as_str();
-    let progress = Progress::start(args, CONNECTING);
-    let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+pub(super) async fn change(
+    args: &Online,
+    change: &ClusterChange,
+    operand: &str,
+) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
+    let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     progress.step(&step(change.kind, operand));
     let before = cluster.info.leader.clone();
-    let endpoint = execute(cluster, &args.endpoints, args.timeout, change, operand).await?;
+    let endpoint =
+        execute(cluster, &args.remote.endpoints, args.remote.timeout, change, operand).await?;
     let next_leader = if operand.is_empty() { next_leader(args, &before).await } else { None };
     let text = match next_leader.as_deref().unwrap_or(operand) {
         "" => change.message_without_operand.to_owned(),
         operand => change.message.replace("{}", operand),
     };
-    if args.json {
+    if args.output.json {
         return Ok(Output::ok(table::json(&json!({ "done": text, "endpoint": endpoint }))));
     }
     Ok(Output::ok(format!("{text}\n")))
 }
 
 /// Prints the plan, checks it, and removes one member.
-pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
-    let progress = Progress::start(args, CONNECTING);
-    let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+pub(super) async fn remove(args: &Remove, out: &mut dyn Write) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
+    let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     drop(progress);
-    let plan = RemovalPlan::for_member(&cluster, cluster.member(&args.operand)?.id);
-    plan.print(args, out);
+    let plan = RemovalPlan::for_member(&cluster, cluster.member(&args.member)?.id);
+    plan.print(args.output, out);
     if args.dry_run {
         // A real run leaves this check to the leader, whose view is newer.
         plan.check_quorum()?;
@@ -58,13 +62,15 @@ pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Out
         plan.check_not_the_wrong_voter()?;
     }
     if args.dry_run {
-        return Ok(plan.dry_run(args));
+        return Ok(plan.dry_run(args.output));
     }
-    let progress = Progress::after_output(args);
-    progress.step(&step(ChangeKind::Remove, &args.operand));
-    let endpoint = execute(cluster, &args.endpoints, args.timeout, &REMOVE, &args.operand).await?;
-    let text = REMOVE.message.replace("{}", &args.operand);
-    Ok(plan.done(args, &text, json!({ "done": text, "endpoint": endpoint })))
+    let progress = Progress::after_output(args.output);
+    progress.step(&step(ChangeKind::Remove, &args.member));
+    let endpoint =
+        execute(cluster, &args.remote.endpoints, args.remote.timeout, &REMOVE, &args.member)
+            .await?;
+    let text = REMOVE.message.replace("{}", &args.member);
+    Ok(plan.done(args.output, &text, json!({ "done": text, "endpoint": endpoint })))
 }
 
 /// The progress text of a change.
@@ -81,10 +87,10 @@ pub(super) fn step(kind: ChangeKind, operand: &str) -> String {
 }
 
 /// Waits for a leader other than `before`: an endpoint may learn of it shortly after the transfer.
-async fn next_leader(args: &Invocation, before: &str) -> Option<String> {
+async fn next_leader(args: &Online, before: &str) -> Option<String> {
     let new_leader = async {
         loop {
-            let info = Cluster::find(&args.endpoints, args.timeout).await.ok()?.info;
+            let info = Cluster::find(&args.remote.endpoints, args.remote.timeout).await.ok()?.info;
             if info.leader != before && info.members.iter().any(|member| member.name == info.leader)
             {
                 return Some(info.leader);
@@ -92,7 +98,7 @@ async fn next_leader(args: &Invocation, before: &str) -> Option<String> {
             sleep(RETRY_PAUSE).await;
         }
     };
-    tokio::time::timeout(args.timeout, new_leader).await.ok().flatten()
+    tokio::time::timeout(args.remote.timeout, new_leader).await.ok().flatten()
 }
 
 /// Transfers leadership to any other voter.

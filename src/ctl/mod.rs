@@ -10,38 +10,37 @@ pub(crate) mod access;
 mod args;
 mod backup;
 mod certs;
+mod change;
 pub(crate) mod client;
 mod cluster;
+mod commands;
 mod container;
 pub(crate) mod credentials;
 pub(crate) mod digest;
 pub(crate) mod endpoint;
-pub(crate) mod flags;
 mod groups;
-pub(crate) mod help;
 pub(crate) mod hints;
 mod import;
-mod invocation;
 mod keep;
 mod local_path;
 pub(crate) mod members;
 mod overwrite;
+mod parse;
 mod peers;
 mod probes;
 mod progress;
 mod recover;
+pub(crate) mod remote;
 mod removal;
 mod rollout;
 mod secrets;
 pub(crate) mod selection;
 mod snapshot;
-mod subcommands;
 pub(crate) mod table;
 mod target;
 #[cfg(test)]
 mod tests;
 mod timestamped;
-pub(crate) mod tree;
 mod unfence;
 mod upgrade;
 pub(crate) mod usage;
@@ -49,10 +48,10 @@ pub(crate) mod usage;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 
-use self::args::ParsedArgs;
+use clap::CommandFactory as _;
+
+use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
 pub use self::credentials::Environment;
-use self::invocation::Invocation;
-use self::subcommands::Action;
 pub use self::target::drop_unfinished;
 pub(crate) use self::target::is_stdout;
 use crate::os::escape;
@@ -85,6 +84,11 @@ pub fn is_command(first: &OsStr) -> bool {
     first == "ctl" || first == "recover"
 }
 
+/// The declarations of `ctl` and `recover`, for help, man pages and shell completion.
+pub(crate) fn commands() -> [clap::Command; 2] {
+    [Ctl::command(), Recover::command()]
+}
+
 /// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is the content of
 /// `/proc/1/cmdline`, which locates the server in a container. Long output is streamed to `out`.
 pub fn run(
@@ -94,21 +98,19 @@ pub fn run(
     out: &mut dyn Write,
 ) -> Answer {
     let server = container::ContainerServer::from_cmdline(pid1_cmdline, environment);
-    let answer = match args::parse(args, server, environment) {
-        Ok(ParsedArgs::Help(out)) => Answer { out, err: String::new(), code: 0 },
-        Ok(ParsedArgs::Run(mut invocation)) => execute(&mut invocation, environment, out),
-        Err(usage) => Answer::error(2, &format!("{}, try {}", usage.text, usage.help)),
+    let mut args = args.peekable();
+    let result = if args.peek().is_some_and(|first| first == "recover") {
+        usage::parse(args).map(|Recover { args }| recover::recover(&args))
+    } else {
+        parse::parse(args, server, environment).map(|ctl| execute(ctl, environment, out))
     };
+    let answer = result.map_or_else(|help_or_error| help_or_error, to_answer);
     // Both streams may quote pushed names, and may end up in a pager or a log.
     let [out, err] = [answer.out, answer.err].map(|text| escape::lines(&text).into_owned());
     Answer { out, err, code: answer.code }
 }
 
-fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
-    let result = match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
-        Err(failure) if args.hook_advice.is_some() => Ok(rollout::skipped(&failure)),
-        result => result,
-    };
+fn to_answer(result: Result<Output, Failure>) -> Answer {
     match result {
         Ok(Output { out, notice: None }) => Answer { out, ..Answer::default() },
         Ok(Output { out, notice: Some((code, text)) }) => {
@@ -120,49 +122,62 @@ fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write
     }
 }
 
-/// Loads the credentials, unless the subcommand uses no endpoint or only the internal listener.
-fn load_credentials(args: &mut Invocation, environment: &Environment) -> Result<(), Failure> {
-    let Invocation { endpoints, credentials, container_server: server, .. } = args;
-    if endpoints.is_empty() || server.as_ref().is_some_and(|server| server.is_internal) {
-        return Ok(());
+fn execute(
+    mut ctl: Ctl,
+    environment: &Environment,
+    out: &mut dyn Write,
+) -> Result<Output, Failure> {
+    let loaded = ctl.remote().map_or(Ok(()), |remote| remote.load_credentials(environment));
+    let result = loaded.map_err(Failure::Local).and_then(|()| {
+        // Connections run on a worker thread, because this thread may block on a disk or a pipe.
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        runtime.map_err(|err| Failure::Local(err.to_string()))?.block_on(dispatch(&ctl, out))
+    });
+    match (result, ctl) {
+        (Err(failure), Ctl::Rollout(Rollout::Check(args))) if args.hook_advice.is_some() => {
+            Ok(rollout::skipped(&failure))
+        }
+        (result, _) => result,
     }
-    access::attach_credentials(endpoints, credentials, environment, server.as_ref())
-        .map_err(Failure::Local)
 }
 
-fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
-    // Connections run on a worker thread, because this thread may block on a disk or a pipe.
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|err| Failure::Local(err.to_string()))?;
-    runtime.block_on(async {
-        match &args.action {
-            Action::Status => cluster::status(args).await,
-            Action::Health(path) => probes::health(args, path).await,
-            Action::Metrics => probes::metrics(args, out).await,
-            Action::Check => probes::check(args).await,
-            Action::Members => cluster::members(args).await,
-            Action::Keep => keep::keep(args, out).await,
-            Action::Remove => members::remove(args, out).await,
-            Action::Change(change) => members::change(args, change).await,
-            Action::CheckRollout => rollout::check(args).await,
-            Action::FinishUpgrade => upgrade::finish(args).await,
-            Action::Unfence => unfence::unfence(args).await,
-            Action::Digest => digest::digest(args).await,
-            Action::ListGroups => groups::list(args).await,
-            Action::DeleteGroups => groups::delete(args).await,
-            Action::Import => import::import(args).await,
-            Action::Save => backup::save(args, out).await,
-            Action::Inspect => snapshot::inspect(args),
-            Action::Restore => snapshot::restore(args),
-            Action::RecoverRunning => recover::recover_running(args).await,
-            Action::Recover => recover::recover(args),
-            Action::Certs => certs::create(args).map_err(Failure::Local),
-            Action::Secret => secrets::secret().map_err(Failure::Local),
-            Action::Token => secrets::token(args).map_err(Failure::Local),
-            Action::Password => secrets::password(args).map_err(Failure::Local),
+async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
+    match ctl {
+        Ctl::Status(args) => cluster::status(args).await,
+        Ctl::Healthy(remote) => probes::health(remote, "/-/healthy").await,
+        Ctl::Ready(remote) => probes::health(remote, "/-/ready").await,
+        Ctl::Metrics(args) => probes::metrics(args, out).await,
+        Ctl::Check(args) => probes::check(args).await,
+        Ctl::Member(Member::List(args)) => cluster::members(args).await,
+        Ctl::Member(Member::Add { address, args }) => {
+            members::change(args, &change::ADD, address).await
         }
-    })
+        Ctl::Member(Member::Remove(args)) => members::remove(args, out).await,
+        Ctl::Member(Member::Keep(args)) => keep::keep(args, out).await,
+        Ctl::Member(Member::Promote { member, args }) => {
+            members::change(args, &change::PROMOTE, member).await
+        }
+        Ctl::Leader(Leader::Transfer { member, args }) => {
+            let member = member.as_deref().unwrap_or_default();
+            members::change(args, &change::TRANSFER_LEADER, member).await
+        }
+        Ctl::Rollout(Rollout::Check(args)) => rollout::check(args).await,
+        Ctl::Upgrade(Upgrade::Finish(args)) => upgrade::finish(args).await,
+        Ctl::Unfence(args) => unfence::unfence(args).await,
+        Ctl::Recover(args) => recover::recover_running(args).await,
+        Ctl::Group(Group::List(args)) => groups::list(args).await,
+        Ctl::Group(Group::Delete { args, dry_run }) => groups::delete(args, *dry_run).await,
+        Ctl::Group(Group::Import(args)) => import::import(args).await,
+        Ctl::Snapshot(Snapshot::Save(args)) => backup::save(args, out).await,
+        Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
+        Ctl::Snapshot(Snapshot::Restore(args)) => snapshot::restore(args),
+        Ctl::Digest(args) => digest::digest(args).await,
+        Ctl::Certs(args) => certs::create(args).map_err(Failure::Local),
+        Ctl::Secret => secrets::secret().map_err(Failure::Local),
+        Ctl::Token(output) => secrets::token(*output).map_err(Failure::Local),
+        Ctl::Password(args) => secrets::password(args).map_err(Failure::Local),
+    }
 }
 
 /// The result of a subcommand that ran to its end.

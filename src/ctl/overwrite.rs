@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use serde_json::{Value, json};
 
-use super::invocation::Invocation;
+use super::args::Save;
 use super::{DRY_RUN, Output, snapshot, table, timestamped};
 use crate::raft::offline::{self, InspectedSnapshot, StateSummary};
 
@@ -21,11 +21,11 @@ pub(super) struct Overwrite {
 
 impl Overwrite {
     /// Plans to save to `target`, which is in `dir` if the operator named one.
-    pub(super) fn plan(args: &Invocation, target: &Path, dir: Option<&Path>) -> io::Result<Self> {
+    pub(super) fn plan(args: &Save, target: &Path, dir: Option<&Path>) -> io::Result<Self> {
         if !args.force && offline::is_pushgateway_file(target) {
             return Err(not_replaced("it is the persistence file of a Pushgateway"));
         }
-        let delete = match dir.zip(args.keep) {
+        let delete = match dir.zip(args.keep.map(usize::from)) {
             Some((dir, count)) => timestamped::surplus(dir, target, count)?,
             None => Vec::new(),
         };
@@ -56,9 +56,9 @@ impl Overwrite {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, args: &Invocation, target: &Path) -> Output {
+    pub(super) fn dry_run(&self, args: &Save, target: &Path) -> Output {
         let file = target.display().to_string();
-        if args.json {
+        if args.output.json {
             return Output::ok(self.json(json!({ "dry_run": true, "file": file })));
         }
         let lines = self.lines("would replace", "would delete");
@@ -66,8 +66,8 @@ impl Overwrite {
     }
 
     /// The result of a real run.
-    pub(super) fn done(&self, args: &Invocation, target: &Path, new: &InspectedSnapshot) -> Output {
-        let out = if args.json {
+    pub(super) fn done(&self, args: &Save, target: &Path, new: &InspectedSnapshot) -> Output {
+        let out = if args.output.json {
             self.json(snapshot::file_document(target, new))
         } else {
             let lines = self.lines("replaced", "deleted");

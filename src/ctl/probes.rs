@@ -7,16 +7,17 @@ use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
+use super::args::{Metrics, Online};
 use super::endpoint::Endpoint;
-use super::invocation::Invocation;
+use super::remote::Remote;
 use super::table::{columns, or_dash};
 use super::{Failure, Output, client, host_name, table};
 use crate::api::ServerStatus;
 use crate::time::clock::Clock;
 
 /// Queries a health endpoint. On failure, the response body is the error message.
-pub(super) async fn health(args: &Invocation, path: &str) -> Result<Output, Failure> {
-    let response = client::read(args, path).await?;
+pub(super) async fn health(remote: &Remote, path: &str) -> Result<Output, Failure> {
+    let response = client::read(remote, path).await?;
     let text = String::from_utf8_lossy(&response.body);
     if response.status.is_success() {
         return Ok(Output::ok(format!("{}\n", text.trim_end())));
@@ -25,12 +26,13 @@ pub(super) async fn health(args: &Invocation, path: &str) -> Result<Output, Fail
 }
 
 /// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.
-pub(super) async fn metrics(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
-    let path = match args.metrics_path {
-        Some(path) => path.to_owned(),
-        None => server_status(args).await?.telemetry_path().to_owned(),
+pub(super) async fn metrics(args: &Metrics, out: &mut dyn Write) -> Result<Output, Failure> {
+    let path = if args.own {
+        "/-/metrics".to_owned()
+    } else {
+        server_status(&args.remote).await?.telemetry_path().to_owned()
     };
-    let mut stream = client::get(args, &path, &[]).await?.error_for_status().await?;
+    let mut stream = client::get(&args.remote, &path, &[]).await?.error_for_status().await?;
     let url = stream.url.clone();
     let read_error = |why| Failure::NoResponse(format!("{url}: {why}"));
     while let Some(text) = stream.next().await.map_err(read_error)? {
@@ -39,26 +41,26 @@ pub(super) async fn metrics(args: &Invocation, out: &mut dyn Write) -> Result<Ou
     Ok(Output::ok(String::new()))
 }
 
-pub(super) async fn server_status(args: &Invocation) -> Result<ServerStatus, Failure> {
-    client::read(args, "/api/v1/status").await?.data()
+pub(super) async fn server_status(remote: &Remote) -> Result<ServerStatus, Failure> {
+    client::read(remote, "/api/v1/status").await?.data()
 }
 
 /// The job of the temporary group that `ctl check` pushes.
 const JOB: &str = "quorumgate_check";
 
 /// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
-pub(super) async fn check(args: &Invocation) -> Result<Output, Failure> {
-    let Some(first) = args.endpoints.first() else { return Ok(Output::ok(String::new())) };
+pub(super) async fn check(args: &Online) -> Result<Output, Failure> {
+    let Some(first) = args.remote.endpoints.first() else { return Ok(Output::ok(String::new())) };
     // Unique to this run, so that concurrent checks do not interfere.
     let instance = format!("{}-{}-{}", host_name(), std::process::id(), Clock::System.now().0);
     let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
     let group = format!("/metrics/job/{JOB}/instance/{escaped}");
     let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
-    let server = server_status(args).await?;
+    let server = server_status(&args.remote).await?;
     let pushed = send_change(first, Method::PUT, &group, format!("{JOB} 1\n"), args).await;
     let mut rows = Vec::new();
     if pushed.is_ok() {
-        for endpoint in &args.endpoints {
+        for endpoint in &args.remote.endpoints {
             rows.push(read_back(endpoint, server.telemetry_path(), &sample, args).await);
         }
     }
@@ -73,9 +75,10 @@ async fn send_change(
     method: Method,
     group: &str,
     body: String,
-    args: &Invocation,
+    args: &Online,
 ) -> Result<(), Failure> {
-    let stream = client::open(endpoint, &method, group, &[], body.into(), args.timeout).await;
+    let stream =
+        client::open(endpoint, &method, group, &[], body.into(), args.remote.timeout).await;
     let stream = stream.map_err(|err| Failure::NoResponse(err.to_string()))?;
     let response = stream.read().await.map_err(Failure::NoResponse)?;
     if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
@@ -89,9 +92,9 @@ struct ReadBack {
     error: Option<String>,
 }
 
-async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocation) -> ReadBack {
+async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Online) -> ReadBack {
     let result = |replica, error| ReadBack { endpoint: endpoint.url.clone(), replica, error };
-    let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.timeout);
+    let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.remote.timeout);
     let mut stream = match stream.await {
         Ok(stream) => stream,
         Err(err) => return result(String::new(), Some(err.to_string())),
@@ -108,8 +111,8 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocat
     result(replica, error)
 }
 
-fn render_output(args: &Invocation, rows: &[ReadBack]) -> Output {
-    let out = if args.json {
+fn render_output(args: &Online, rows: &[ReadBack]) -> Output {
+    let out = if args.output.json {
         let rows = rows.iter().map(|result| {
             json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.error })
         });

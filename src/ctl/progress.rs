@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle, TermLike as _};
 
-use super::invocation::Invocation;
+use super::args::Format;
 use crate::os::status_line::StatusLine;
 use crate::os::{escape, terminal};
 
@@ -18,21 +18,21 @@ pub(super) struct Progress(ProgressBar);
 
 impl Progress {
     /// An indicator that is hidden for `-o json`.
-    pub(super) fn new(args: &Invocation) -> Progress {
-        Progress::shown_if(!args.json)
+    pub(super) fn new(output: Format) -> Progress {
+        Progress::shown_if(!output.json)
     }
 
     /// Like [`Self::new`], with a first [`Self::step`].
-    pub(super) fn start(args: &Invocation, text: &str) -> Progress {
-        let progress = Progress::new(args);
+    pub(super) fn start(output: Format, text: &str) -> Progress {
+        let progress = Progress::new(output);
         progress.step(text);
         progress
     }
 
     /// An indicator for a subcommand that has already written text to standard output. It is hidden if
     /// that is a pipe, because a reader such as `tee` may print the text at any time.
-    pub(super) fn after_output(args: &Invocation) -> Progress {
-        Progress::shown_if(!args.json && !terminal::is_stdout_pipe())
+    pub(super) fn after_output(output: Format) -> Progress {
+        Progress::shown_if(!output.json && !terminal::is_stdout_pipe())
     }
 
     pub(super) fn shown_if(condition: bool) -> Progress {

@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::invocation::Invocation;
+use super::args::{Recover, RecoverRunning};
 use super::members::{CONNECTING, submit};
 use super::peers::{Cluster, PeerError};
 use super::progress::Progress;
@@ -28,11 +28,15 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 
 const UNCONFIRMED: &str = "nothing was changed: add --force-new-cluster to create the new cluster";
 
-pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
-    let progress = Progress::start(args, "Reading the data directory");
+pub(super) fn recover(args: &Recover) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, "Reading the data directory");
     if args.dry_run {
         let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
-        return Ok(Output::ok(if args.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
+        return Ok(Output::ok(if args.output.json {
+            plan
+        } else {
+            format!("{plan}\n{DRY_RUN}\n")
+        }));
     }
     if !args.force_new_cluster {
         let data_dir = ReadOnlyDataDir::open(&args.storage_path)?;
@@ -41,19 +45,20 @@ pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
     let replica = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &replica);
     progress.step("Creating the new cluster");
-    let result = render_new_replica(args, &replica.force_new_cluster()?, None);
-    Ok(Output::ok(if args.json { result } else { format!("{plan}\n{result}") }))
+    let result =
+        render_new_replica(args.output, &args.storage_path, &replica.force_new_cluster()?, None);
+    Ok(Output::ok(if args.output.json { result } else { format!("{plan}\n{result}") }))
 }
 
 /// Asks one replica to recover. It decides whether that is safe, because only it can probe its peers.
-pub(super) async fn recover_running(args: &Invocation) -> Result<Output, Failure> {
-    let [endpoint] = args.endpoints.as_slice() else {
+pub(super) async fn recover_running(args: &RecoverRunning) -> Result<Output, Failure> {
+    let [endpoint] = args.remote.endpoints.as_slice() else {
         return Err(Failure::Local(
             "give one --endpoint: that of the surviving replica".to_owned(),
         ));
     };
-    let progress = Progress::start(args, CONNECTING);
-    let response = client::fetch(endpoint, CLUSTER_PATH, args.timeout).await;
+    let progress = Progress::start(args.output, CONNECTING);
+    let response = client::fetch(endpoint, CLUSTER_PATH, args.remote.timeout).await;
     let info: ClusterInfo = response.map_err(Failure::NoResponse)?.data()?;
     let replica = info.replica.clone();
     let member = info.members.iter().find(|member| member.name == replica && member.reachable);
@@ -61,13 +66,13 @@ pub(super) async fn recover_running(args: &Invocation) -> Result<Output, Failure
     let dry_run = args.dry_run || !args.force_new_cluster;
     progress.step(if dry_run { "Checking the other members" } else { "Creating the new cluster" });
     let change = Change::Recover(v1::Recover { node_id: node_id.unwrap_or(0), dry_run });
-    let mut cluster = Cluster::new(info, endpoint, args.timeout);
+    let mut cluster = Cluster::new(info, endpoint, args.remote.timeout);
     cluster.restrict_to_endpoint();
     submit(&cluster, &change).await.map_err(|err| match err {
         PeerError::Unreachable(why) => Failure::NoResponse(why),
         PeerError::Failed(failure) => failure,
     })?;
-    let out = if args.json {
+    let out = if args.output.json {
         table::json(&json!({ "replica": replica, "dry_run": dry_run }))
     } else if dry_run {
         format!("{replica} can become the only member of a new cluster\n{DRY_RUN}\n")
@@ -84,11 +89,11 @@ pub(super) async fn recover_running(args: &Invocation) -> Result<Output, Failure
     })
 }
 
-fn render_plan(args: &Invocation, replica: &OfflineReplica) -> String {
+fn render_plan(args: &Recover, replica: &OfflineReplica) -> String {
     let OfflineReplica { identity, summary, committed, term, .. } = replica;
     let others = summary.members.iter().filter(|member| member.id != identity.node);
     let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
-    if args.json {
+    if args.output.json {
         let fields = [
             ("name", json!(identity.name)),
             ("node", json!(format!("{:016x}", identity.node))),

@@ -5,7 +5,7 @@ use std::io::Write;
 
 use serde_json::{Value, json};
 
-use super::invocation::Invocation;
+use super::args::Format;
 use super::peers::Cluster;
 use super::{Failure, Output, table};
 use crate::api::cluster::Member;
@@ -117,8 +117,8 @@ impl RemovalPlan {
     }
 
     /// Prints the plan before anything is changed. With `-o json` it is part of the result instead.
-    pub(super) fn print(&self, args: &Invocation, out: &mut dyn Write) {
-        if !args.json {
+    pub(super) fn print(&self, output: Format, out: &mut dyn Write) {
+        if !output.json {
             // A closed pipe must not cancel the command. Other errors recur when the result is written.
             writeln!(out, "{}", self.text()).and_then(|()| out.flush()).unwrap_or(());
         }
@@ -142,13 +142,13 @@ impl RemovalPlan {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, args: &Invocation) -> Output {
-        self.done(args, super::DRY_RUN, json!({ "dry_run": true }))
+    pub(super) fn dry_run(&self, output: Format) -> Output {
+        self.done(output, super::DRY_RUN, json!({ "dry_run": true }))
     }
 
     /// The result: a line of text below the plan, or `document` with the plan added.
-    pub(super) fn done(&self, args: &Invocation, text: &str, document: Value) -> Output {
-        if !args.json {
+    pub(super) fn done(&self, output: Format, text: &str, document: Value) -> Output {
+        if !output.json {
             return Output::ok(format!("{text}\n"));
         }
         let plan = json!({

@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::invocation::Invocation;
+use super::args::Rollout;
 use super::members::RETRY_PAUSE;
 use super::peers::Cluster;
 use super::progress::Progress;
@@ -17,10 +17,11 @@ use crate::api::cluster::Member;
 pub(super) const HOOK_VARIABLE: &str = "QUORUMGATE_ROLLOUT_HOOK";
 
 /// Repeats the check until it passes or `--timeout` ends, because a voter may be about to return.
-pub(super) async fn check(args: &Invocation) -> Result<Output, Failure> {
-    let names: Vec<&str> = args.operand.split(',').map(str::trim).collect();
-    let _progress = Progress::start(args, "Checking the voters");
-    let deadline = Instant::now() + args.timeout;
+pub(super) async fn check(args: &Rollout) -> Result<Output, Failure> {
+    let names: Vec<&str> = args.names.split(',').map(str::trim).collect();
+    let progress = Progress::shown_if(true);
+    progress.step("Checking the voters");
+    let deadline = Instant::now() + args.remote.timeout;
     let mut rejection = None;
     let failure = loop {
         let failure = match voters(args, &names).await.map(|voters| verdict(&voters)) {
@@ -46,9 +47,9 @@ pub(super) fn skipped(failure: &Failure) -> Output {
 
 /// The named voters in the order of `names`, according to the endpoint that reaches the most of them:
 /// any one endpoint may be partitioned from the others.
-async fn voters(args: &Invocation, names: &[&str]) -> Result<Vec<Member>, Failure> {
-    let views = args.endpoints.chunks(1).map(|endpoint| async move {
-        let members = Cluster::find(endpoint, args.timeout).await?.info.members;
+async fn voters(args: &Rollout, names: &[&str]) -> Result<Vec<Member>, Failure> {
+    let views = args.remote.endpoints.chunks(1).map(|endpoint| async move {
+        let members = Cluster::find(endpoint, args.remote.timeout).await?.info.members;
         // A hook's names are generated. They may add members while others are about to be removed.
         if args.hook_advice.is_none() {
             check_spelling(names, &members)?;

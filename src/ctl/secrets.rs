@@ -7,7 +7,7 @@ use ring::digest::{SHA256, digest};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
-use super::invocation::Invocation;
+use super::args::{Format, Password};
 use super::{Output, access, table};
 use crate::reload::Sources;
 use crate::tls::peers::lacks_final_newline;
@@ -37,10 +37,10 @@ pub(super) fn secret() -> Result<Output, String> {
     Ok(Output::ok(format!("{}{}\n", if needs_newline { "\n" } else { "" }, random()?)))
 }
 
-pub(super) fn token(args: &Invocation) -> Result<Output, String> {
+pub(super) fn token(output: Format) -> Result<Output, String> {
     let token = random()?;
     let hash = hex(digest(&SHA256, token.as_bytes()).as_ref());
-    Ok(Output::ok(if args.json {
+    Ok(Output::ok(if output.json {
         table::json(&json!({ "token": token, "token_sha256": hash }))
     } else {
         table::pairs(&[("token", token), ("token_sha256", hash)])
@@ -48,14 +48,14 @@ pub(super) fn token(args: &Invocation) -> Result<Output, String> {
 }
 
 /// Hashes a password. Ignores `QUORUMGATE_PASSWORD`, which holds the operator's own password.
-pub(super) fn password(args: &Invocation) -> Result<Output, String> {
-    let password = match args.credentials.password_file.as_str() {
-        "" if stdin().is_terminal() => {
+pub(super) fn password(args: &Password) -> Result<Output, String> {
+    let password = match args.password_file.as_deref() {
+        None if stdin().is_terminal() => {
             let why = "a terminal would show the password: use --password-file, or a pipe";
             return Err(why.to_owned());
         }
-        "" => access::read_line(stdin(), "standard input")?,
-        file => access::read_line_from_file(file)?,
+        None => access::read_line(stdin(), "standard input")?,
+        Some(file) => access::read_line_from_file(file)?,
     };
     if password.len() > PASSWORD_BYTES_MAX {
         return Err(format!(

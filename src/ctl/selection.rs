@@ -1,4 +1,4 @@
-//! Chooses the endpoints of `push` and `run`, from the same sources as `ctl`.
+//! Chooses the endpoints of `ctl`, `push` and `run`.
 
 use super::access::attach_credentials;
 use super::container::ContainerServer;
@@ -7,34 +7,42 @@ use super::endpoint::{DEFAULT_ENDPOINT, Endpoint};
 
 /// Endpoints that have no credentials yet.
 pub(crate) struct Selection {
-    endpoints: Vec<Endpoint>,
+    pub(super) endpoints: Vec<Endpoint>,
     /// The container's server, if it is the endpoint.
-    server: Option<ContainerServer>,
+    pub(super) server: Option<ContainerServer>,
 }
 
 impl Selection {
-    /// Uses the values of `--endpoint`, then `QUORUMGATE_ENDPOINT`, then the container's server, then
-    /// localhost. An error does not show the URL, which may contain a password.
+    /// Parses the values of `--endpoint`. An error does not show the URL, which may contain a password.
     pub(crate) fn new(
         urls: &[String],
         pid1_cmdline: &[u8],
         environment: &Environment,
     ) -> Result<Selection, String> {
-        let mut endpoints = Endpoint::parse_list(&urls.join(","))
+        let endpoints = Endpoint::parse_list(&urls.join(","))
             .map_err(|why| format!("invalid value for --endpoint: {why}"))?;
-        if urls.is_empty() {
-            endpoints = Endpoint::from_environment(environment)?;
-        } else if endpoints.is_empty() {
+        if !urls.is_empty() && endpoints.is_empty() {
             return Err("--endpoint contains no URL".to_owned());
         }
-        let mut server = None;
+        let server = || ContainerServer::from_cmdline(pid1_cmdline, environment);
+        Selection::or_default(endpoints, server, environment)
+    }
+
+    /// Uses `endpoints`, then `QUORUMGATE_ENDPOINT`, then the container's `server`, then localhost.
+    pub(super) fn or_default(
+        mut endpoints: Vec<Endpoint>,
+        server: impl FnOnce() -> Option<ContainerServer>,
+        environment: &Environment,
+    ) -> Result<Selection, String> {
         if endpoints.is_empty() {
-            server = ContainerServer::from_cmdline(pid1_cmdline, environment);
-            endpoints.push(Endpoint::parse(
-                server.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url),
-            )?);
+            endpoints = Endpoint::from_environment(environment)?;
         }
-        Ok(Selection { endpoints, server })
+        if !endpoints.is_empty() {
+            return Ok(Selection { endpoints, server: None });
+        }
+        let server = server();
+        let url = server.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url);
+        Ok(Selection { endpoints: vec![Endpoint::parse(url)?], server })
     }
 
     /// Reads the credential files, and returns the endpoints.

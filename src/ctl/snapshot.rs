@@ -4,17 +4,17 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::invocation::Invocation;
+use super::args::{Format, Inspect, Restore};
 use super::progress::Progress;
 use super::table::{columns, or_dash, pairs, yes_no};
 use super::{DRY_RUN, Failure, Output, cluster_id, host_name, local_path, table, timestamped};
 use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
-pub(super) fn inspect(args: &Invocation) -> Result<Output, Failure> {
-    let file = local_path::source(&args.operand)?;
-    let _progress = Progress::start(args, "Verifying the snapshot");
+pub(super) fn inspect(args: &Inspect) -> Result<Output, Failure> {
+    let file = local_path::source(&args.file)?;
+    let _progress = Progress::start(args.output, "Verifying the snapshot");
     let inspected = offline::inspect(file)?;
-    if args.json {
+    if args.output.json {
         return Ok(Output::ok(table::json(&file_document(file, &inspected))));
     }
     Ok(Output::ok(file_table(file, &inspected)))
@@ -71,8 +71,9 @@ pub(super) fn summary_json(summary: &StateSummary) -> Value {
     })
 }
 
-pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
-    let name = args.name.clone().unwrap_or_else(host_name);
+pub(super) fn restore(args: &Restore) -> Result<Output, Failure> {
+    let given_name = args.name.as_deref().filter(|name| !name.is_empty());
+    let name = given_name.map_or_else(host_name, str::to_owned);
     let is_used = |path| {
         if args.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
     };
@@ -84,11 +85,11 @@ pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
     if args.dry_run {
         return plan_restore(args, &file, &name);
     }
-    let _progress = Progress::start(args, &format!("Restoring {}", file.display()));
+    let _progress = Progress::start(args.output, &format!("Restoring {}", file.display()));
     let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
     let new = offline::restore(&file, &args.storage_path, &name, options)?;
-    let out = render_new_replica(args, &new, Some(&file));
-    if args.json || args.name.is_some() {
+    let out = render_new_replica(args.output, &args.storage_path, &new, Some(&file));
+    if args.output.json || given_name.is_some() {
         return Ok(Output::ok(out));
     }
     Ok(Output::ok(format!(
@@ -98,13 +99,13 @@ pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
 }
 
 /// Verifies the file and checks the data directory, without changing either.
-fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Failure> {
-    let _progress = Progress::start(args, &format!("Verifying {}", file.display()));
+fn plan_restore(args: &Restore, file: &Path, name: &str) -> Result<Output, Failure> {
+    let _progress = Progress::start(args.output, &format!("Verifying {}", file.display()));
     let view = offline::StoredGroups::read(file)?.view;
     let sets_aside = offline::would_set_aside(&args.storage_path, args.force)?;
     let [file, path] = [file, &args.storage_path].map(|path| path.display().to_string());
     let (groups, series) = (view.group_count(), view.series_count());
-    if args.json {
+    if args.output.json {
         return Ok(Output::ok(table::json(&json!({
             "dry_run": true,
             "file": file,
@@ -129,8 +130,8 @@ fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Fa
 }
 
 /// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.
-fn source_file(args: &Invocation) -> Result<PathBuf, Failure> {
-    let path = local_path::source(&args.operand)?.to_path_buf();
+fn source_file(args: &Restore) -> Result<PathBuf, Failure> {
+    let path = local_path::source(&args.file)?.to_path_buf();
     if !path.is_dir() {
         return Ok(path);
     }
@@ -143,14 +144,15 @@ fn source_file(args: &Invocation) -> Result<PathBuf, Failure> {
 
 /// Formats the result of a restore or recovery. `file` is the restored snapshot, if any.
 pub(super) fn render_new_replica(
-    args: &Invocation,
+    output: Format,
+    storage_path: &Path,
     new: &NewReplica,
     file: Option<&Path>,
 ) -> String {
     let file = file.map(|file| file.display().to_string());
-    let path = args.storage_path.display().to_string();
+    let path = storage_path.display().to_string();
     let aside = new.set_aside.as_ref().map(|aside| aside.display().to_string());
-    if args.json {
+    if output.json {
         let fields = [
             ("storage_path", json!(path)),
             ("name", json!(new.name)),

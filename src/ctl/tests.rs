@@ -2,19 +2,14 @@
 
 use serde_json::json;
 
-use super::args::{ParsedArgs, parse};
 use super::digest::{Samples, Verdict};
 use super::endpoint::Endpoint;
-use super::invocation::Invocation;
-use super::subcommands::{Action, SUBCOMMANDS};
+use super::parse::parse;
 use super::*;
 use crate::api::cluster::{ClusterInfo, Member, StateDigest};
 
-fn invocation(line: &str) -> Invocation {
-    match parse(line.split_whitespace().map(OsString::from), None, &Environment::default()) {
-        Ok(ParsedArgs::Run(invocation)) => *invocation,
-        other => panic!("{line}: {other:?}"),
-    }
+fn parsed(line: &str) -> Ctl {
+    parse(line.split_whitespace().map(OsString::from), None, &Environment::default()).expect(line)
 }
 
 fn run_line(line: &str) -> Answer {
@@ -23,19 +18,23 @@ fn run_line(line: &str) -> Answer {
 
 #[test]
 fn flags_are_accepted_in_any_position() {
-    let args = invocation("ctl -o json member remove --timeout=2s gate-1 --endpoint a:1,b:2");
-    assert_eq!(args.operand, "gate-1");
-    assert!(args.json && args.action == Action::Remove);
-    assert_eq!(args.timeout.as_secs(), 2);
-    assert_eq!(args.endpoints.len(), 2);
-    let args = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
-    assert_eq!(args.endpoints[1].url, "http://b:2/x/");
-    assert!(!invocation("ctl status -o=json --check --output table --check").json);
-    assert_eq!(invocation("recover --storage.path --help").storage_path.as_os_str(), "--help");
-    assert_eq!(invocation("ctl leader transfer").operand, "");
-    assert_eq!(invocation("ctl member remove -- -x").operand, "-x");
-    assert!(invocation("ctl snapshot restore f --storage.path d --force").force);
-    assert!(invocation("recover --storage.path=d --force-new-cluster").force_new_cluster);
+    let line = "ctl -o json member --force remove --timeout=2s gate-1 --endpoint a:1,b:2";
+    let Ctl::Member(commands::Member::Remove(args)) = parsed(line) else { panic!() };
+    assert_eq!((args.member.as_str(), args.output.json, args.force), ("gate-1", true, true));
+    assert_eq!((args.remote.timeout.as_secs(), args.remote.endpoints.len()), (2, 2));
+
+    let line = "ctl -o=json --endpoint a:1 status --check --output table --check --endpoint b:2/x/";
+    let Ctl::Status(args) = parsed(line) else { panic!() };
+    assert!(args.check && !args.output.json);
+    assert_eq!(args.remote.endpoints[1].url, "http://b:2/x/");
+
+    // Values that look like a subcommand or a flag.
+    let line = "ctl --cluster.name snapshot snapshot restore --storage.path --help -- -x";
+    let Ctl::Snapshot(Snapshot::Restore(args)) = parsed(line) else { panic!() };
+    assert_eq!((args.name.as_deref(), args.file.as_str()), (Some("snapshot"), "-x"));
+    assert_eq!(args.storage_path.as_os_str(), "--help");
+    let Ctl::Certs(args) = parsed("ctl certs help") else { panic!() };
+    assert_eq!(args.dir, "help");
 }
 
 #[test]
@@ -46,13 +45,10 @@ fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
             b"quorumgate\0--web.listen-address=:80\0",
             &Environment::default(),
         );
-        match parse(line.split(' ').map(OsString::from), server, &environment) {
-            Ok(ParsedArgs::Run(args)) => {
-                let hosts: Vec<_> = args.endpoints.iter().map(|e| e.authority.as_str()).collect();
-                (hosts.join(" "), args.container_server.is_some())
-            }
-            other => panic!("{line}: {other:?}"),
-        }
+        let mut ctl = parse(line.split(' ').map(OsString::from), server, &environment).expect(line);
+        let Some(remote) = ctl.remote() else { return (String::new(), false) };
+        let hosts: Vec<_> = remote.endpoints.iter().map(|e| e.authority.as_str()).collect();
+        (hosts.join(" "), remote.container_server.is_some())
     };
     for (line, variable, hosts, uses_container) in [
         ("ctl status", "a:1, http://b:2", "a:1 b:2", false),
@@ -70,34 +66,24 @@ fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
 #[test]
 fn bad_usage_is_one_line_and_code_2() {
     for (line, part) in [
-        ("ctl", "\"ctl\" needs a command"),
-        ("ctl member", "\"ctl member\" needs a command"),
-        ("ctl nope", "unknown command \"ctl nope\""),
-        ("ctl status now", "unexpected \"now\""),
-        ("ctl member add", "needs an operand: ADDRESS"),
-        ("ctl member add a b", "unexpected \"b\""),
-        ("ctl status --nope", "unknown flag \"--nope\""),
-        ("ctl status --endpont=a", "\"--endpont\" (did you mean \"--endpoint\"?)"),
-        ("ctl status -endpoint a", "\"-endpoint\" (did you mean \"--endpoint\"?)"),
-        ("recover --storage-path d", "(did you mean \"--storage.path\"?)"),
-        ("ctl stauts", "\"ctl stauts\" (did you mean \"status\"?)"),
-        ("ctl -o json member remvoe a", "(did you mean \"remove\"?)"),
-        ("ctl status --force", "has no flag --force"),
-        ("ctl status -o xml", "must be table or json"),
+        ("ctl", "requires a subcommand"),
+        ("ctl member -o json", "[subcommands: list, add,"),
+        ("ctl nope", "unrecognized subcommand 'nope', try quorumgate ctl --help"),
+        ("ctl member add", "<ADDRESS>, try quorumgate ctl member add --help"),
+        ("ctl member add a b", "unexpected argument 'b'"),
+        ("ctl --force status", "unexpected argument '--force'"),
+        ("ctl status -o xml", "possible values: table, json"),
         ("ctl status --timeout 5", "missing unit"),
-        ("ctl status --timeout", "needs a value: DURATION"),
         ("ctl status --timeout 0s", "above 0s"),
         (
             "ctl status --endpoint https://me:pw@a",
-            "\"...@a\" for --endpoint: must not contain credentials",
+            "'https://...@a' for '--endpoint <URL>': must not",
         ),
         ("ctl status --endpoint ftp://a", "http://"),
-        ("ctl snapshot restore f", "--storage.path is missing"),
-        ("ctl snapshot restore f --storage.path d --force=yes", "flag --force takes no value"),
-        ("ctl snapshot save f --storage.path d --endpoint a:1", "need a running one"),
-        ("ctl snapshot save f --storage.path d --stale", "need a running one"),
-        ("recover", "--storage.path is missing"),
-        ("recover x --storage.path d", "unexpected \"x\""),
+        ("ctl snapshot restore f", "--storage.path <DIR>"),
+        ("ctl snapshot save f --storage.path d --endpoint a:1", "cannot be used with '--endpoint"),
+        ("ctl snapshot save f --storage.path d --stale", "cannot be used with '--stale'"),
+        ("recover", "--storage.path <DIR>, try quorumgate recover --help"),
     ] {
         let Answer { out, err, code } = run_line(line);
         assert_eq!((out.as_str(), code), ("", 2), "{line}");
@@ -106,25 +92,45 @@ fn bad_usage_is_one_line_and_code_2() {
     }
 }
 
+/// The words of every command that has no subcommands.
+fn leaves(command: &clap::Command) -> Vec<String> {
+    let name = command.get_name();
+    let below = command.get_subcommands().flat_map(leaves).map(|words| format!("{name} {words}"));
+    if command.has_subcommands() { below.collect() } else { vec![name.to_owned()] }
+}
+
 #[test]
-fn every_subcommand_has_help_with_valid_examples() {
-    for subcommand in SUBCOMMANDS {
-        let Answer { out, err, code } = run_line(&format!("{} --help", subcommand.words));
+fn every_subcommand_has_help_with_valid_examples_and_its_own_exit_codes() {
+    for words in commands().iter().flat_map(leaves) {
+        let Answer { out, err, code } = run_line(&format!("{words} --help"));
         assert_eq!((code, err.as_str()), (0, ""));
-        assert!(out.starts_with(&format!("usage: quorumgate {}", subcommand.words)), "{out}");
-        assert!(out.lines().all(|line| line.len() <= 80), "{out}");
-        for part in subcommand.examples.iter().chain(subcommand.flags) {
-            assert!(out.contains(part), "{part} is missing: {out}");
+        assert!(out.contains(&format!("Usage: quorumgate {words}")), "{out}");
+        assert!(out.contains(&format!("Examples:\n  quorumgate {words}")), "{out}");
+        for example in out.lines().filter_map(|line| line.strip_prefix("  quorumgate ")) {
+            if words == "recover" {
+                usage::parse::<Recover>(example.split(' ').map(OsString::from)).expect(example);
+            } else {
+                // Without a `Remote`, a subcommand would have no endpoint to call.
+                let is_online =
+                    out.contains("--endpoint <URL>") && !example.contains("--storage.path");
+                assert_eq!(parsed(example).remote().is_some(), is_online, "{example}");
+            }
         }
-        for example in subcommand.examples {
-            invocation(example);
-        }
-        for group in ["ctl --help", "ctl nope --help"] {
-            assert!(run_line(group).out.contains(subcommand.words), "{}", subcommand.words);
-        }
+        let (options, credentials) = out.split_once("\nCredentials:\n").unwrap_or((&out, ""));
+        assert_eq!(options.contains("--endpoint <URL>"), credentials.contains("--user"), "{out}");
+        let codes = out.split_once("Exit codes:\n").unwrap().1.lines();
+        let expected = match words.as_str() {
+            "ctl status" => "01235",
+            "ctl digest" => "01234",
+            "ctl check" | "ctl group import" => "0123",
+            _ => "012",
+        };
+        assert_eq!(
+            codes.filter_map(|line| line.chars().nth(2)).collect::<String>(),
+            expected,
+            "{out}"
+        );
     }
-    let members = run_line("ctl member -h").out;
-    assert!(members.contains("ctl member add") && !members.contains("snapshot"), "{members}");
 }
 
 #[test]

@@ -4,40 +4,42 @@ use std::slice;
 
 use serde_json::json;
 
-use super::invocation::Invocation;
+use super::args::Unfence;
+use super::change::UNFENCE;
 use super::members::{CONNECTING, execute, step};
 use super::peers::Cluster;
 use super::progress::Progress;
-use super::subcommands::UNFENCE;
 use super::table::{self, cell};
 use super::{DRY_RUN, Failure, Output, client};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 
 /// Lifts the fence of the first endpoint that has one.
-pub(super) async fn unfence(args: &Invocation) -> Result<Output, Failure> {
-    let progress = Progress::start(args, CONNECTING);
+pub(super) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
     let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
-    for endpoint in &args.endpoints {
-        let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, args.timeout).await {
-            Ok(response) => response.data()?,
-            Err(why) => {
-                errors.push(why);
-                continue;
-            }
-        };
+    for endpoint in &args.remote.endpoints {
+        let status: ClusterInfo =
+            match client::fetch(endpoint, CLUSTER_PATH, args.remote.timeout).await {
+                Ok(response) => response.data()?,
+                Err(why) => {
+                    errors.push(why);
+                    continue;
+                }
+            };
         if !status.waiting.as_ref().is_some_and(|waiting| waiting.fenced) {
             unfenced.push(endpoint.url.as_str());
             continue;
         }
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
         if !args.dry_run {
-            let cluster = Cluster::new(status, endpoint, args.timeout);
+            let cluster = Cluster::new(status, endpoint, args.remote.timeout);
             progress.step(&step(UNFENCE.kind, &replica));
-            execute(cluster, slice::from_ref(endpoint), args.timeout, &UNFENCE, "").await?;
+            execute(cluster, slice::from_ref(endpoint), args.remote.timeout, &UNFENCE, "").await?;
         }
-        return Ok(Output::ok(if args.json {
+        return Ok(Output::ok(if args.output.json {
             table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
         } else if args.dry_run {
+            let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);
             format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
         } else {
             format!("lifted the fence of {replica}\n")

@@ -2,19 +2,19 @@
 
 use serde_json::json;
 
-use super::invocation::Invocation;
+use super::args::Finish;
+use super::change::FINISH_UPGRADE;
 use super::members::{CONNECTING, execute, step};
 use super::peers::Cluster;
 use super::progress::Progress;
-use super::subcommands::FINISH_UPGRADE;
 use super::table::{self, cell};
 use super::{DRY_RUN, Failure, Output};
 use crate::api::cluster::UpgradeState;
 
 /// Ends `--storage.downgrade-window` now, after which the previous version cannot open the data.
-pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
-    let progress = Progress::start(args, CONNECTING);
-    let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+pub(super) async fn finish(args: &Finish) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
+    let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };
     let upgrade = cluster.info.upgrade.clone();
     let upgrade = upgrade
@@ -34,11 +34,12 @@ pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
             format!("{plan}\n{DRY_RUN}")
         } else {
             progress.step(&step(FINISH_UPGRADE.kind, ""));
-            execute(cluster, &args.endpoints, args.timeout, &FINISH_UPGRADE, "").await?;
+            execute(cluster, &args.remote.endpoints, args.remote.timeout, &FINISH_UPGRADE, "")
+                .await?;
             format!("{plan}\n{}", FINISH_UPGRADE.message_without_operand)
         }
     };
-    if args.json {
+    if args.output.json {
         let report = json!({ "done": text, "dry_run": args.dry_run, "from": from, "to": to });
         return Ok(Output::ok(table::json(&report)));
     }

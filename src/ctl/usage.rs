@@ -4,11 +4,11 @@
 //! `--help` takes precedence over invalid values. A usage error is one line with exit code 2, and
 //! contains neither the password of a URL nor control characters.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, Command, Parser, ValueHint};
+use clap::{Arg, Command, FromArgMatches, Parser, ValueHint};
 
 use super::{Answer, hints, one_line};
 use crate::os::escape;
@@ -23,8 +23,21 @@ pub(crate) fn parse<T: Parser>(args: impl Iterator<Item = OsString>) -> Result<T
 
 /// The usage error of the command with these words, such as `ctl member add`.
 pub(crate) fn error(words: &str, text: &str) -> Answer {
-    let text = format!("{}, try quorumgate {words} --help", one_line(text));
+    let command = format!("quorumgate {words}");
+    let text = format!("{}, try {} --help", one_line(text), command.trim_end());
     Answer::error(2, &escape::line(&text))
+}
+
+/// The help of the command with these words.
+pub(crate) fn help(command: &Command, words: &str) -> Answer {
+    Answer { out: standalone(command, words).render_help().to_string(), ..Answer::default() }
+}
+
+/// A subcommand on its own. Its short help, which has the compact layout, gets the whole description.
+pub(crate) fn standalone(command: &Command, words: &str) -> Command {
+    let description =
+        command.get_long_about().or_else(|| command.get_about()).cloned().unwrap_or_default();
+    command.clone().bin_name(format!("quorumgate {words}")).about(description).long_about(None)
 }
 
 /// The end of a command's help: its example command lines and its exit codes.
@@ -50,14 +63,18 @@ pub(crate) fn with_conventions(command: Command) -> Command {
             match arg.get_value_names().and_then(<[_]>::first).map(clap::builder::Str::as_str) {
                 Some("FILE" | "SOURCE") => ValueHint::AnyPath,
                 Some("DIR") => ValueHint::DirPath,
-                _ if takes_value(&arg) => ValueHint::Other,
+                _ if arg.get_action().takes_values()
+                    && arg.get_value_hint() == ValueHint::Unknown =>
+                {
+                    ValueHint::Other
+                }
                 _ => return arg,
             };
-        let is_flag = !arg.is_positional();
-        arg.value_hint(hint).allow_hyphen_values(is_flag)
+        let allows_dash = !arg.is_positional() || arg.is_allow_hyphen_values_set();
+        arg.value_hint(hint).allow_hyphen_values(allows_dash)
     });
     let command = command.args_override_self(true).arg_required_else_help(false);
-    command.term_width(WIDTH).mut_subcommands(with_conventions)
+    command.disable_help_subcommand(true).term_width(WIDTH).mut_subcommands(with_conventions)
 }
 
 fn takes_value(arg: &Arg) -> bool {
@@ -73,8 +90,10 @@ pub(crate) struct CommandLine {
     path: Vec<String>,
     /// The other arguments, without `--help`.
     rest: Vec<OsString>,
-    /// Whether the line asks for help.
-    pub(super) help: bool,
+    /// Whether the line asks for help with `--help`.
+    pub(super) help_flag: bool,
+    /// Whether it does so with the subcommand `help`.
+    help_word: bool,
 }
 
 impl CommandLine {
@@ -83,7 +102,7 @@ impl CommandLine {
         let tool = with_conventions(tool);
         let (mut command, mut path) = (&tool, vec![tool.get_name().to_owned()]);
         let (mut rest, mut unknown) = (Vec::new(), Vec::new());
-        let (mut help, mut help_word, mut has_unknown_flag) = (false, false, false);
+        let (mut help_flag, mut help_word, mut has_unknown_flag) = (false, false, false);
         let mut flags_ended = false;
         let mut args = args.skip(1);
         while let Some(arg) = args.next() {
@@ -102,7 +121,7 @@ impl CommandLine {
                     }
                 }
             } else if text == "--help" || text == "-h" {
-                help = true;
+                help_flag = true;
             } else {
                 rest.push(arg);
                 match find_flag(&tool, &text) {
@@ -113,29 +132,33 @@ impl CommandLine {
                 }
             }
         }
-        let help = (help || help_word && unknown.is_empty()) && !has_unknown_flag;
+        let (help_flag, help_word) =
+            (help_flag && !has_unknown_flag, help_word && unknown.is_empty());
         // Without a subcommand, its flags are not the problem.
         if command.has_subcommands() && !(has_unknown_flag && unknown.is_empty()) {
             rest = unknown;
         }
-        CommandLine { command: command.clone(), tool, path, rest, help }
+        let command = command.clone();
+        // Otherwise clap would take a long flag with one dash, such as `-html`, for `-h`.
+        let tool = tool.disable_help_flag(has_unknown_flag);
+        CommandLine { command, tool, path, rest, help_flag, help_word }
     }
 
-    /// The names from the tool to the innermost command, such as `ctl member add`.
+    /// The names that follow that of the binary, such as `ctl member add`.
     pub(super) fn words(&self) -> String {
-        self.path.join(" ")
+        self.path.join(" ").trim_start_matches("quorumgate ").to_owned()
     }
 
     /// Parses the line. The error is the help or a usage error.
-    pub(crate) fn parse<T: Parser>(&self) -> Result<T, Answer> {
-        if self.help {
-            return Err(self.help_text());
+    pub(crate) fn parse<T: FromArgMatches>(&self) -> Result<T, Answer> {
+        if self.help_flag || self.help_word {
+            return Err(help(&self.command, &self.words()));
         }
         self.try_parse(self.rest.iter().cloned()).map_err(|err| match err.kind() {
-            ErrorKind::DisplayHelp => self.help_text(),
+            ErrorKind::DisplayHelp => help(&self.command, &self.words()),
             kind => {
                 // clap quotes arguments, so report its error for a line that has no passwords.
-                let masked: Vec<_> = self.rest.iter().map(without_password).collect();
+                let masked: Vec<_> = self.rest.iter().map(|arg| without_password(arg)).collect();
                 let err = self.try_parse::<T>(masked.iter().map(OsString::from)).err();
                 let err = err.unwrap_or_else(|| clap::Error::new(kind));
                 let hint = hints::for_error(&err, &self.tool, &self.path, &self.command, &masked);
@@ -144,18 +167,12 @@ impl CommandLine {
         })
     }
 
-    fn try_parse<T: Parser>(&self, rest: impl Iterator<Item = OsString>) -> Result<T, clap::Error> {
+    fn try_parse<T: FromArgMatches>(
+        &self,
+        rest: impl Iterator<Item = OsString>,
+    ) -> Result<T, clap::Error> {
         let args = self.path.iter().map(OsString::from).chain(rest);
         T::from_arg_matches(&self.tool.clone().try_get_matches_from(args)?)
-    }
-
-    /// The whole description, with the flags in clap's compact layout.
-    pub(crate) fn help_text(&self) -> Answer {
-        let mut command = self.command.clone().bin_name(format!("quorumgate {}", self.words()));
-        if let Some(description) = command.get_long_about().cloned() {
-            command = command.about(description).long_about(None);
-        }
-        Answer { out: command.render_help().to_string(), ..Answer::default() }
     }
 }
 
@@ -173,7 +190,7 @@ fn find_flag<'a>(command: &'a Command, text: &str) -> Option<(&'a Arg, bool)> {
 }
 
 /// Replaces what lies between the first colon and the last `@`, as in `https://...@host`.
-fn without_password(arg: &OsString) -> String {
+pub(crate) fn without_password(arg: &OsStr) -> String {
     let arg = arg.to_string_lossy();
     let masked = arg.rsplit_once('@').and_then(|(head, host)| {
         let (start, secret) = head.split_once(':')?;

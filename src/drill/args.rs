@@ -1,89 +1,42 @@
 //! Parses and validates the command line of `quorumgate drill`.
 
 use std::ffi::OsString;
-use std::time::Duration;
 
-use super::fault::{Fault, Target};
-use super::help;
+use clap::CommandFactory as _;
+
+use super::fault::Fault;
 use super::record::GROUPS_MAX;
-use super::settings::{LoadSettings, Settings, Thresholds, all_flags};
+use super::settings::Settings;
 use crate::ctl::credentials::Credentials;
-use crate::ctl::endpoint::Endpoint;
-use crate::ctl::flags::{self, Flag, Split};
-use crate::ctl::{Environment, one_line};
+use crate::ctl::endpoint::{DEFAULT_ENDPOINT, Endpoint};
+use crate::ctl::{Answer, Environment, usage};
 
-/// What the command line requests: the help text, or a drill.
-#[derive(Debug)]
-pub(super) enum Invocation {
-    Help(String),
-    Run(Box<Settings>),
-}
-
-const DEFAULT_ENDPOINT: &str = "localhost:9091";
-
-/// The `clap` description of `drill`, for shell completion.
+/// The declaration of `drill`, for help, man pages and shell completion.
 pub(crate) fn command() -> clap::Command {
     let faults = Fault::LOCAL.into_iter().chain([Fault::Manual]).map(Fault::name).chain(["all"]);
-    flags::command("drill")
-        .about("Rehearse a failover")
-        .args(all_flags().into_iter().map(Flag::arg))
-        .mut_arg("--local", |arg| arg.value_parser(["3", "5", "7"]))
-        .mut_arg("--target", |arg| arg.value_parser(["leader", "follower"]))
-        .mut_arg("--fault", |arg| arg.value_parser(faults.collect::<Vec<_>>()))
+    // For shell completion only: the parser also accepts lists, and the help describes each fault.
+    Settings::command().mut_arg("fault", |flag| {
+        flag.value_parser(faults.collect::<Vec<_>>()).hide_possible_values(true)
+    })
 }
 
-/// Parses the command line, whose first word is `drill`.
+/// Parses the command line, whose first word is `drill`. The error is the help or a usage error.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
     environment: &Environment,
-) -> Result<Invocation, String> {
-    let Split { words, flags, help } =
-        flags::split(args, &all_flags()).map_err(|text| one_line(&text))?;
-    if help {
-        return Ok(Invocation::Help(help::text()));
-    }
-    if let Some(extra) = words.get(1) {
-        return Err(format!("unexpected {extra:?}"));
-    }
-    let mut settings = Settings {
-        endpoints: Vec::new(),
-        credentials: Credentials::default(),
-        local: None,
-        faults: Vec::new(),
-        target: Target::Leader,
-        fault_command: None,
-        heal_command: None,
-        may_go_unnoticed: false,
-        rounds: 1,
-        load: LoadSettings { rate: 200, clients: 256, scrapes: 2, timeout: Duration::from_secs(5) },
-        duration: Duration::from_secs(10),
-        wait: Duration::from_mins(1),
-        replica_flags: Vec::new(),
-        storage_path: std::env::temp_dir(),
-        json: None,
-        html: None,
-        quiet: false,
-        thresholds: Thresholds {
-            gap: Duration::from_secs(2),
-            failed: 0,
-            missing: 0,
-            p99: None,
-            down: 1,
-        },
-    };
-    for (flag, value) in &flags {
-        flag.apply(&mut settings, value).map_err(|text| one_line(&text))?;
-    }
-    if settings.local.is_none() && settings.endpoints.is_empty() {
-        settings.endpoints = Endpoint::from_environment(environment)?;
-    }
-    settings.finalize()?;
-    Ok(Invocation::Run(Box::new(settings)))
+) -> Result<Settings, Answer> {
+    let mut settings: Settings = usage::parse(args)?;
+    settings.finalize(environment).map_err(|text| usage::error("drill", &text))?;
+    Ok(settings)
 }
 
 impl Settings {
     /// Fills in defaults that depend on other flags, and rejects conflicting flags.
-    fn finalize(&mut self) -> Result<(), String> {
+    fn finalize(&mut self, environment: &Environment) -> Result<(), String> {
+        (self.endpoints, self.faults) = (self.endpoint.concat(), self.fault.concat());
+        if self.local.is_none() && self.endpoints.is_empty() {
+            self.endpoints = Endpoint::from_environment(environment)?;
+        }
         if self.local.is_some() && !self.endpoints.is_empty() {
             return Err("use either --local or --endpoint, not both".to_owned());
         }

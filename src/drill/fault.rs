@@ -89,7 +89,7 @@ impl Fault {
 }
 
 /// The replica that a local fault hits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Target {
     Leader,
     Follower,

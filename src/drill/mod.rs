@@ -11,7 +11,6 @@ mod cluster;
 mod command;
 mod fault;
 mod health;
-mod help;
 mod load;
 mod local;
 mod monitor;
@@ -31,10 +30,8 @@ use std::time::Duration;
 
 use tokio::runtime::Builder;
 
-use self::args::Invocation;
 pub(crate) use self::args::command;
 use self::command::FaultCommands;
-pub(crate) use self::help::manual;
 use self::progress::Progress;
 use self::report::Report;
 use self::rounds::DrillRecord;
@@ -52,12 +49,11 @@ pub fn is_command(first: &OsStr) -> bool {
 /// 0 passed, 1 failed, 2 bad usage or could not be run.
 pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
     let mut settings = match args::parse(args, environment) {
-        Ok(Invocation::Help(out)) => return Answer { out, err: String::new(), code: 0 },
-        Ok(Invocation::Run(settings)) => settings,
-        Err(text) => return setup_error(&format!("{text}, try quorumgate drill --help")),
+        Ok(settings) => settings,
+        Err(answer) => return answer,
     };
     let start = Clock::System.now();
-    let Settings { endpoints, credentials, local, .. } = &mut *settings;
+    let Settings { endpoints, credentials, local, .. } = &mut settings;
     let attached = match local {
         Some(_) => Ok(()),
         None => access::attach_credentials(endpoints, credentials, environment, None),
@@ -71,7 +67,7 @@ pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> A
     }
 }
 
-/// The result for bad usage or a drill that could not be run: exit code 2.
+/// The result for a drill that could not be run: exit code 2.
 fn setup_error(text: &str) -> Answer {
     Answer::error(2, &one_line(text))
 }

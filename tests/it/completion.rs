@@ -11,6 +11,8 @@ fn bash_completes_subcommands_flags_and_values() {
         _quorumgate quorumgate "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
     for (typed, offered) in [
         ("dr", "drill"),
+        ("ver", "version"),
+        ("run --exp", "--expect-every"),
         ("--web.lis", "--web.listen-address"),
         ("ctl member re", "remove"),
         ("ctl snapshot restore --fo", "--force"),

@@ -76,7 +76,7 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
         ("QUORUMGATE_PASSWORD=hunter2", "", "needs --user"),
         ("", "--user ops", "needs --password-file"),
         ("", "--user ops:hunter2", "must not contain a colon"),
-        ("", "--password=hunter2", "unknown flag"),
+        ("", "--password=hunter2", "unexpected argument '--password'"),
         ("", "--user ops --token-file token", "either"),
         ("", "--token-file web.yml", "more than one line"),
         ("", "--tls.cert-file client-ops.crt", "must be set together"),

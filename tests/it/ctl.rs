@@ -268,9 +268,9 @@ fn bad_usage_and_help() {
         assert!(err.ends_with("--help\n"), "{err}");
     }
     let help = ctl_ok(&["--help"]);
-    assert!(help.contains("ctl snapshot restore FILE") && help.contains("Exit codes:"), "{help}");
+    assert!(help.contains("restore snapshots") && help.contains("Exit codes:"), "{help}");
     let help = ctl_ok(&["snapshot", "restore", "--help"]);
-    assert!(help.contains("--storage.path DIR") && help.contains("Examples:"), "{help}");
+    assert!(help.contains("--storage.path <DIR>") && help.contains("Examples:"), "{help}");
     let recover = quorumgate_command().args(["recover", "-h"]).output().unwrap();
     assert!(stdout_text(&recover).contains("--force-new-cluster"));
     let server = quorumgate_command().arg("--help").output().unwrap();

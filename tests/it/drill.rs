@@ -452,7 +452,9 @@ fn a_manual_fault_is_requested_and_detected() {
 #[test]
 fn setup_errors_are_one_line_and_exit_code_2() {
     let why = setup_error(&drill(&["--local=4"]));
-    assert!(why.contains("must be 3, 5 or 7") && why.contains("try quorumgate drill --help"));
+    assert!(
+        why.contains("possible values: 3, 5, 7") && why.contains("try quorumgate drill --help")
+    );
     let why = setup_error(&drill(&["--endpoint=127.0.0.1:1", "--wait=1s"]));
     assert!(why.contains("the cluster is not healthy") && why.contains("refused"), "{why}");
     let dir = TempDir::new().unwrap();

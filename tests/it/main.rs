@@ -21,6 +21,7 @@ mod audit;
 mod certs;
 mod clients;
 mod cluster;
+mod command_lines;
 mod compat;
 mod completion;
 mod credentials;

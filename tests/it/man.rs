@@ -36,10 +36,10 @@ fn every_command_has_a_page_with_the_content_of_its_help() {
         pending.extend(related.iter().map(|word| word.split_once("(1)").unwrap().0.to_owned()));
 
         let args: Vec<&str> = name.split('-').skip(1).chain(["--help"]).collect();
-        let help = printed(&args).replace("usage: ", "");
-        let is_heading = |line: &str| {
-            line.starts_with("Run a command") || line.ends_with(':') && !line.starts_with(' ')
-        };
+        let help = printed(&args).replace("usage: ", "").replace("Usage: ", "");
+        let is_narrow = |line: &str| line.chars().count() <= 80;
+        assert!(name == "quorumgate" || printed(&args).lines().all(is_narrow), "{help}");
+        let is_heading = |line: &str| line.ends_with(':') && !line.starts_with(' ');
         let content: Vec<&str> = help.lines().filter(|line| !is_heading(line)).collect();
         let missing = &words(&content.join("\n")) - &words(&page);
         assert!(missing.is_empty(), "{name} lacks {missing:?}");
@@ -55,9 +55,9 @@ fn bad_usage_and_an_unusable_directory_are_errors() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("file"), "").unwrap();
     for (args, code, message) in [
-        (&[][..], 2, "needs one operand: DIR, try quorumgate man --help"),
-        (&[""], 2, "needs one operand: DIR"),
-        (&["a", "b"], 2, "needs one operand: DIR"),
+        (&[][..], 2, "not provided: <DIR>, try quorumgate man --help"),
+        (&[""], 2, "must not be empty"),
+        (&["a", "b"], 2, "unexpected argument 'b'"),
         (&["file"], 1, "cannot write man pages to file: "),
     ] {
         let output =

@@ -7,7 +7,7 @@ use std::time::Duration;
 use http::header::ACCEPT;
 use tokio::time::{Instant, sleep};
 
-use super::super::invocation::Invocation;
+use super::super::remote::Remote;
 use super::super::{Failure, client};
 use super::pusher::RETRY_PAUSE;
 use crate::api::ServerStatus;
@@ -43,7 +43,7 @@ impl MissingGroups {
     /// Scrapes the cluster, unless the last scrape is recent. Retries until `--timeout`.
     pub(super) async fn refresh(
         &mut self,
-        args: &Invocation,
+        remote: &Remote,
         server: &ServerStatus,
     ) -> Result<(), Failure> {
         let is_fresh = |(at, took): (Instant, Duration)| {
@@ -52,10 +52,10 @@ impl MissingGroups {
         if self.last_scrape.is_some_and(is_fresh) {
             return Ok(());
         }
-        let deadline = Instant::now() + args.timeout;
+        let deadline = Instant::now() + remote.timeout;
         loop {
             let start = Instant::now();
-            match self.scrape(args, server).await {
+            match self.scrape(remote, server).await {
                 Ok(()) => {
                     self.last_scrape = Some((Instant::now(), start.elapsed()));
                     return Ok(());
@@ -66,9 +66,9 @@ impl MissingGroups {
         }
     }
 
-    async fn scrape(&mut self, args: &Invocation, server: &ServerStatus) -> Result<(), Failure> {
+    async fn scrape(&mut self, remote: &Remote, server: &ServerStatus) -> Result<(), Failure> {
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
-        let stream = client::get(args, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
+        let stream = client::get(remote, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
         let mut stream = stream.error_for_status().await?;
         let url = stream.url.clone();
         let mut in_family = false;

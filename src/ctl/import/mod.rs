@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 
 use self::missing::{MissingGroups, scraped_labels};
 use self::pusher::Pusher;
-use super::invocation::Invocation;
+use super::args::Import;
 use super::members::CONNECTING;
 use super::probes::server_status;
 use super::progress::Progress;
@@ -59,12 +59,12 @@ struct Item<'a> {
     outcome: Option<Outcome>,
 }
 
-pub(super) async fn import(args: &Invocation) -> Result<Output, Failure> {
-    let path = local_path::source(&args.operand)?;
-    let progress = Progress::start(args, &format!("Reading {}", path.display()));
+pub(super) async fn import(args: &Import) -> Result<Output, Failure> {
+    let path = local_path::source(&args.source)?;
+    let progress = Progress::start(args.output, &format!("Reading {}", path.display()));
     let source = StoredGroups::read(path)?;
     progress.step(CONNECTING);
-    let server = server_status(args).await?;
+    let server = server_status(&args.remote).await?;
     let item = |group| Item { group, series: scraped_labels(group), outcome: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
     let mut pushers: Vec<Pusher> = (0..CONCURRENCY).map(|_| Pusher::new(args)).collect();
@@ -78,7 +78,7 @@ pub(super) async fn import(args: &Invocation) -> Result<Output, Failure> {
 
 /// Imports the groups block by block. Stops with an error if the cluster becomes unavailable.
 async fn import_groups(
-    args: &Invocation,
+    args: &Import,
     server: &ServerStatus,
     pushers: &mut [Pusher],
     items: &mut [Item<'_>],
@@ -89,10 +89,10 @@ async fn import_groups(
     let mut can_scrape = true;
     for block in items.chunks_mut(BLOCK_SIZE) {
         if !args.replace {
-            missing.refresh(args, server).await.map_err(|failure| failure.to_string())?;
+            missing.refresh(&args.remote, server).await.map_err(|failure| failure.to_string())?;
         } else if args.dry_run && can_scrape {
             // `--replace` needs no read permission, so its dry run must work without one.
-            can_scrape = missing.refresh(args, server).await.is_ok();
+            can_scrape = missing.refresh(&args.remote, server).await.is_ok();
         }
         for item in &mut *block {
             let exists = !missing.contains(&item.series);
@@ -132,7 +132,7 @@ fn outcome_without_push(group: &Group, exists: bool, utf8_names: bool) -> Option
 
 /// Formats the outcomes. `abort_reason` is the error that ended the import early, if any.
 fn report(
-    args: &Invocation,
+    args: &Import,
     items: &[Item<'_>],
     abort_reason: Option<String>,
     used_older_replica: bool,
@@ -144,7 +144,7 @@ fn report(
     let skipped = count(|outcome| matches!(outcome, Outcome::Skipped(_)));
     let rejected = count(|outcome| matches!(outcome, Outcome::Rejected(_)));
     let remaining = items.len() - imported - skipped - rejected;
-    let out = if args.json {
+    let out = if args.output.json {
         table::json(&json!({
             "dry_run": args.dry_run,
             "taken": imported,

@@ -7,9 +7,9 @@ use http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
 use http::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
+use super::super::args::Import;
 use super::super::client::{Client, Response};
 use super::super::endpoint::Endpoint;
-use super::super::invocation::Invocation;
 use super::Outcome;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
@@ -48,11 +48,11 @@ pub(super) struct Pusher {
 }
 
 impl Pusher {
-    pub(super) fn new(args: &Invocation) -> Pusher {
+    pub(super) fn new(args: &Import) -> Pusher {
         let client = |endpoint: &Endpoint| (endpoint.url.clone(), Client::new(endpoint.clone()));
         Pusher {
-            clients: args.endpoints.iter().map(client).collect(),
-            timeout: args.timeout,
+            clients: args.remote.endpoints.iter().map(client).collect(),
+            timeout: args.remote.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
             mode: if args.replace { "replace" } else { "if-absent" },
             is_upgrading: false,

@@ -61,7 +61,8 @@ impl LocalCluster {
     pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Self, String> {
         let program = std::env::current_exe()
             .map_err(|err| format!("cannot find the path of this binary: {err}"))?;
-        let dir = settings.storage_path.join(format!("quorumgate-drill-{run}"));
+        let parent = settings.storage_path.clone().unwrap_or_else(std::env::temp_dir);
+        let dir = parent.join(format!("quorumgate-drill-{run}"));
         create_dir(&dir)?;
         let (replicas, flags) = (Vec::new(), settings.replica_flags.clone());
         let mut local = LocalCluster { dir, replicas, net: None, program, flags, keep: false };

@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use crate::ctl::Environment;
-use crate::drill::args::{Invocation, parse};
+use crate::drill::args::parse;
 use crate::drill::cluster::Comparison;
 use crate::drill::fault::Fault;
 use crate::drill::health::{HealthSignal, SignalEvent, from_metrics, from_readiness};
@@ -21,10 +21,7 @@ use crate::drill::settings::Settings;
 use crate::time::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
-    match parse(line.split_whitespace().map(OsString::from), &Environment::default()) {
-        Ok(Invocation::Run(settings)) => *settings,
-        other => panic!("{line}: {other:?}"),
-    }
+    parse(line.split_whitespace().map(OsString::from), &Environment::default()).expect(line)
 }
 
 fn ms(ms: u64) -> Duration {

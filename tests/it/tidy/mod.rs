@@ -82,7 +82,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["limits", "time", "config", "grpc", "http", "raft", "telemetry", "reload", "tls"],
         &["tokio", "tracing"],
     ),
-    ("completion", &["cli", "ctl", "drill"], &[]),
+    ("completion", &["cli", "ctl", "drill", "job", "os"], &[]),
     ("harness", &["time", "exposition", "group", "http", "pb", "instrument", "storage"], &[]),
     ("main", &[], &["tokio", "tracing"]),
     ("lib", &["storage"], &[]),

@@ -1,0 +1,55 @@
+//! Parses the command line of `ctl`, and completes it from the environment and the container.
+
+use std::ffi::OsString;
+
+use clap::CommandFactory as _;
+
+use super::Answer;
+use super::args::Metrics;
+use super::commands::{Ctl, Rollout};
+use super::container::ContainerServer;
+use super::credentials::Environment;
+use super::rollout::HOOK_VARIABLE;
+use super::usage::{self, CommandLine};
+
+/// Parses `args`, which start with `ctl`. The error is the help or a usage error.
+///
+/// `server` is the container's server, used when neither a flag nor `environment` names an endpoint.
+pub(super) fn parse(
+    args: impl Iterator<Item = OsString>,
+    server: Option<ContainerServer>,
+    environment: &Environment,
+) -> Result<Ctl, Answer> {
+    let mut line = CommandLine::new(Ctl::command(), args);
+    let words = line.words();
+    let invalid = |text: String| usage::error(&words, &text);
+    let hook_advice = match words.as_str() {
+        "ctl rollout check" => environment.get(HOOK_VARIABLE).map_err(invalid)?,
+        _ => None,
+    };
+    line.help_flag &= hook_advice.is_none();
+    let mut ctl = line.parse()?;
+    match &mut ctl {
+        Ctl::Rollout(Rollout::Check(args)) => args.hook_advice = hook_advice.map(str::to_owned),
+        Ctl::Certs(args) if args.client.len() > 1 => {
+            return Err(invalid(
+                "--client: only one certificate can be created at a time".to_owned(),
+            ));
+        }
+        _ => {}
+    }
+    let is_probe =
+        matches!(ctl, Ctl::Healthy(_) | Ctl::Ready(_) | Ctl::Metrics(Metrics { own: true, .. }));
+    let server = if is_probe { server.map(ContainerServer::for_probes) } else { server };
+    if let Some(remote) = ctl.remote() {
+        // The default endpoint may belong to another cluster, so nothing destructive uses it by accident.
+        if remote.is_blank() && line.command.get_arguments().any(|flag| flag.get_id() == "dry_run")
+        {
+            return Err(invalid(format!(
+                "--endpoint contains no URL, and `{words}` does not guess one"
+            )));
+        }
+        remote.select(server, environment).map_err(invalid)?;
+    }
+    Ok(ctl)
+}
