@@ -47,7 +47,7 @@ pub(crate) async fn measure(
             "client us (etcd)",
         ],
     );
-    let (times, seconds) = effort.pick((1, 0.1), if only_targets() { (2, 0.6) } else { (3, 1.0) });
+    let (times, seconds) = effort.pick((1, 0.1), (3, 1.0));
     for body in Body::all() {
         let mut pair = None;
         for (clients, target, new_groups) in LOADS {
