@@ -25,7 +25,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(500);
 const INTERVAL_MAX: Duration = Duration::from_mins(1);
 /// The interval as a multiple of the time that the last write took. This bounds the share of the CPU that
 /// the database takes: the longer the interval, the more pushes to one group make only one write.
-const INTERVAL_PER_WRITE_TIME: u32 = 40;
+const INTERVAL_PER_WRITE_TIME: u32 = 200;
 /// Changes per write. sled keeps a copy of a page for each change until all are written, and freeing
 /// those fragments the heap.
 const PIECE_CHANGES: usize = 512;
