@@ -79,7 +79,8 @@ impl GroupStore {
         pushed: impl IntoIterator<Item = PlannedFamily<'a>>,
         removed: &[usize],
     ) {
-        let (slot, mark, mut added) = (group.slot, group.mark, Vec::new());
+        let (slot, mark) = (group.slot, group.mark);
+        let (mut added, mut new_series) = (Vec::new(), Vec::new());
         for PlannedFamily { replaced, content, new_shape, .. } in pushed {
             let old = replaced.and_then(|at| group.families.get_mut(at));
             let Some(NewShape { shape, fingerprints }) = new_shape else {
@@ -101,9 +102,11 @@ impl GroupStore {
                 Some(old) => self.forget_series(&std::mem::replace(old, family)),
                 None => added.push(family),
             }
-            for series in fingerprints {
-                self.index.insert(series, slot);
-            }
+            new_series.push(fingerprints);
+        }
+        // In a loop of their own, the cache misses overlap.
+        for series in new_series.iter().flatten() {
+            self.index.insert(*series, slot);
         }
         if added.is_empty() && removed.is_empty() {
             return;

@@ -34,6 +34,8 @@ struct Findings {
     reasons: Reasons,
     /// Sorted names of pushed families with a suffix collision. Later checks ignore these families.
     colliding: Vec<String>,
+    /// Whether another group has any of the pushed series.
+    has_taken_series: bool,
 }
 
 impl Checker<'_> {
@@ -43,7 +45,11 @@ impl Checker<'_> {
         if plan.group.is_some() && plan.pushed.iter().all(|it| it.new_shape.is_none()) {
             return None;
         }
-        let mut findings = Findings::default();
+        // In a loop of their own, the cache misses overlap.
+        let new_shapes = plan.pushed.iter().filter_map(|it| it.new_shape.as_ref());
+        let has_taken_series =
+            new_shapes.flat_map(|new| &new.fingerprints).any(|it| self.is_taken(plan, *it));
+        let mut findings = Findings { has_taken_series, ..Findings::default() };
         let split = plan.pushed.partition_point(|p| p.name() < PUSH_FAILURE_TIME);
         let (before, rest) = plan.pushed.split_at_checked(split).unwrap_or_default();
         let split = rest.partition_point(|p| p.name() < PUSH_TIME);
@@ -116,7 +122,7 @@ impl Checker<'_> {
 
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
         let (name, family) = (planned.name(), planned.family);
-        let Findings { reasons, colliding } = findings;
+        let Findings { reasons, colliding, has_taken_series } = findings;
         let present = |other: &str| {
             let is_valid =
                 || other < name && colliding.binary_search_by(|it| (**it).cmp(other)).is_err();
@@ -139,7 +145,9 @@ impl Checker<'_> {
             }
             return;
         }
-        self.check_series(plan, (name, family), &new.fingerprints, reasons);
+        if *has_taken_series {
+            self.check_series(plan, (name, family), &new.fingerprints, reasons);
+        }
     }
 
     /// The type of a stored family, unless the push replaces or removes its only member.

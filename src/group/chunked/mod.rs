@@ -93,10 +93,17 @@ impl<E: Entry> Default for Chunked<E> {
 }
 
 /// The indexes of a chunk: of its page, and within that page.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Position {
     page: usize,
     chunk: usize,
+}
+
+/// Where an entry was last inserted. In a list with the same keys, that place spares the search.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Hint {
+    at: Position,
+    index: usize,
 }
 
 /// Whether there is a chunk boundary between the adjacent entries `before` and `entry`.
@@ -169,14 +176,24 @@ impl<E: Entry> Chunked<E> {
 
     /// Inserts an entry, and returns the one that it replaces, if any.
     pub(crate) fn insert(&mut self, entry: E) -> Option<E> {
-        let Some(at) = self.locate(entry.key()) else {
+        self.insert_near(entry, &mut Hint::default())
+    }
+
+    /// Like [`Chunked::insert`], but tries `hint` first and updates it. The result does not depend on it.
+    pub(crate) fn insert_near(&mut self, entry: E, hint: &mut Hint) -> Option<E> {
+        let (at, found) = if self.is_gap_for(entry.key(), *hint) {
+            (hint.at, Err(hint.index))
+        } else if let Some(at) = self.locate(entry.key()) {
+            (at, self.search(at, entry.key()))
+        } else {
             self.len = 1;
             self.insert_run(vec![entry]);
             return None;
         };
-        match self.search(at, entry.key()) {
+        match found {
             Ok(index) => self.change_at(at, index, |old| std::mem::replace(old, entry)),
             Err(index) => {
+                *hint = Hint { at, index };
                 self.len += 1;
                 let entries = &mut self.chunk_mut(at)?.entries;
                 // An entry inside a chunk that neither starts nor fills one moves no boundary.
@@ -244,6 +261,14 @@ impl<E: Entry> Chunked<E> {
             self.pages.partition_point(|page| page.first().is_some_and(before)).saturating_sub(1);
         let chunk = self.pages.get(page)?.partition_point(before).saturating_sub(1);
         Some(Position { page, chunk })
+    }
+
+    /// Whether `key` belongs between an entry of the hinted chunk and the entry that follows it.
+    fn is_gap_for(&self, key: &E::Key, Hint { at, index }: Hint) -> bool {
+        let entry = |index| self.chunk(at)?.entries.get(index).map(E::key);
+        let after = || entry(index).or_else(|| self.chunk(self.next(at)?)?.first_key());
+        index.checked_sub(1).and_then(entry).is_some_and(|before| before < key)
+            && after().is_none_or(|after| key < after)
     }
 
     fn search(&self, at: Position, key: &E::Key) -> Result<usize, usize> {

@@ -106,6 +106,27 @@ proptest! {
 }
 
 #[test]
+fn an_insertion_has_the_same_result_with_any_hint() {
+    let item = |key| Item { key, opens: key % 6 == 0, fills: false };
+    let items: BTreeMap<_, _> = (1..30).map(|half| (2 * half, item(2 * half))).collect();
+    let list = Chunked::from_sorted(items.values().cloned().collect());
+    assert_eq!(list.pages.len(), 2);
+    let positions = (0..3).flat_map(|page| (0..9).map(move |chunk| Position { page, chunk }));
+    let hints: Vec<_> =
+        positions.flat_map(|at| (0..5).map(move |index| Hint { at, index })).collect();
+    for key in 0..61 {
+        let mut expected = items.clone();
+        let old = expected.insert(key, item(key));
+        for mut hint in hints.iter().copied() {
+            let mut changed = list.clone();
+            assert_eq!(changed.insert_near(item(key), &mut hint), old);
+            check(&changed, &expected);
+            assert_eq!(list.is_gap_for(&key, hint), old.is_none() && key > 2, "{key}");
+        }
+    }
+}
+
+#[test]
 fn a_change_keeps_the_caches_of_other_chunks() {
     let items = (0..100).map(|key| Item { key, opens: key % 10 == 0, fills: false }).collect();
     let mut list = Chunked::from_sorted(items);

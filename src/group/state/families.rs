@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::Groups;
-use crate::group::chunked::{Chunked, Entry};
+use crate::group::chunked::{Chunked, Entry, Hint};
 use crate::group::model::{GroupingKey, Hashes, Slot, StoredFamily};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
@@ -137,10 +137,10 @@ impl FamilyEntry {
         self.escaped > 0
     }
 
-    fn put(&mut self, member: FamilyMember) {
+    fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
         self.weight += u64::from(member.weight);
         self.escaped += u64::from(member.needs_escaping);
-        if let Some(old) = self.members.insert(member) {
+        if let Some(old) = self.members.insert_near(member, hint) {
             self.subtract(&old);
         }
     }
@@ -172,6 +172,8 @@ impl Entry for Arc<FamilyEntry> {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Families {
     list: Chunked<Arc<FamilyEntry>>,
+    /// The names of one job mostly have the same members, so a new group has the same place in each.
+    hint: Hint,
 }
 
 impl Families {
@@ -190,7 +192,7 @@ impl Families {
         let (shape, member) = (&family.shape, || FamilyMember::new(family, slot, mark));
         let found = self.list.modify(&shape.name, |entry| {
             let entry = Arc::make_mut(entry);
-            entry.put(member());
+            entry.put(member(), &mut self.hint);
             entry.kind = shape.kind;
             if !Arc::ptr_eq(&entry.some_help, &shape.help) {
                 entry.some_help = Arc::clone(&shape.help);
@@ -206,7 +208,7 @@ impl Families {
                 escaped: 0,
                 mark: hashes.mark(shape.name.as_bytes()),
             };
-            entry.put(member());
+            entry.put(member(), &mut self.hint);
             self.list.insert(Arc::new(entry));
         }
     }
