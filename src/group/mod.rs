@@ -41,7 +41,7 @@ pub use change::{
     Batch, BatchHeader, Change, DecodeError, Deletion, Import, Mutation, PushMode, PushedFamily,
     StateLimits,
 };
-pub(crate) use change::{decode_mutation, encode_batch, encode_mutation};
+pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
 #[cfg(any(test, fuzzing))]
 pub(crate) use model::Packer;
 pub(crate) use model::shorten;

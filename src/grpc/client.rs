@@ -14,19 +14,20 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 use tower::{BoxError, ServiceExt as _};
 
+use super::forwarding::{self, ProposeStreams};
 use super::{PeerSecurity, propose, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
 use crate::pb::v1::cluster_client::ClusterClient;
+use crate::pb::v1::forwarding_client::ForwardingClient;
 use crate::pb::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
     ReadIndexRequest, ReadIndexResponse,
 };
 use crate::raft::{
-    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
-    Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
 };
 use crate::tls::BoxedIo;
 use crate::tls::peers::PeerCredentials;
@@ -70,16 +71,25 @@ async fn connect_tcp(uri: Uri, security: PeerSecurity) -> Result<TokioIo<BoxedIo
     Ok(TokioIo::new(security.secure_outgoing(stream, &address).await?))
 }
 
-/// A lazily connected gRPC client, or the configuration error that every call then returns.
-pub(crate) struct Connection(Result<Client, String>);
+/// A lazily connected gRPC client.
+#[derive(Clone)]
+pub(crate) struct Connection {
+    /// An error is one of the configuration, which every call returns.
+    channel: Result<Channel, String>,
+    propose_streams: Arc<ProposeStreams>,
+}
 
 impl Connection {
     /// Creates a command-line tool's client for `host:port` or `unix:PATH`.
     pub(crate) fn for_tool(lane: Lane, address: &str, tls: Option<&PeerCredentials>) -> Connection {
         match PeerSecurity::for_tool(tls) {
             Ok(security) => Connection::new(lane, address, security),
-            Err(why) => Connection(Err(why)),
+            Err(why) => Connection::over(Err(why)),
         }
+    }
+
+    fn over(channel: Result<Channel, String>) -> Connection {
+        Connection { channel, propose_streams: Arc::default() }
     }
 
     fn new(lane: Lane, address: &str, security: PeerSecurity) -> Connection {
@@ -91,7 +101,7 @@ impl Connection {
         let uri = if is_socket { address.to_owned() } else { format!("http://{address}") };
         let endpoint = match Endpoint::from_shared(uri) {
             Ok(endpoint) => endpoint,
-            Err(err) => return Connection(Err(format!("{address:?}: {err}"))),
+            Err(err) => return Connection::over(Err(format!("{address:?}: {err}"))),
         };
         let endpoint = endpoint
             .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
@@ -110,10 +120,7 @@ impl Connection {
             };
             endpoint.connect_with_connector_lazy(tower::service_fn(connect))
         };
-        let client = ClusterClient::new(channel)
-            .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
-        Connection(Ok(client))
+        Connection::over(Ok(channel))
     }
 
     /// Asks the replica to drain its clients before it is removed.
@@ -132,7 +139,24 @@ impl Connection {
         async move { Ok(response_stream(chunks.await?)) }.boxed()
     }
 
-    /// Makes a call with routing and trace headers. The timeout applies until the response starts.
+    /// Forwards a request over a stream that is kept for later ones.
+    async fn propose_on_stream(
+        self,
+        call: Call,
+        request: ProposeRequest,
+    ) -> Result<v1::ProposeReply, CallError> {
+        let open = |requests| {
+            let replies = self.call(call, Outbound(requests), async |channel, request| {
+                let client = ForwardingClient::new(channel);
+                client.max_decoding_message_size(PEER_MESSAGE_BYTES_MAX).propose(request).await
+            });
+            async move { Ok(response_stream(replies.await?)) }.boxed()
+        };
+        let reply = self.propose_streams.send(call.route, request, open);
+        tokio::time::timeout(call.timeout, reply).await.unwrap_or(Err(CallError::Timeout))
+    }
+
+    /// Like [`Connection::call`], for the service `Cluster`.
     fn send<T, A, F>(
         &self,
         call: Call,
@@ -143,13 +167,32 @@ impl Connection {
         T: Send + 'static,
         F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
-        let client = self.0.clone();
+        self.call(call, message, |channel, request| {
+            let client = ClusterClient::new(channel)
+                .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
+                .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
+            send(client, request)
+        })
+    }
+
+    /// Makes a call with routing and trace headers. The timeout applies until the response starts.
+    fn call<T, A, F>(
+        &self,
+        call: Call,
+        message: T,
+        send: impl FnOnce(Channel, Request<T>) -> F + Send + 'static,
+    ) -> ResponseFuture<A>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
+    {
+        let channel = self.channel.clone();
         async move {
-            let client = client.map_err(CallError::Unreachable)?;
+            let channel = channel.map_err(CallError::Unreachable)?;
             let mut request = Request::new(message);
             route::write(call.route, request.metadata_mut());
             spans::write(request.metadata_mut());
-            match tokio::time::timeout(call.timeout, send(client, request)).await {
+            match tokio::time::timeout(call.timeout, send(channel, request)).await {
                 Ok(reply) => reply.map_err(|status| to_call_error(&status)).and_then(grpc_only),
                 Err(_) => Err(CallError::Timeout),
             }
@@ -232,7 +275,10 @@ impl Peer for Connection {
         self.send(call, request, async |mut client, request| client.transfer_leader(request).await)
     }
 
-    fn propose(&self, call: Call, request: ProposeRequest) -> ResponseFuture<ProposeReply> {
+    fn propose(&self, call: Call, request: ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
+        if forwarding::uses_stream(&request) {
+            return self.clone().propose_on_stream(call, request).boxed();
+        }
         self.send(call, request, async |mut client, request| {
             client.propose(request).await.map(propose::read)
         })

@@ -1,9 +1,8 @@
-//! Encodes a [`ProposeReply`] as the message and a header, which older versions ignore.
+//! Encodes a [`ProposeReply`] for the unary call: as a message and a header, which older versions ignore.
 
 use tonic::Response;
 
-use crate::pb::v1::ProposeResponse;
-use crate::raft::ProposeReply;
+use crate::pb::v1::{ProposeReply, ProposeResponse};
 
 const REPEATS: &str = "quorumgate-repeats";
 

@@ -7,6 +7,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 use tower::{ServiceExt as _, service_fn};
 
@@ -17,6 +18,7 @@ use crate::limits::{
     PEER_WINDOW_BYTES,
 };
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
+use crate::pb::v1::forwarding_server::{Forwarding, ForwardingServer};
 use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
 use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
 
@@ -56,14 +58,18 @@ async fn serve_all<C, I>(
     I: Clone + Send + Sync + Unpin + 'static,
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let cluster = ClusterServer::new(ClusterService { service, stop: stop.clone() })
+    let service = PeerService { service, stop: stop.clone() };
+    let forwarding =
+        ForwardingServer::new(service.clone()).max_decoding_message_size(PEER_MESSAGE_BYTES_MAX);
+    let cluster = ClusterServer::new(service)
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
+    let routes = Routes::new(cluster).add_service(forwarding).prepare();
     let grpc_only =
         service_fn(move |request: http::Request<Body>| {
             match wrong_port::reject_non_grpc(&request) {
                 Some(hint) => std::future::ready(Ok(hint.map(Body::new))).left_future(),
-                None => cluster.clone().oneshot(request).right_future(),
+                None => routes.clone().oneshot(request).right_future(),
             }
         });
     let serving = tonic::transport::Server::builder()
@@ -114,8 +120,9 @@ fn set_socket_options(connection: TcpStream) -> std::io::Result<TcpStream> {
     Ok(connection)
 }
 
-/// Adapts the Raft [`Service`] to the generated gRPC trait.
-struct ClusterService {
+/// Adapts the Raft [`Service`] to the generated gRPC traits.
+#[derive(Clone)]
+struct PeerService {
     service: Service,
     stop: CancellationToken,
 }
@@ -139,7 +146,26 @@ fn messages<T: Send + 'static>(
 type RpcResult<T> = Result<Response<T>, Status>;
 
 #[tonic::async_trait]
-impl Cluster for ClusterService {
+impl Forwarding for PeerService {
+    type ProposeStream = stream::BoxStream<'static, Result<v1::ProposeReply, Status>>;
+
+    async fn propose(
+        &self,
+        request: Request<Streaming<ProposeRequest>>,
+    ) -> RpcResult<Self::ProposeStream> {
+        let (route, service) = (route::read(request.metadata())?, self.service.clone());
+        let requests = request.into_inner().take_until(self.stop.clone().cancelled_owned());
+        // The service admits the caller again for every request.
+        let replies = requests.then(move |request| {
+            let service = service.clone();
+            async move { service.propose(route, request?).await.map_err(to_status) }
+        });
+        Ok(Response::new(replies.boxed()))
+    }
+}
+
+#[tonic::async_trait]
+impl Cluster for PeerService {
     async fn identify(&self, request: Request<IdentifyRequest>) -> RpcResult<v1::IdentifyResponse> {
         let route = route::read(request.metadata())?;
         Ok(Response::new(self.service.identify(route, &request.into_inner())))

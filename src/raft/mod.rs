@@ -74,6 +74,5 @@ pub(crate) use service::Service;
 pub(crate) use start::options::Options;
 pub(crate) use status::ClusterStatus;
 pub(crate) use transport::{
-    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
-    Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };

@@ -9,7 +9,7 @@ use openraft::raft::StreamAppendError;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::group::decode_mutation;
+use crate::group::decode_mutations;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::telemetry::trace::{Context, Span, key};
@@ -27,7 +27,7 @@ use super::replica::Replica;
 use super::requests::{attempt, reader::ReadIndex};
 use super::runtime::blocking;
 use super::state::snapshots;
-use super::transport::{CallError, ProposeReply, ResponseStream, Route};
+use super::transport::{CallError, ResponseStream, Route};
 use super::types::{NodeId, TypeConfig, convert};
 
 /// Handles calls from peers and from `ctl`. Cheap to clone.
@@ -213,16 +213,16 @@ impl Service {
         &self,
         route: Route,
         request: v1::ProposeRequest,
-    ) -> Result<ProposeReply, CallError> {
+    ) -> Result<v1::ProposeReply, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
         self.replica.local().mark_served();
         let (leader, traces) = (&running.proposer, &request.traces);
-        let proposed = request.mutations.into_iter().enumerate().map(|(at, mutation)| async move {
-            let mutation = decode_mutation(mutation).map_err(invalid_request)?;
-            Ok(leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at)).await)
+        let mutations = decode_mutations(request.mutations).map_err(invalid_request)?;
+        let proposed = mutations.into_iter().enumerate().map(|(at, mutation)| {
+            leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at))
         });
-        futures_util::future::try_join_all(proposed).await.map(attempt::results_to_pb)
+        Ok(attempt::results_to_pb(futures_util::future::join_all(proposed).await))
     }
 
     pub(crate) async fn read_index(

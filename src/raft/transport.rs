@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
-use crate::pb::v1;
+use crate::pb::v1::{self, ProposeReply};
 
 /// Selects one of the connections to a peer, so that urgent calls never queue behind large ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,18 +77,6 @@ impl CallError {
             _ => self.to_string(),
         }
     }
-}
-
-/// The response to `Propose`, including the part that gRPC sends as a header. It is a message so that the
-/// tests' networks can encode it.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ProposeReply {
-    /// One result per mutation, in request order.
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) results: Vec<v1::Proposed>,
-    /// The positions of the mutations that had been applied before. Older versions report none.
-    #[prost(uint64, repeated, tag = "2")]
-    pub(crate) repeats: Vec<u64>,
 }
 
 pub(crate) type ResponseFuture<T> = BoxFuture<'static, Result<T, CallError>>;

@@ -1,5 +1,6 @@
 //! Encodes and decodes batches, the payload of log entries, as protobuf.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -61,8 +62,7 @@ impl Batch {
         let limits = StateLimits { groups, series, bytes };
         let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
         let terms = BatchHeader { format, hash_key, at, agreed_at, limits };
-        let mutations = batch.mutations.into_iter().map(decode_mutation);
-        Ok(Batch { terms, mutations: mutations.collect::<Result<_, _>>()? })
+        Ok(Batch { terms, mutations: decode_mutations(batch.mutations)? })
     }
 }
 
@@ -72,7 +72,6 @@ pub(crate) fn encode_batch<'a>(
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Bytes {
     let BatchHeader { format, hash_key, at, agreed_at, limits } = *terms;
-    let mutations = mutations.map(encode_mutation).collect();
     let batch = v1::Batch {
         format: format.number(),
         at_nanos: at.0,
@@ -80,13 +79,50 @@ pub(crate) fn encode_batch<'a>(
         groups_max: limits.groups,
         series_max: limits.series,
         bytes_max: limits.bytes,
-        mutations,
+        mutations: encode_mutations(mutations),
         hash_key: hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
     };
     Bytes::from(batch.encode_to_vec())
 }
 
-pub(crate) fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
+/// Encodes mutations that are stored or sent together. Jobs that run the same code often push at the same
+/// time, and shapes are most of a push, so equal shapes are encoded only once.
+pub(crate) fn encode_mutations<'a>(
+    mutations: impl Iterator<Item = &'a Mutation>,
+) -> Vec<v1::Mutation> {
+    let mut encoded: Vec<_> = mutations.map(encode_mutation).collect();
+    let mut first_with = BTreeMap::new();
+    for (mutation, position) in encoded.iter_mut().zip(0..) {
+        if let Some(Encoded::PackedPush(push)) = &mut mutation.change {
+            let first = *first_with.entry(push.shapes.clone()).or_insert(position);
+            if first != position {
+                (push.shapes, push.shapes_of) = (Bytes::new(), Some(first));
+            }
+        }
+    }
+    encoded
+}
+
+/// Decodes the output of [`encode_mutations`].
+pub(crate) fn decode_mutations(encoded: Vec<v1::Mutation>) -> Result<Vec<Mutation>, DecodeError> {
+    let mut decoded: Vec<Mutation> = Vec::with_capacity(encoded.len());
+    for mut mutation in encoded {
+        if let Some(Encoded::PackedPush(push)) = &mut mutation.change
+            && let Some(first) = push.shapes_of
+        {
+            let Some(Mutation { change: Change::PackedPush { families, .. }, .. }) =
+                decoded.get(first as usize)
+            else {
+                return Err(DecodeError::Malformed("reference to shapes"));
+            };
+            push.shapes = families.shapes.clone();
+        }
+        decoded.push(decode_mutation(mutation)?);
+    }
+    Ok(decoded)
+}
+
+fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
     let change = match &mutation.change {
         Change::Push { key, mode, families, schedule } => {
             let families = families.iter().map(encode_family).collect();
@@ -104,6 +140,7 @@ pub(crate) fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
                 key: canonical.into(),
                 mode: encode_mode(*mode),
                 shapes: families.shapes.clone(),
+                shapes_of: None,
                 values: families.values.clone(),
                 ttl_ms: schedule.ttl.map(millis),
                 ttl_by_rule_ms: millis(schedule.ttl_by_rule),
@@ -173,7 +210,7 @@ fn encode_family(family: &PushedFamily) -> v1::Family {
     v1::Family { name, help, kind: kind_number(kind), metrics }
 }
 
-pub(crate) fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
+fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
     let id = decode_request_id(&mutation.request_id).ok_or(DecodeError::Malformed("request id"))?;
     Ok(Mutation { id, change: decode_change(mutation.change.ok_or(DecodeError::UnknownChange)?)? })
 }

@@ -5,7 +5,7 @@ mod deletion;
 mod mutation;
 
 pub use codec::DecodeError;
-pub(crate) use codec::{decode_mutation, encode_batch, encode_mutation};
+pub(crate) use codec::{decode_mutations, encode_batch, encode_mutations};
 pub use deletion::Deletion;
 pub(crate) use mutation::pack;
 pub use mutation::{

@@ -8,8 +8,9 @@ use super::generate::batches;
 use super::persistence::{assert_same, restore};
 use super::*;
 use crate::group::model::{FamilyRef, Packer, ShapeRef};
-use crate::group::{Item, PackedFamilies};
+use crate::group::{DecodeError, Item, PackedFamilies, decode_mutations, encode_mutations};
 use crate::instrument::peak_memory::measure;
+use crate::pb::v1::mutation::Change as Encoded;
 
 fn packed_push(families: PackedFamilies) -> Change {
     Change::PackedPush { key: key("j/i=1"), mode: PushMode::Merge, families, schedule: None }
@@ -65,6 +66,29 @@ proptest! {
         let mut fixture = Fixture::with(exists.then(|| post("j/i=1", body)));
         fixture.apply(packed_push(PackedFamilies::new(shapes, values)));
         assert_same(&fixture.store, &restore(fixture.store.view().items()).unwrap());
+    }
+}
+
+#[test]
+fn equal_shapes_are_encoded_once_in_a_batch() {
+    let push = |help, value| packed_push(families_of(&many_families(3, help, value)));
+    let changes = [Change::Wipe, push("a", 1), push("b", 2), push("a", 3), push("b", 4)];
+    let mutations = changes.map(|change| Mutation { id: RequestId([0; 16]), change });
+    let encoded = encode_mutations(mutations.iter());
+    let pushes = encoded.iter().filter_map(|mutation| match &mutation.change {
+        Some(Encoded::PackedPush(push)) => Some((push.shapes.is_empty(), push.shapes_of)),
+        _ => None,
+    });
+    let expected = [(false, None), (false, None), (true, Some(1)), (true, Some(2))];
+    assert_eq!(pushes.collect::<Vec<_>>(), expected);
+    assert_eq!(decode_mutations(encoded.clone()).unwrap(), mutations);
+
+    // A mutation without shapes, the push itself, a later one, and none.
+    for position in [0, 3, 4, u32::MAX] {
+        let mut altered = encoded.clone();
+        let Some(Encoded::PackedPush(push)) = &mut altered[3].change else { panic!("not packed") };
+        push.shapes_of = Some(position);
+        assert_eq!(decode_mutations(altered), Err(DecodeError::Malformed("reference to shapes")));
     }
 }
 

@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::state::store::Raft;
-use crate::raft::transport::{Call, CallError, Lane, Peer, ProposeReply, ResponseFuture};
+use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::Member;
 
 /// Added to the timeout of a call, for the network round trip.
@@ -108,7 +108,7 @@ impl LeaderPeer {
         &self,
         timeout: Duration,
         request: v1::ProposeRequest,
-    ) -> Result<ProposeReply, CallError> {
+    ) -> Result<v1::ProposeReply, CallError> {
         self.request(Lane::Log, timeout, |peer, call| peer.propose(call, request)).await
     }
 

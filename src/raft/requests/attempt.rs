@@ -1,10 +1,9 @@
 //! The result of one attempt to commit a batch, and its wire form for forwarded proposals.
 
 use crate::group::Outcome;
-use crate::pb::v1;
 use crate::pb::v1::unavailable::Kind;
+use crate::pb::v1::{self, ProposeReply};
 use crate::raft::error::Unavailable;
-use crate::raft::transport::ProposeReply;
 
 /// The result of a committed and applied change.
 #[derive(Debug, Clone, PartialEq, Eq)]

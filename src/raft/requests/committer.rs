@@ -14,7 +14,8 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
 use crate::group::{
-    BatchFormat, BatchHeader, Import, Mutation, Outcome, StateLimits, encode_batch, encode_mutation,
+    BatchFormat, BatchHeader, Import, Mutation, Outcome, StateLimits, encode_batch,
+    encode_mutations,
 };
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
@@ -366,7 +367,7 @@ fn without_expired(waiting: Vec<PendingChange>, detail: &str) -> Vec<PendingChan
 /// Forwards a batch to the leader.
 async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
-    let mutations = waiting.iter().map(|w| encode_mutation(&w.mutation)).collect();
+    let mutations = encode_mutations(waiting.iter().map(|w| &w.mutation));
     let traces =
         waiting.iter().enumerate().filter_map(|(at, w)| w.trace.step()?.to_pb(at)).collect();
     let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };

@@ -12,8 +12,7 @@ use tokio::sync::Semaphore;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
-    Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 
 /// The replicas by address, and the state of the links between them. Cheap to clone.
@@ -309,7 +308,7 @@ impl Peer for Link {
         })
     }
 
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<ProposeReply> {
+    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
         self.unary(call, &request, |service, route, request| async move {
             service.propose(route, request).await
         })

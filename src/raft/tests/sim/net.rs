@@ -16,8 +16,7 @@ use super::random::Random;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Call, CallError, Lane, Peer, ProposeReply, RequestStream, ResponseFuture, ResponseStream,
-    Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 
 /// How often a held message checks whether its link has reopened.
@@ -404,7 +403,7 @@ impl Peer for Link {
         })
     }
 
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<ProposeReply> {
+    fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
         self.unary(call, &request, true, |service: Service, route, request| async move {
             service.propose(route, request).await
         })
