@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
-use clap::{ArgAction, Args, value_parser};
+use clap::{ArgAction, Args};
 use rustls::pki_types::{DnsName, ServerName};
 
 use super::remote::Remote;
@@ -291,10 +291,10 @@ pub(super) struct Certs {
     #[arg(long, value_name = "HOST,...", value_delimiter = ',', value_parser = host)]
     pub(super) server: Vec<String>,
     /// Create client-NAME.crt for a client with this name
-    #[arg(long, value_name = "NAME", value_parser = client_name, conflicts_with = "server")]
+    #[arg(long, value_name = "NAME", value_parser = client_name)]
     pub(super) client: Vec<String>,
     /// How many days the certificate is valid
-    #[arg(long, value_name = "COUNT", default_value = "730", value_parser = value_parser!(u32).range(1..=i64::from(CA_DAYS)))]
+    #[arg(long, value_name = "COUNT", default_value = "730", value_parser = days)]
     pub(super) days: u32,
     /// Print which files would be written, and write none
     #[arg(long)]
@@ -316,6 +316,11 @@ pub(super) struct Password {
 
 fn positive(count: &str) -> Result<NonZeroUsize, &'static str> {
     count.parse().map_err(|_| "must be a number above 0")
+}
+
+fn days(count: &str) -> Result<u32, String> {
+    let days = count.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
+    days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))
 }
 
 fn host(value: &str) -> Result<String, &'static str> {

@@ -31,10 +31,10 @@ pub(super) fn parse(
     let mut ctl = line.parse()?;
     match &mut ctl {
         Ctl::Rollout(Rollout::Check(args)) => args.hook_advice = hook_advice.map(str::to_owned),
-        Ctl::Certs(args) if args.client.len() > 1 => {
-            return Err(invalid(
-                "--client: only one certificate can be created at a time".to_owned(),
-            ));
+        Ctl::Certs(args) if args.client.len() + usize::from(!args.server.is_empty()) > 1 => {
+            let why =
+                "only one certificate can be created at a time: use --server, or one --client";
+            return Err(invalid(why.to_owned()));
         }
         _ => {}
     }

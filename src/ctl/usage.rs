@@ -141,7 +141,7 @@ impl CommandLine {
         let command = command.clone();
         // Otherwise clap would take a long flag with one dash, such as `-html`, for `-h`.
         let tool = tool.disable_help_flag(has_unknown_flag);
-        CommandLine { command, tool, path, rest, help_flag, help_word }
+        CommandLine { tool, command, path, rest, help_flag, help_word }
     }
 
     /// The names that follow that of the binary, such as `ctl member add`.

@@ -71,5 +71,6 @@ fn the_examples_of_the_help_are_valid() {
     let help =
         run(["drill", "--help"].into_iter().map(OsString::from), &Environment::default()).out;
     let examples = help.lines().filter_map(|line| line.strip_prefix("  quorumgate "));
-    assert_eq!(examples.map(|line| settings(line.trim_end_matches('\\'))).count(), 5);
+    let drills: Vec<_> = examples.map(|line| settings(line.trim_end_matches('\\'))).collect();
+    assert_eq!(drills.len(), 5);
 }
