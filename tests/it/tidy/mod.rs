@@ -52,7 +52,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     (
         "grpc",
         &["limits", "pb", "raft", "telemetry", "reload", "tls"],
-        &["tonic", "tower", "hyper", "hyper_util", "tokio", "tracing"],
+        &["tonic", "prost", "tower", "hyper", "hyper_util", "tokio", "tracing"],
     ),
     ("config", &["limits", "telemetry", "tls"], &[]),
     ("cli", &["limits", "time", "config", "telemetry", "tls"], &[]),
