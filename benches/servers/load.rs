@@ -118,7 +118,8 @@ pub(crate) struct Turns {
 
 impl Turns {
     /// Loads each contender `times` in turn. Its CPU time is that of its `pids` from before the first
-    /// turn until all have settled for at least `pause`, and so includes the work that it defers.
+    /// turn until all have settled for at least `pause`. Work that is deferred for longer counts for the
+    /// next load, as a write of the state database may.
     pub(crate) async fn take<const N: usize>(
         pids: [Vec<u32>; N],
         times: usize,
