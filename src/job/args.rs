@@ -5,11 +5,12 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Parser, ValueEnum, ValueHint};
+use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
 
 use crate::cli;
+use crate::ctl::Answer;
 use crate::ctl::credentials::{ClientCredentials, VARIABLES_HELP};
-use crate::ctl::usage::non_empty;
+use crate::ctl::usage::{self, non_empty};
 use crate::time::period;
 
 const PUSH_HELP: &str = "\
@@ -73,7 +74,8 @@ pub(super) enum PushMethod {
 /// Run a command, and push whether it succeeded and how long it took
 ///
 /// Standard streams, signals and the exit status pass through. The command runs even if the gateway
-/// is down. A signal that arrives after the command has exited ends the retries.
+/// is down or, after `--`, if a flag has an invalid value. A signal that arrives after the command
+/// has exited ends the retries.
 #[derive(Debug, Parser)]
 #[command(
     name = "run",
@@ -82,13 +84,47 @@ pub(super) enum PushMethod {
 )]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    pub(super) gateway: GatewayArgs,
+    gateway: GatewayArgs,
     /// The program and its arguments; no shell interprets them
     #[arg(required = true, trailing_var_arg = true, value_hint = ValueHint::CommandWithArguments)]
-    pub(super) command: Vec<OsString>,
+    command: Vec<OsString>,
     /// Exit with 125 if the command succeeded, but not all its metrics were pushed
     #[arg(long)]
+    fail_on_push_error: bool,
+}
+
+/// The command line of `run`, which may be good enough to run the command but not to push.
+pub(super) struct Job {
+    pub(super) command: Vec<OsString>,
     pub(super) fail_on_push_error: bool,
+    pub(super) gateway: Result<GatewayArgs, String>,
+}
+
+impl Job {
+    /// Parses `line`, which starts with `run`. The error is the help or a usage error.
+    pub(super) fn parse(line: &[OsString]) -> Result<Job, Answer> {
+        let job = usage::parse(line.iter().cloned()).and_then(|args: RunArgs| {
+            let RunArgs { command, fail_on_push_error, gateway } = args;
+            gateway.check().map_err(|why| usage::error("run", &why))?;
+            Ok(Job { command, fail_on_push_error, gateway: Ok(gateway) })
+        });
+        job.or_else(|answer| Job::without_gateway(line, &answer).ok_or(answer))
+    }
+
+    /// Accepts any value for a flag: values concern only the push, and often come from variables.
+    fn without_gateway(line: &[OsString], error: &Answer) -> Option<Job> {
+        let lenient = usage::with_conventions(RunArgs::command()).mut_args(|arg| {
+            let takes_value = arg.get_action().takes_values();
+            if takes_value { arg.value_parser(value_parser!(OsString)) } else { arg }
+        });
+        let matches = lenient.try_get_matches_from(line).ok()?;
+        let command: Vec<_> = matches.get_many::<OsString>("command")?.cloned().collect();
+        // Without `--`, a missing value may have shifted the start of the command.
+        line.iter().rev().nth(command.len()).filter(|before| *before == "--")?;
+        let why = error.err.trim_start_matches("quorumgate: error: ").trim_end().to_owned();
+        let fail_on_push_error = matches.get_flag("fail_on_push_error");
+        Some(Job { command, fail_on_push_error, gateway: Err(why) })
+    }
 }
 
 // Which group to push, and where. Not a doc comment, which clap would show as the description.

@@ -18,7 +18,7 @@ use std::ffi::{OsStr, OsString};
 
 use clap::CommandFactory as _;
 
-use self::args::{PushArgs, RunArgs};
+use self::args::{Job, PushArgs, RunArgs};
 pub use self::process::exit_by_signal;
 pub use self::run::Exit;
 use crate::ctl::{Environment, usage};
@@ -44,7 +44,7 @@ pub fn run(
     let mut args = args.peekable();
     let context = gateway::Context { pid1_cmdline, environment };
     let exit = if args.peek().is_some_and(|first| first == "run") {
-        usage::parse(args).and_then(|args| run::run(args, context))
+        Job::parse(&args.collect::<Vec<_>>()).and_then(|job| run::run(job, context))
     } else {
         usage::parse(args).and_then(|args| push::push(&args, &context)).map(Exit::from)
     };

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Instant;
 
-use super::args::{GatewayArgs, RunArgs};
+use super::args::{GatewayArgs, Job};
 use super::body::Body;
 use super::gateway::{Context, Gateway, block_on, warning_lines};
 use super::metrics_file::{MetricsFile, VARIABLE};
 use super::process::Supervisor;
 use super::report::{self, Report, not_pushed, pushed_alone};
-use crate::ctl::{Answer, usage};
+use crate::ctl::Answer;
 use crate::time::clock::Clock;
 
 const PUSH_FAILED: u8 = 125;
@@ -36,9 +36,8 @@ impl From<Answer> for Exit {
 }
 
 /// Runs the command and pushes its result. An error before that is returned as `Err`.
-pub(super) fn run(args: RunArgs, context: Context) -> Result<Exit, Answer> {
-    let RunArgs { command, fail_on_push_error, gateway } = args;
-    gateway.check().map_err(|why| usage::error("run", &why))?;
+pub(super) fn run(job: Job, context: Context) -> Result<Exit, Answer> {
+    let Job { command, fail_on_push_error, gateway } = job;
     let mut supervisor = Supervisor::new().map_err(|err| {
         Answer::error(CANNOT_RUN, &format!("cannot install signal handlers: {err}"))
     })?;
@@ -64,8 +63,9 @@ pub(super) fn run(args: RunArgs, context: Context) -> Result<Exit, Answer> {
     if let Ok(custom) = &mut custom {
         warnings.append(&mut custom.warnings);
     }
-    let pushed =
-        supervisor.finish(gateway.timeout, move || push(&gateway, &context, report, custom));
+    let pushed = gateway.and_then(|gateway| {
+        supervisor.finish(gateway.timeout, move || push(&gateway, &context, report, custom))
+    });
     let (result, more) = pushed.unwrap_or_else(|why| (Err(not_pushed(&why)), Vec::new()));
     warnings.extend(more);
     let error = result.err();

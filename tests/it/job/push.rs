@@ -119,11 +119,11 @@ fn tls_and_credentials_work_as_in_ctl() {
 }
 
 #[test]
-fn invalid_usage_starts_nothing() {
+fn an_invalid_value_prevents_the_push_but_not_the_command() {
     for (flags, error) in [
-        ("", "--job"),
-        ("--job --", "the name is missing"),
         ("--job=", "must not be empty"),
+        ("--job j --token-file=", "must not be empty"),
+        ("--job j --timeout 0", "must be above"),
         ("--job j --ttl 7", "with its unit"),
         ("--job j --expect-every daily", "with its unit"),
         ("--job j --label db", "NAME=VALUE"),
@@ -131,10 +131,30 @@ fn invalid_usage_starts_nothing() {
         ("--job j --label __name__=k", "reserved"),
         ("--job j --label a=1 --label a=2", "more than once"),
     ] {
-        let run = finish(&mut script(&down(), flags, "echo started"), "");
+        for (strict, code) in [("", 0), ("--fail-on-push-error", 125)] {
+            let run =
+                finish(&mut script(&down(), &format!("{flags} {strict}"), "echo started"), "");
+            run.assert(code, error);
+            assert_eq!(run.out, "started\n");
+        }
+        finish(&mut tool(&down(), &format!("push {flags}")), "m 1\n").assert(2, error);
+    }
+    let unset = finish(&mut script(&down(), "--job", "exit 3"), "");
+    unset.assert(3, "warning: cannot push the job's result: invalid value '--' for '--job");
+}
+
+#[test]
+fn invalid_usage_starts_nothing() {
+    for (words, error) in [
+        ("run -- echo started", "--job"),
+        ("run --job j --dry-run -- echo started", "--dry-run"),
+        ("run --job j --ttl 7 echo started", "with its unit"),
+        ("run --job j --ttl 7 echo -- echo started", "with its unit"),
+        ("push", "--job"),
+    ] {
+        let run = finish(&mut tool(&down(), words), "m 1\n");
         run.assert(2, error);
         assert_eq!(run.out, "");
-        finish(&mut tool(&down(), &format!("push {flags}")), "m 1\n").assert(2, error);
     }
     let secret = finish(&mut tool("http://u:hunter2@localhost:1", "push --job j"), "m 1\n");
     secret.assert(2, "must not contain credentials");
