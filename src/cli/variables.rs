@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
 
 use super::flags::{FLAGS, Flag};
 use super::settings::Settings;
@@ -44,12 +45,15 @@ fn underscored(name: &str) -> String {
 }
 
 /// The variables that may be meant for the server. Empty counts as unset, since templates render
-/// missing values that way.
+/// missing values that way. Trailing whitespace is dropped: a YAML block or a file adds a newline.
 pub(super) struct Variables(BTreeMap<String, OsString>);
 
 impl Variables {
     pub(super) fn new(environment: impl Iterator<Item = (OsString, OsString)>) -> Variables {
-        let named = environment.map(|(name, value)| (name.to_string_lossy().into_owned(), value));
+        let named = environment.map(|(name, value)| {
+            let value = OsStr::from_bytes(value.as_bytes().trim_ascii_end());
+            (name.to_string_lossy().into_owned(), value.to_owned())
+        });
         let relevant = named.filter(|(name, value)| {
             name.to_ascii_uppercase().starts_with(PREFIX)
                 && !value.is_empty()

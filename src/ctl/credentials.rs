@@ -134,7 +134,9 @@ impl Credentials {
         if flags != PeerFlags::default() {
             return Ok(flags);
         }
-        let variable = |name| env.get(name).map(|value| value.map(str::to_owned));
+        // The server reads these variables too, and ignores trailing whitespace.
+        let trim = |value: &str| value.trim_ascii_end().to_owned();
+        let variable = |name| env.get(name).map(|value| value.map(trim));
         Ok(PeerFlags {
             secret_file: variable("QUORUMGATE_CLUSTER_SECRET_FILE")?.unwrap_or_default(),
             ca_file: variable("QUORUMGATE_CLUSTER_TLS_CA_FILE")?.unwrap_or_default(),

@@ -17,6 +17,13 @@ fn run_line(line: &str) -> Answer {
 }
 
 #[test]
+fn a_peer_variable_may_end_in_a_newline() {
+    let variables = [("QUORUMGATE_CLUSTER_SECRET_FILE".into(), "secret\n".into())];
+    let flags = credentials::Credentials::default().peer_flags(&variables.into_iter().collect());
+    assert_eq!(flags.unwrap().secret_file, "secret");
+}
+
+#[test]
 fn flags_are_accepted_in_any_position() {
     let line = "ctl -o json member --force remove --timeout=2s gate-1 --endpoint a:1,b:2";
     let Ctl::Member(commands::Member::Remove(args)) = parsed(line) else { panic!() };

@@ -47,6 +47,10 @@ fn variables_mean_what_flags_mean_and_flags_win() {
         ("LOG_LEVEL=nonsense --log.level=warn", "--log.level=warn"),
         ("CLUSTER_LABEL=a --cluster.label=", ""),
         (
+            "STORAGE_PATH=/data\n LOG_LEVEL=warn\r\n CLUSTER_REJOIN=true\n AUDIT_LOG=\n",
+            "--storage.path=/data --log.level=warn --cluster.rejoin",
+        ),
+        (
             "WEB_LISTEN_ADDRESS=:1,\t[::1]:2\n:3\n",
             "--web.listen-address=:1 --web.listen-address=[::1]:2 --web.listen-address=:3",
         ),
