@@ -110,8 +110,10 @@ fn script(shell: Shell) -> Answer {
         let action = if is_switch { ArgAction::SetTrue } else { ArgAction::Append };
         Arg::new(name).long(name).help(help).action(action)
     });
-    let root = Command::new("quorumgate").disable_help_subcommand(true);
-    let mut root = with_short_help(root.args(server_flags).subcommands(tools()));
+    // clap adds its own `help`, which completes the names of the other commands.
+    let tools = tools().into_iter().filter(|tool| tool.get_name() != "help");
+    let mut root =
+        with_short_help(Command::new("quorumgate").args(server_flags).subcommands(tools));
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut root, "quorumgate", &mut script);
     Answer { out: String::from_utf8_lossy(&script).into_owned(), ..Answer::default() }

@@ -93,7 +93,10 @@ fn subcommand(tools: &[Command], typed: &[String], current: &str) -> Option<Stri
             let words = tail.join(" ");
             let typos = strsim::osa_distance(&first(tail.len()).to_lowercase(), &words);
             let score = words.len().saturating_sub(typos * CHARACTERS_PER_TYPO);
-            let is_close = typos * CHARACTERS_PER_TYPO <= words.len() && name != current;
+            // A correct word allows no typos in the others: `snapshot ls` is not `snapshot save`.
+            let correct = tail.iter().zip(typed).filter(|(word, given)| **word == given.as_str());
+            let length = words.len() - correct.map(|(word, _)| word.len()).sum::<usize>();
+            let is_close = typos * CHARACTERS_PER_TYPO <= length && name != current;
             if is_close && best.as_ref().is_none_or(|(best, _)| score > *best) {
                 best = Some((score, name.clone()));
             }

@@ -61,6 +61,8 @@ pub(crate) fn with_conventions(command: Command) -> Command {
     let command = command.mut_args(|arg| {
         let hint =
             match arg.get_value_names().and_then(<[_]>::first).map(clap::builder::Str::as_str) {
+                // With `AnyPath`, bash splits a name that contains a space.
+                Some("FILE") if !arg.is_positional() => ValueHint::FilePath,
                 Some("FILE" | "SOURCE") => ValueHint::AnyPath,
                 Some("DIR") => ValueHint::DirPath,
                 _ if arg.get_action().takes_values()
@@ -120,7 +122,7 @@ impl CommandLine {
                         rest.push(arg);
                     }
                 }
-            } else if text == "--help" || text == "-h" {
+            } else if is_help_flag(&tool, &text) {
                 help_flag = true;
             } else {
                 rest.push(arg);
@@ -174,6 +176,13 @@ impl CommandLine {
         let args = self.path.iter().map(OsString::from).chain(rest);
         T::from_arg_matches(&self.tool.clone().try_get_matches_from(args)?)
     }
+}
+
+/// Whether `text` is `--help`, `-h`, or `-h` combined with other short flags, as in `-hq`.
+fn is_help_flag(tool: &Command, text: &str) -> bool {
+    let others = text.trim_start_matches(['-', 'h']);
+    let is_known = others.is_empty() || find_flag(tool, &format!("-{others}")).is_some();
+    text == "--help" || (text.starts_with("-h") && is_known)
 }
 
 /// Finds a flag of `command` or its subcommands, and whether `text` already contains the value.

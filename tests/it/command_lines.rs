@@ -103,7 +103,7 @@ fn near_misses_get_a_hint() {
         assert_eq!((actual, out.as_str(), err.lines().count()), (code, "", 1), "{line}: {err}");
         assert!(err.contains(&format!("(did you mean '{hint}'?)")), "{line}: {err}");
     }
-    for line in ["xyzzy", "ctl member xyzzy", "ctl secret --json"] {
+    for line in ["xyzzy", "ctl member xyzzy", "ctl snapshot list", "ctl secret --json"] {
         assert!(!run(line).2.contains("did you mean"), "{line}");
     }
 }

@@ -12,6 +12,7 @@ fn bash_completes_subcommands_flags_and_values() {
     for (typed, offered) in [
         ("dr", "drill"),
         ("ver", "version"),
+        ("help ctl sn", "snapshot"),
         ("run --exp", "--expect-every"),
         ("--web.lis", "--web.listen-address"),
         ("ctl member re", "remove"),
@@ -24,6 +25,18 @@ fn bash_completes_subcommands_flags_and_values() {
         let output = run("bash", &["-c", script, program().to_str().unwrap(), typed]).unwrap();
         assert_eq!(output.trim_end(), offered, "{typed}");
     }
+}
+
+#[test]
+fn bash_completes_a_file_name_that_contains_a_space() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("our ca.crt"), "").unwrap();
+    let script = r#"source <("$0" completion bash); cd "$1"
+        COMP_WORDS=(quorumgate ctl status --tls.ca-file our); COMP_CWORD=4
+        _quorumgate quorumgate our --tls.ca-file 2>/dev/null; echo "${COMPREPLY[0]}""#;
+    let program = program();
+    let args = ["-c", script, program.to_str().unwrap(), dir.path().to_str().unwrap()];
+    assert_eq!(run("bash", &args).unwrap().trim_end(), "our ca.crt");
 }
 
 #[test]
