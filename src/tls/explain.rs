@@ -96,7 +96,8 @@ fn problem(error: &CertificateError) -> String {
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
             "has an unsupported signature, such as SHA-1 or P-521; reissue it with SHA-256, from \
-             a CA with an RSA, P-256, P-384 or Ed25519 key"
+             a CA with an RSA, P-256, P-384 or Ed25519 key (an unknown CA with the name of a trusted \
+             one also causes this)"
                 .to_owned()
         }
         CertificateError::Other(other) => {
