@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::HeaderName;
+use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -240,8 +240,18 @@ pub(crate) struct Response {
 }
 
 impl Response {
+    /// The first line of the body, or the title of a web page such as a proxy's.
     pub(crate) fn first_line(&self) -> String {
-        String::from_utf8_lossy(&self.body).lines().next().unwrap_or_default().to_owned()
+        let text = String::from_utf8_lossy(&self.body);
+        let title = || Some(text.split_once("<title>")?.1.split_once("</title>")?.0.trim());
+        let shown = self.is_web_page().then(title).flatten().unwrap_or(&text);
+        shown.lines().next().unwrap_or_default().to_owned()
+    }
+
+    /// Whether the body is HTML.
+    pub(crate) fn is_web_page(&self) -> bool {
+        let is_html = |media: &HeaderValue| media.as_bytes().starts_with(b"text/html");
+        self.headers.get(CONTENT_TYPE).is_some_and(is_html) && !self.body.is_empty()
     }
 
     /// The status code and the first line of the body, for an error message.

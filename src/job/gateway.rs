@@ -109,6 +109,14 @@ impl Gateway {
         if !response.status.is_success() || text.starts_with("warning: nothing was stored") {
             return Err(rejection(&response, text));
         }
+        if response.is_web_page() {
+            return Err(PushError::Rejected(format!(
+                "{} returned a web page instead of accepting the push: {}; check --endpoint, and \
+                 whether a proxy requires a login",
+                response.endpoint,
+                shorten(&response.first_line())
+            )));
+        }
         if response.index().is_none() {
             self.drop_schedule(&format!(
                 "{} responds like a Pushgateway, not like quorumgate",
@@ -151,9 +159,14 @@ fn header<'a>(response: &'a Response, name: &str) -> &'a str {
     response.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
+fn shorten(text: &str) -> String {
+    one_line(text).chars().take(ERROR_CHARS_MAX).collect()
+}
+
 fn rejection(response: &Response, text: String) -> PushError {
     let status = response.status;
-    let shown: String = one_line(&text).chars().take(ERROR_CHARS_MAX).collect();
+    let title = response.is_web_page().then(|| response.first_line());
+    let shown = shorten(title.as_ref().unwrap_or(&text));
     let summary = format!("{} returned {}: {shown}", response.endpoint, status.as_u16());
     match status {
         _ if status.is_redirection() => PushError::Rejected(format!(

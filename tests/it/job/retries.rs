@@ -43,7 +43,8 @@ fn respond(listener: &TcpListener, response: &str) -> String {
     let lines = BufReader::new(&stream).lines().map(Result::unwrap);
     let head: Vec<_> = lines.take_while(|line| line != "m 1").collect();
     if !response.is_empty() {
-        write!(stream, "HTTP/1.1 {response}\r\nContent-Length: 0\r\n\r\n").unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap_or((response, ""));
+        write!(stream, "HTTP/1.1 {head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
     }
     head.iter().find_map(|line| line.strip_prefix("idempotency-key: ")).unwrap().to_owned()
 }
@@ -69,7 +70,14 @@ fn retries_share_one_key_and_stop_at_a_final_status() {
     assert!(before.elapsed() >= Duration::from_secs(2));
     running.finish().assert(0, "");
 
+    let page = |status| {
+        format!(
+            "{status}\r\nContent-Type: text/html\r\n\r\n<html>\n<title>Sign in</title>\n</html>"
+        )
+    };
     for (response, error) in [
+        (page("200 OK").as_str(), "a web page instead of accepting the push: Sign in;"),
+        (page("403 Forbidden").as_str(), "returned 403: Sign in"),
         ("400 Bad Request", "returned 400"),
         ("308 Permanent Redirect\r\nLocation: /elsewhere", "redirects to /elsewhere"),
         ("503 Service Unavailable\r\nRetry-After: 7200", "Retry-After is longer"),
