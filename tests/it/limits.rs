@@ -86,16 +86,17 @@ fn concurrent_bodies_that_expand_share_the_inflight_budget() {
     let server = Server::start(&["--limits.inflight-bytes=16MiB"]);
     assert_eq!(push(&server, &gzipped, &body).status, 200);
 
-    // An upload in progress uses up the budget.
-    let mut holder = TcpStream::connect(server.addr()).unwrap();
+    // An upload in progress uses up the budget. Each attempt has its own: while the replica is still
+    // reading the upload, the push may get the budget first, and the upload is rejected instead.
     let announced = 12 << 20;
     let head =
         format!("PUT /metrics/job/held HTTP/1.1\r\nHost: x\r\nContent-Length: {announced}\r\n\r\n");
-    holder.write_all(head.as_bytes()).unwrap();
-    holder.write_all(&vec![b'\n'; 8 << 20]).unwrap();
-    let rejection = eventually(WAIT_TIMEOUT, "a rejected push", || {
+    let upload = [head.into_bytes(), vec![b'\n'; 8 << 20]].concat();
+    let (holder, rejection) = eventually(WAIT_TIMEOUT, "a rejected push", || {
+        let mut holder = TcpStream::connect(server.addr()).unwrap();
+        holder.write_all(&upload).ok()?;
         let response = push(&server, &gzipped, &body);
-        (response.status != 200).then_some(response)
+        (response.status != 200).then_some((holder, response))
     });
     assert_rejected(&rejection, 503, "--limits.inflight-bytes");
     assert!(rejection.header("Retry-After").is_some());
