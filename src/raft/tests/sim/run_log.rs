@@ -7,7 +7,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::subscriber::DefaultGuard;
-use tracing_subscriber::Layer as _;
 use tracing_subscriber::filter::{FilterFn, filter_fn};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
@@ -34,9 +33,9 @@ impl RunLog {
             .with_target(false)
             .with_level(false)
             .with_timer(Elapsed(start))
-            .with_writer(move || lines.clone())
-            .with_filter(ours);
-        tracing::subscriber::set_default(tracing_subscriber::registry().with(layer))
+            .with_writer(move || lines.clone());
+        // Not a per-layer filter: that applies its verdict on an `enabled!` check to the next event.
+        tracing::subscriber::set_default(tracing_subscriber::registry().with(ours).with(layer))
     }
 
     pub(super) fn lines(&self) -> String {
@@ -60,4 +59,15 @@ impl FormatTime for Elapsed {
     fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
         write!(out, "{:>6} ms", self.0.elapsed().as_millis())
     }
+}
+
+#[test]
+fn a_level_check_does_not_hide_the_next_line() {
+    // With a second subscriber, the filter is asked, as it is while another thread registers a call site.
+    let _other = tracing::Dispatch::new(tracing_subscriber::registry());
+    let log = RunLog::default();
+    let _capturing = log.capture();
+    let is_debug = tracing::enabled!(tracing::Level::DEBUG);
+    log_event("next");
+    assert!(log.lines().ends_with("## next\n") && !is_debug, "{:?}", log.lines());
 }
