@@ -29,13 +29,14 @@ fn compile_protos() -> Result<(), Box<dyn Error>> {
             "quorumgate/v1/group.proto",
             "quorumgate/v1/raft.proto",
             "quorumgate/v1/cluster.proto",
+            "quorumgate/v1/links.proto",
         ],
         ["proto"],
     )?;
     let mut messages = prost_build::Config::new();
     messages
         .btree_map(["."])
-        .bytes([".quorumgate.v1"])
+        .bytes([".quorumgate"])
         // Boxing these rare, large fields cuts the memory of a parsed metric to a quarter.
         .boxed(".io.prometheus.client.Metric.histogram")
         .boxed(".io.prometheus.client.Metric.summary")

@@ -20,6 +20,7 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
+use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
 use crate::pb::v1::cluster_client::ClusterClient;
 use crate::pb::v1::forwarding_client::ForwardingClient;
 use crate::pb::v1::{
@@ -95,7 +96,7 @@ impl Connection {
     fn new(lane: Lane, address: &str, security: PeerSecurity) -> Connection {
         let ping_timeout = match lane {
             Lane::Control => PEER_PING_TIMEOUT,
-            Lane::Log | Lane::Snapshot => PEER_BULK_PING_TIMEOUT,
+            Lane::Log | Lane::Snapshot | Lane::Check => PEER_BULK_PING_TIMEOUT,
         };
         let is_socket = address.starts_with("unix:");
         let uri = if is_socket { address.to_owned() } else { format!("http://{address}") };
@@ -107,7 +108,7 @@ impl Connection {
             .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PEER_PING_INTERVAL)
             .keep_alive_timeout(ping_timeout)
-            .keep_alive_while_idle(true)
+            .keep_alive_while_idle(lane != Lane::Check)
             .initial_stream_window_size(PEER_WINDOW_BYTES)
             .initial_connection_window_size(PEER_WINDOW_BYTES);
         let channel = if is_socket {
@@ -246,6 +247,20 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 impl Peer for Connection {
     fn identify(&self, call: Call, request: IdentifyRequest) -> ResponseFuture<IdentifyResponse> {
         self.send(call, request, async |mut client, request| client.identify(request).await)
+    }
+
+    fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse> {
+        self.call(call, request, async |channel, request| {
+            match LinksClient::new(channel).check(request).await {
+                // The link to an older version cannot be checked.
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::from_parts(
+                    status.metadata().clone(),
+                    CheckResponse {},
+                    tonic::Extensions::new(),
+                )),
+                response => response,
+            }
+        })
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {

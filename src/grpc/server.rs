@@ -17,6 +17,8 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CALLER_PING_INTERVAL, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
+use crate::pb::links::links_server::{Links, LinksServer};
+use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
 use crate::pb::v1::forwarding_server::{Forwarding, ForwardingServer};
 use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
@@ -61,10 +63,11 @@ async fn serve_all<C, I>(
     let service = PeerService { service, stop: stop.clone() };
     let forwarding =
         ForwardingServer::new(service.clone()).max_decoding_message_size(PEER_MESSAGE_BYTES_MAX);
+    let links = LinksServer::new(service.clone());
     let cluster = ClusterServer::new(service)
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
-    let routes = Routes::new(cluster).add_service(forwarding).prepare();
+    let routes = Routes::new(cluster).add_service(forwarding).add_service(links).prepare();
     let grpc_only =
         service_fn(move |request: http::Request<Body>| {
             match wrong_port::reject_non_grpc(&request) {
@@ -144,6 +147,14 @@ fn messages<T: Send + 'static>(
 }
 
 type RpcResult<T> = Result<Response<T>, Status>;
+
+#[tonic::async_trait]
+impl Links for PeerService {
+    async fn check(&self, request: Request<CheckRequest>) -> RpcResult<CheckResponse> {
+        let route = route::read(request.metadata())?;
+        self.service.check_link(route, request.get_ref()).map(Response::new).map_err(to_status)
+    }
+}
 
 #[tonic::async_trait]
 impl Forwarding for PeerService {

@@ -71,6 +71,10 @@ named! {
     RivalsIgnored = "rivals-ignored",
     /// Metrics and status report no health issues. Needs a lost quorum.
     SilentSigns = "silent-signs",
+    /// The response to a heartbeat waits for the follower's disk. Needs slow disks under load.
+    HeartbeatWaitsForDisk = "heartbeat-waits-for-disk",
+    /// A replica never reports its disk as stalled. Needs a hung fsync.
+    DiskStallIgnored = "disk-stall-ignored",
 }
 
 named! {

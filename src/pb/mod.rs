@@ -18,3 +18,9 @@ pub mod client {
 pub mod v1 {
     include!(concat!(env!("OUT_DIR"), "/quorumgate.v1.rs"));
 }
+
+/// `quorumgate.links.v1`: the link checks between replicas.
+#[expect(unreachable_pub, reason = "generated code")]
+pub(crate) mod links {
+    include!(concat!(env!("OUT_DIR"), "/quorumgate.links.v1.rs"));
+}

@@ -30,9 +30,11 @@ pub(crate) enum Unavailable {
     /// The replica is stopping; nothing was proposed.
     #[error("this replica is shutting down")]
     ShuttingDown,
-    /// Too little disk space to guarantee durability; nothing was proposed.
+    /// Too little disk space to guarantee durability; nothing was proposed. The numbers are the leader's,
+    /// or 0 if it is the followers that lack space.
     #[error(
-        "disk nearly full: {free} bytes free, {needed} needed (--limits.disk-free-bytes); free some space, deletes are still accepted"
+        "disk nearly full: {} (--limits.disk-free-bytes); free some space, deletes are still accepted",
+        shortage(*.free, *.needed)
     )]
     DiskFull { free: u64, needed: u64 },
     /// The replica has failed with this error and is about to exit; the change may still take effect.
@@ -52,6 +54,13 @@ impl Unavailable {
             Self::Fatal(_) => "a replica has failed".to_owned(),
             Self::Starting(_) | Self::TooStale { .. } | Self::ShuttingDown => self.to_string(),
         }
+    }
+}
+
+fn shortage(free: u64, needed: u64) -> String {
+    match needed {
+        0 => "too few voters have free space".to_owned(),
+        _ => format!("{free} bytes free, {needed} needed"),
     }
 }
 

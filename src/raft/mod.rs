@@ -28,6 +28,8 @@
 
 mod error;
 mod export;
+mod fault;
+mod follower;
 mod health;
 mod leader;
 mod local;

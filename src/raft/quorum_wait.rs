@@ -63,7 +63,7 @@ impl Replica {
             let failing_since = self.peer_table().failing_since(voter.id);
             match report.stopping_since_nanos {
                 _ if failing_since.is_some_and(|at| at.elapsed() >= DOWN_AFTER) => Peer::Down,
-                _ if !voter.follows => Peer::Unconfirmed,
+                _ if !voter.follows() => Peer::Unconfirmed,
                 Some(at) if (at, voter.id) < my_turn => Peer::StopsEarlier,
                 Some(_) => Peer::StopsLater,
                 None if report.ready && is_current => Peer::Ready,

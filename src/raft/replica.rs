@@ -418,6 +418,9 @@ impl Replica {
                 let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
                 StateGauges { health_issues, ..StateGauges::default() }
             };
+            if self.maybe_running().is_some_and(|running| !running.disk.is_readable()) {
+                return gauges;
+            }
             let usage = self.local().data_dir.set_aside_usage();
             let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
             StateGauges { set_aside_directories, set_aside_bytes, ..gauges }

@@ -1,26 +1,23 @@
 //! The server side of the peer protocol.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use openraft::raft::StreamAppendError;
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::group::decode_mutations;
+use crate::pb::links::{CheckRequest, CheckResponse, Fault};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::export::SnapshotExport;
-use super::leader::contact::{self, LeaderContact};
-use super::log::{backpressure, disk_space::DiskSpace, sample::Sample};
+use super::follower;
+use super::log::sample::Sample;
 use super::members::error::{self, MembershipError};
 use super::members::request::MembershipRequest;
 use super::node::running::Running;
-use super::peers::followers::QUORUM_AGE_UNKNOWN;
 use super::peers::info::{labels_differ, sample_from_pb};
 use super::peers::snapshot_transfer;
 use super::replica::Replica;
@@ -28,7 +25,7 @@ use super::requests::{attempt, reader::ReadIndex};
 use super::runtime::blocking;
 use super::state::snapshots;
 use super::transport::{CallError, ResponseStream, Route};
-use super::types::{NodeId, TypeConfig, convert};
+use super::types::{NodeId, convert};
 
 /// Handles calls from peers and from `ctl`. Cheap to clone.
 #[derive(Clone)]
@@ -118,18 +115,24 @@ impl Service {
     ) -> Result<v1::VoteResponse, CallError> {
         let running = self.admit(route)?;
         let decoded = convert::vote_request_from_pb(&request).map_err(invalid_request)?;
-        let response = if request.pre_vote {
-            running.raft.pre_vote(decoded).await
-        } else {
-            // Before the vote is persisted, which may be slow.
-            running.election_timer.on_other_candidate();
-            // The successor's vote request may arrive before the old leader's transfer request.
-            if decoded.leadership_transfer {
-                running.transfer.record_remote(decoded.vote.leader_id.term.saturating_sub(1));
-            }
-            running.raft.vote(decoded).await
-        };
-        Ok(convert::vote_reply_to_pb(&response.map_err(failed)?))
+        Ok(convert::vote_reply_to_pb(&follower::vote(&running, decoded, request.pre_vote).await?))
+    }
+
+    pub(crate) fn check_link(
+        &self,
+        route: Route,
+        request: &CheckRequest,
+    ) -> Result<CheckResponse, CallError> {
+        let running = self.admit(route)?;
+        let members = running.metrics().membership_config;
+        if members.get_node(&route.from).is_some() {
+            let fault = |id: u64| {
+                Some((id, Fault::try_from(*request.faults.get(&id)?).unwrap_or_default()))
+            };
+            let faults = members.nodes().filter_map(|(id, _)| fault(*id)).collect();
+            running.peer_table.links.record(route.from, faults);
+        }
+        Ok(CheckResponse {})
     }
 
     pub(crate) fn append(
@@ -137,45 +140,7 @@ impl Service {
         route: Route,
         requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
     ) -> Result<ResponseStream<v1::AppendResponse>, CallError> {
-        let running = self.admit(route)?;
-        let (contact, timer) = (Arc::clone(&running.contact), running.election_timer.clone());
-        // openraft responds in request order.
-        let arrivals = Arc::new(Mutex::new(VecDeque::new()));
-        let recorded = Arc::clone(&arrivals);
-        let disk = Arc::clone(&running.disk_space);
-        let incarnations = Arc::clone(&running.incarnations);
-        let log = Arc::clone(&running.log);
-        let requests = requests
-            // If a newer incarnation replaced a paused sender, end its stream at the next request.
-            .take_while(move |_| {
-                std::future::ready(incarnations.admits(route.from, route.incarnation))
-            })
-            .then(move |request| {
-                let log = Arc::clone(&log);
-                async move {
-                    if let Ok(request) = &request {
-                        backpressure::wait_for_capacity(&log, request).await;
-                    }
-                    request
-                }
-            })
-            .scan((), move |(), request| {
-                std::future::ready(accept_append(request, &disk, &recorded))
-            });
-        let responses = running.raft.stream_append(requests).map(move |result| {
-            let arrived = arrivals.lock().pop_front();
-            let result = result.map_err(failed)?;
-            if let Some((at, contact_info)) = arrived {
-                if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                    timer.on_leader_contact(at);
-                }
-                if let (Ok(_), Some(contact_info)) = (&result, contact_info) {
-                    contact.record(contact_info);
-                }
-            }
-            Ok(convert::append_result_to_pb(&result))
-        });
-        Ok(responses.boxed())
+        Ok(follower::append(&self.admit(route)?, route, requests))
     }
 
     pub(crate) async fn install_snapshot(
@@ -204,8 +169,11 @@ impl Service {
         let running = self.admit(route)?;
         let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
         running.transfer.record_remote(decoded.from_leader().leader_id.term);
+        // The successor first makes the leader's last entries durable.
+        running
+            .election_timer
+            .on_leader_transfer(*decoded.from_leader(), 3 * running.disk.latency());
         let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
-        running.election_timer.on_leader_transfer();
         Ok(convert::transfer_reply_to_pb(&response))
     }
 
@@ -328,7 +296,8 @@ impl Service {
 /// Returns a sample of the local log for the caller to check, and whether the local log has
 /// committed a different entry at the index of the caller's sample.
 fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
-    let Some(remote) = sample_from_pb(request.committed.as_ref(), request.committed_crc) else {
+    let remote = sample_from_pb(request.committed.as_ref(), request.committed_crc);
+    let Some(remote) = remote.filter(|_| running.disk.is_readable()) else {
         return (None, false);
     };
     // An unreadable entry does not count as a conflict.
@@ -342,38 +311,6 @@ fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sam
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit for a join. It is short because the joining replica retries, and reports why it waits.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Decodes an append request and records its arrival time. `None` ends the stream.
-fn accept_append(
-    request: Result<v1::AppendRequest, CallError>,
-    disk: &DiskSpace,
-    arrivals: &Mutex<VecDeque<(Instant, Option<LeaderContact>)>>,
-) -> Option<openraft::raft::AppendEntriesRequest<TypeConfig>> {
-    let request = request.ok()?;
-    let batches = request.entries.iter().flat_map(|entry| &entry.batch);
-    let bytes: u64 = batches.map(|batch| batch.len() as u64).sum();
-    // Heartbeats pass even on a full disk: without them this replica would start an election.
-    if bytes > 0 && !disk.accepts_replicated(bytes) {
-        // End the stream. The leader retries later, and commits with the other replicas.
-        return None;
-    }
-    let quorum_age_ms = request.quorum_age_ms;
-    let quorum_age = Duration::from_millis(quorum_age_ms.into());
-    let request = convert::append_from_pb(request).inspect_err(|err| {
-        tracing::error!(
-            err = %err,
-            "cannot decode the log entries that a peer sent; if this repeats, compare the versions"
-        );
-    });
-    let request = request.ok()?;
-    // A leader that no quorum has acknowledged yet neither proves freshness nor revokes it.
-    let commit = contact::commit_known_to(&request.vote, request.leader_commit);
-    let has_quorum = quorum_age_ms != QUORUM_AGE_UNKNOWN;
-    let now = Instant::now();
-    let at = has_quorum.then(|| now.checked_sub(quorum_age)).flatten();
-    arrivals.lock().push_back((now, at.map(|at| LeaderContact { at, commit })));
-    Some(request)
-}
 
 fn failed(err: impl std::fmt::Display) -> CallError {
     CallError::Failed(err.to_string())

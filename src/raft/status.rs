@@ -82,12 +82,16 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
     let mut members = members(running, &metrics);
     members.retain(|member| !is_removed || member.id != running.identity.node);
     let voters = members.iter().filter(|member| member.voter).count();
-    let following = members.iter().filter(|member| member.voter && member.follows).count();
+    let up: Vec<u64> =
+        members.iter().filter(|it| it.voter && it.follows()).map(|it| it.id).collect();
     let leader = metrics.current_leader.filter(|_| !has(&troubles, LEADERLESS));
     let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.issue.is_critical());
     // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
-    let tolerance = following.saturating_sub(voters / 2 + 1);
+    // Health issues allow time for an election, but these voters cannot hold one.
+    let healthy =
+        healthy && (up.len() > voters / 2 || leader.is_none_or(|leader| leader.reachable));
+    let tolerance = running.peer_table.links.failure_tolerance(&up, voters / 2 + 1);
     ClusterStatus {
         replica: running.identity.name.clone(),
         cluster_id: Some(running.identity.cluster),
@@ -136,7 +140,7 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
 /// The Raft and storage gauges of the self-metrics.
 pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
     let (view, metrics) = (running.machine.view(), running.metrics());
-    let log = running.log.stats().ok();
+    let log = running.disk.is_readable().then(|| running.log.stats().ok()).flatten();
     let (snapshot, upgrade) = (running.snapshots.newest(), running.formats.status());
     let members = members(running, &metrics);
     let count = |matches: fn(&MemberStatus) -> bool| {
@@ -152,7 +156,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
             && !has(troubles, &[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]),
         members: count(|_| true),
         voters: count(|member| member.voter),
-        voters_reachable: count(|member| member.voter && member.follows),
+        voters_reachable: count(|member| member.voter && member.follows()),
         voters_wanted: target_voters(running, &metrics) as u64,
         uncommitted: running.stall.duration(),
         health_issues: troubles.iter().map(|finding| finding.issue).collect(),

@@ -32,6 +32,19 @@ pub(super) const LEADER_WITHIN: Duration = Duration::from_secs(5);
 /// A leader's report can mark a log as outdated only if a quorum acknowledged it within this time.
 pub(super) const CURRENT_LEADER_WITHIN: Duration = Duration::from_secs(1);
 
+/// How often the progress of the disk and of the links is sampled.
+pub(super) const MONITOR_INTERVAL: Duration = Duration::from_millis(250);
+/// A disk has stalled once a write or a read takes this long.
+pub(super) const DISK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval between the checks of a working link.
+pub(super) const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Timeout of one link check.
+pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(1200);
+/// A link is down once no check has passed for this long after one has failed.
+pub(super) const LINK_TIMEOUT: Duration = Duration::from_millis(2500);
+/// A member lags once it takes this long to acknowledge an entry.
+pub(super) const LAG_TIMEOUT: Duration = Duration::from_secs(6);
+
 /// Interval between join requests.
 pub(super) const JOIN_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout of a request to join or to change the target voter count.

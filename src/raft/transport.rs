@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
+use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1::{self, ProposeReply};
 
 /// Selects one of the connections to a peer, so that urgent calls never queue behind large ones.
@@ -19,6 +20,8 @@ pub(crate) enum Lane {
     Log,
     /// Snapshots.
     Snapshot,
+    /// Large link checks. A lost packet stalls its whole connection, so they share none.
+    Check,
 }
 
 /// The sender, recipient and cluster of a call. A replica rejects calls addressed to another.
@@ -101,6 +104,8 @@ pub(crate) trait Peer: Send + Sync {
         call: Call,
         request: v1::IdentifyRequest,
     ) -> ResponseFuture<v1::IdentifyResponse>;
+    fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse>;
+
     fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse>;
     /// The timeout applies only to opening the response stream.
     fn append(

@@ -97,6 +97,23 @@ impl HighWater {
         Ok(())
     }
 
+    /// Writes and syncs the file without changing it, which needs no free space on most file systems.
+    pub(super) fn probe(&self) -> io::Result<()> {
+        let slots = &self.shared.slots;
+        match slots.touch() {
+            Err(e)
+                if matches!(
+                    e.kind(),
+                    io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+                ) =>
+            {
+                Ok(())
+            }
+            touched => touched.and_then(|()| slots.sync()),
+        }
+        .map_err(|e| io::Error::new(e.kind(), slots.error(Action::Sync, &e).to_string()))
+    }
+
     /// Syncs the mark if it has changed. For tests that run without the sync thread.
     #[cfg(test)]
     pub(super) fn sync_manually(&self) {

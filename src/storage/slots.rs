@@ -95,6 +95,11 @@ impl SlotFile {
         self.file.write_all_at(&slot, offset)
     }
 
+    /// Overwrites a byte of padding with its own value, so that the next sync has to reach the disk.
+    pub(super) fn touch(&self) -> io::Result<()> {
+        self.file.write_all_at(&[0], SECTOR_BYTES as u64)
+    }
+
     /// Makes earlier writes durable.
     pub(super) fn sync(&self) -> io::Result<()> {
         if fault_injection::bug(Bug::BareSledFlush) {

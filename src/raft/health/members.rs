@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use crate::pb::v1;
+use crate::raft::fault::Fault;
 use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
-use crate::raft::peers::followers::{is_member_alive, matched};
+use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, matched};
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{UnixNanos, rfc3339};
@@ -28,8 +29,8 @@ pub(crate) struct MemberStatus {
     pub(crate) voter: bool,
     /// Whether the member responds.
     pub(crate) reachable: bool,
-    /// Whether the member responds and accepts log entries.
-    pub(crate) follows: bool,
+    /// Why the member does not count as up.
+    pub(crate) fault: Option<Fault>,
     /// Since when the member has not been following, if known.
     pub(crate) since: Option<UnixNanos>,
     /// Why it is not reachable, does not follow, or does not vote.
@@ -44,6 +45,11 @@ pub(crate) struct MemberStatus {
 }
 
 impl MemberStatus {
+    /// Whether the member can make log entries durable, and exchange them with the leader.
+    pub(crate) fn follows(&self) -> bool {
+        self.fault.is_none()
+    }
+
     /// Describes why the member does not follow the leader, and since when.
     pub(super) fn describe_problem(&self) -> String {
         let since = self.since.map(|at| format!(" since {}", rfc3339_seconds(at)));
@@ -69,7 +75,7 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
     let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
     let (target, policy) = (running.members.target_voters(membership), running.members.policy());
-    for learner in members.iter_mut().filter(|member| !member.voter && member.follows) {
+    for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {
         if let Err(blocker) = slot_for(&learner.name, &voters, target, policy.replace_after) {
             learner.detail = blocker.to_string();
         }
@@ -95,11 +101,18 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     let last = metrics.last_log_index.unwrap_or(0);
     let report = running.peer_table.report(id);
     let reachable = is_me || report.is_ok() || (is_leader && is_member_alive(metrics, id));
+    let reported = |text: String| Some((Fault::from_report(&text)?, text));
+    let has_leader = running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
     let obstacle = match &report {
-        _ if is_me => running.follow_error(),
-        Ok(report) => Some(report.cannot_follow.clone()).filter(|why| !why.is_empty()),
-        Err(why) => Some(why.clone()).filter(|_| !reachable),
+        _ if is_me => running.follow_error().and_then(reported),
+        Ok(report) => reported(report.cannot_follow.clone()),
+        Err(why) => (!reachable).then(|| (Fault::from_call_error(why), why.clone())),
     };
+    let obstacle = obstacle.or_else(|| {
+        let leader = metrics.current_leader.filter(|_| has_leader)?;
+        let fault = running.peer_table.links.between(leader, id)?;
+        Some((fault, format!("{} (between it and the leader)", fault.text())))
+    });
     let match_index = match (&report, matched(metrics, id)) {
         _ if is_me => Some(last),
         (_, Some(matched)) => Some(matched.index),
@@ -113,18 +126,18 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         id,
         address: member.address.clone(),
         role: match (metrics.current_leader, voter) {
-            (Some(leader), _) if leader == id => Role::Leader,
+            (Some(leader), _) if leader == id && (reachable || has_leader) => Role::Leader,
             (_, true) => Role::Follower,
             (_, false) => Role::Learner,
         },
         voter,
         reachable,
-        follows: reachable && obstacle.is_none(),
+        fault: obstacle.as_ref().map(|(fault, _)| *fault),
         since: since.map(|since| {
             let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
             UnixNanos(running.time.clock.now().0.saturating_sub(elapsed))
         }),
-        detail: obstacle.unwrap_or_default(),
+        detail: obstacle.map(|(_, detail)| detail).unwrap_or_default(),
         match_index,
         lag: None,
         applied: if is_me { Some(local_applied(running)) } else { reported_applied(&report) },
@@ -134,6 +147,17 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
             Err(_) => String::new(),
         },
     })
+}
+
+/// Describes the broken links between voters that are up.
+pub(super) fn broken_links(running: &Running, members: &[MemberStatus]) -> Vec<String> {
+    let up = || members.iter().filter(|member| member.voter && member.follows());
+    let pairs = up().enumerate().flat_map(|(at, a)| up().skip(at + 1).map(move |b| (a, b)));
+    let broken = pairs.filter_map(|(a, b)| {
+        let fault = running.peer_table.links.between(a.id, b.id)?;
+        Some(format!("between {} and {}: {}", a.name, b.name, fault.text()))
+    });
+    broken.collect()
 }
 
 /// The target voter count; 0: unlimited.

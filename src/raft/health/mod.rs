@@ -15,13 +15,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{Bug, bug};
+use crate::raft::fault::Fault;
 use crate::raft::node::{reason::Problem, running::Running, state::NodeState};
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
 use self::diagnosis::{DiskState, Finding, HealthInputs, client_summary, diagnose};
 use self::logger::HealthLogger;
-use self::members::{members, target_voters};
+use self::members::{MemberStatus, broken_links, members, target_voters};
 
 /// How long pushes may fail before that is reported as an issue: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -66,7 +67,9 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
     let others = metrics.membership_config.membership().nodes().filter(|(id, _)| **id != me);
+    let members = members(running, &metrics);
     HealthInputs {
+        me,
         now: running.time.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
         removed: match state.problem() {
@@ -74,7 +77,9 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
             _ => None,
         },
         joining,
-        members: members(running, &metrics),
+        broken_links: broken_links(running, &members),
+        disk: disk_state(running, &metrics, &members),
+        members,
         target_voters: target_voters(running, &metrics),
         leader: metrics.current_leader,
         is_leader,
@@ -84,7 +89,6 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         differing: running.peer_table.differing(),
         agreeing: running.peer_table.agreeing(),
         behind: running.staleness().filter(|_| !is_leader),
-        disk: disk_state(running, &metrics),
         is_unaudited: audit::forbids_changes(),
         rejecting: others
             .filter_map(|(id, _)| Some((*id, running.peer_table.push_reject_reason(*id)?)))
@@ -98,7 +102,12 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
 }
 
 /// Combines the free disk space of this replica, the leader and the other voters.
-fn disk_state(running: &Running, metrics: &Metrics) -> DiskState {
+fn disk_state(running: &Running, metrics: &Metrics, members: &[MemberStatus]) -> DiskState {
+    let voters = || members.iter().filter(|member| member.voter);
+    let count = |fault| voters().filter(|voter| voter.fault == fault).count();
+    if (count(None)..count(None) + count(Some(Fault::Space))).contains(&(voters().count() / 2)) {
+        return DiskState::FullEverywhere;
+    }
     let is_full = running.disk_space.check().is_err();
     let leader_is_full = match metrics.current_leader {
         Some(leader) if leader != running.identity.node => running.peer_table.is_disk_full(leader),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::raft::fault::Fault;
 use crate::raft::node::{running::Running, state::NodeState};
 use crate::raft::types::name_of;
 use crate::telemetry::HealthIssue;
@@ -64,7 +65,10 @@ pub(in crate::raft) fn from_running(
     let metrics = running.metrics();
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
     let healthy = failure.map_or(running_state, Err);
-    let disk = match describe(&[HealthIssue::DiskFull]) {
+    // Pushes and scrapes seldom read the disk, so stay ready without reads if the others are no better.
+    let is_needed = inputs.own_fault() == Some(Fault::DiskReads) && running.is_needed_for_quorum();
+    let disk = match describe(&[HealthIssue::DiskStalled, HealthIssue::DiskFull]) {
+        Some(stalled) if is_needed => Ok(stalled),
         Some(full) => Err(full),
         // All disks are full: stay ready, since scrapes and deletes still work.
         None => Ok(describe(&[HealthIssue::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
@@ -74,11 +78,12 @@ pub(in crate::raft) fn from_running(
         |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
     let diverged =
         describe(&[HealthIssue::Disagrees]).filter(|_| !inputs.leader.is_some_and(agrees));
+    let stalled = describe(&[HealthIssue::Behind]).filter(|_| inputs.own_fault().is_some());
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, describe(&[HealthIssue::Removed, HealthIssue::NoCluster]))),
         check("leader", leader(running, silence, &findings)),
-        check("caught-up", diverged.map_or_else(|| caught_up(running), Err)),
+        check("caught-up", diverged.or(stalled).map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
     if let Some(why) = describe(&[HealthIssue::Unaudited]) {

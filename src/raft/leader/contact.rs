@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use crate::raft::types::{LogId, Vote};
 
-/// How many contacts are kept: a few seconds' worth.
-const CONTACTS_KEPT: usize = 64;
+/// The number of contacts at which they are thinned out.
+const CONTACTS_KEPT: usize = 256;
 
 /// How often a leader records that a quorum has acknowledged it.
 const LEADER_RECORD_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,8 +37,14 @@ pub(in crate::raft) struct ContactHistory {
 impl ContactHistory {
     pub(in crate::raft) fn record(&self, contact: LeaderContact) {
         let mut contacts = self.contacts.lock();
-        if contacts.len() == CONTACTS_KEPT {
-            contacts.pop_front();
+        if contacts.len() >= CONTACTS_KEPT {
+            // Gaps grow with age, so that a replica that lags for hours still knows roughly how far.
+            let mut kept: Option<Instant> = None;
+            contacts.retain(|LeaderContact { at, .. }| {
+                let keep = kept.is_none_or(|kept| *at - kept > (contact.at - *at) / 4);
+                kept = if keep { Some(*at) } else { kept };
+                keep
+            });
         }
         contacts.push_back(contact);
     }
@@ -55,7 +61,7 @@ impl ContactHistory {
         self.contacts.lock().back().copied()
     }
 
-    /// The last time at which a state applied up to `applied` was up to date; `None`: too long ago.
+    /// The last time at which a state applied up to `applied` was up to date; `None`: not since the start.
     pub(in crate::raft) fn fresh_at(&self, applied: Option<u64>) -> Option<Instant> {
         let contacts = self.contacts.lock();
         let is_applied =
@@ -82,9 +88,13 @@ mod tests {
         assert_eq!(contact.fresh_at(Some(7)), Some(second(2)));
         assert_eq!(contact.fresh_at(Some(8)), Some(second(3)));
         assert_eq!(contact.newest().unwrap().at, second(4));
-        for _ in 0..CONTACTS_KEPT {
-            contact.record(LeaderContact { at: second(4), commit: Some(9) });
+        for at in 5..100_000 {
+            contact.record(LeaderContact { at: second(at), commit: Some(at + 4) });
         }
-        assert_eq!(contact.fresh_at(Some(8)), None, "older contacts are dropped");
+        assert!(contact.contacts.lock().len() <= CONTACTS_KEPT);
+        for age in [10, 1000, 50_000] {
+            let bound = second(100_000) - contact.fresh_at(Some(100_004 - age)).unwrap();
+            assert!((age..2 * age).contains(&bound.as_secs()), "{bound:?} for {age} s");
+        }
     }
 }

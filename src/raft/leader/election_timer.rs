@@ -7,13 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::raft::runtime::random::random;
-use crate::raft::state::store::Raft;
+use crate::raft::types::Vote;
 
 /// Attempts after which the pause between elections doubles. It grows no further, so that a replica
 /// recovers quickly from a partition.
@@ -31,20 +29,40 @@ pub(in crate::raft) struct ElectionTimer {
 struct TimerState {
     /// The start of the randomized pause that precedes the next election.
     until: Instant,
-    /// Elections started since the last contact with a leader.
+    /// Elections that were due since the last contact with a leader.
     attempts: u32,
+    /// The newest leader that has called, and when; `None` once it has begun a transfer.
+    leader: Option<(Vote, Option<Instant>)>,
 }
 
 impl ElectionTimer {
     pub(in crate::raft) fn new(timeout: Duration) -> ElectionTimer {
-        let state = TimerState { until: Instant::now(), attempts: 0 };
+        let state = TimerState { until: Instant::now(), attempts: 0, leader: None };
         ElectionTimer { timeout, state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Resets the timer: at `at`, this replica followed a leader or was the leader.
-    pub(in crate::raft) fn on_leader_contact(&self, at: Instant) {
+    /// Restarts the timeout, because there is a leader.
+    pub(super) fn reset(&self) {
         let mut state = self.state.lock();
-        *state = TimerState { until: state.until.max(at + self.timeout), attempts: 0 };
+        (state.until, state.attempts) = (Instant::now() + self.timeout, 0);
+    }
+
+    /// Records a call from a leader. One that is transferring its leadership delays no election.
+    pub(in crate::raft) fn on_leader_contact(&self, leader: Vote) {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        if state.leader != Some((leader, None)) {
+            *state = TimerState {
+                until: now + self.timeout,
+                attempts: 0,
+                leader: Some((leader, Some(now))),
+            };
+        }
+    }
+
+    /// The leader that has called within `time`, unless it is transferring its leadership.
+    pub(in crate::raft) fn leader_within(&self, time: Duration) -> Option<Vote> {
+        let (leader, at) = self.state.lock().leader?;
+        (at?.elapsed() < time).then_some(leader)
     }
 
     /// Restarts the pause, because another candidate may win.
@@ -53,15 +71,19 @@ impl ElectionTimer {
         state.until = state.until.max(Instant::now());
     }
 
-    /// Skips the timeout and starts the pause now, because the leader's successor may fail.
-    pub(in crate::raft) fn on_leader_transfer(&self) {
-        self.state.lock().until = Instant::now();
+    /// Skips the timeout and starts the pause after `delay`, because the leader's successor may fail.
+    pub(in crate::raft) fn on_leader_transfer(&self, from: Vote, delay: Duration) {
+        let mut state = self.state.lock();
+        if state.leader.is_none_or(|(leader, _)| leader <= from) {
+            (state.until, state.leader) = (Instant::now() + delay, Some((from, None)));
+        }
     }
 
-    /// Records that this replica has started an election.
-    fn on_election_started(&self) {
+    /// Restarts the pause, and returns how many elections have been due in a row.
+    pub(super) fn on_election_due(&self) -> u32 {
         let mut state = self.state.lock();
-        *state = TimerState { until: Instant::now(), attempts: state.attempts + 1 };
+        (state.until, state.attempts) = (Instant::now(), state.attempts.saturating_add(1));
+        state.attempts
     }
 
     /// When to start the next election. `jitter`, from 0 to 1, keeps replicas from starting together.
@@ -71,26 +93,11 @@ impl ElectionTimer {
         state.until + if state.attempts < QUICK_ATTEMPTS { pause } else { 2 * pause }
     }
 
-    /// Spawns the task that starts elections when they are due.
-    pub(in crate::raft) fn start(&self, raft: Raft) -> AbortHandle {
-        tokio::spawn(run(self.clone(), raft)).abort_handle()
-    }
-}
-
-async fn run(timer: ElectionTimer, raft: Raft) {
-    loop {
+    /// Waits until the next election is due.
+    pub(super) async fn until_due(&self) {
         let jitter = random();
-        while Instant::now() < timer.due(jitter) {
-            tokio::time::sleep_until(timer.due(jitter)).await;
-        }
-        if raft.metrics().borrow_watched().state.is_leader() {
-            timer.on_leader_contact(Instant::now());
-            continue;
-        }
-        timer.on_election_started();
-        // With pre-vote, no term changes until a majority would vote for this replica.
-        if raft.trigger().elect(true).await.is_err() {
-            return;
+        while Instant::now() < self.due(jitter) {
+            tokio::time::sleep_until(self.due(jitter)).await;
         }
     }
 }
@@ -107,14 +114,18 @@ mod tests {
         let due_in = |jitter| timer.due(jitter) - Instant::now();
         assert_eq!((due_in(0.0), due_in(0.5)), (TIMEOUT / 2, TIMEOUT * 3 / 4));
         for pause in [TIMEOUT / 2, TIMEOUT, TIMEOUT] {
-            timer.on_election_started();
+            timer.on_election_due();
             assert_eq!(due_in(0.0), pause);
         }
-        timer.on_leader_contact(Instant::now());
+        let leader = Vote::new_committed(2, 1);
+        timer.on_leader_contact(leader);
         assert_eq!(due_in(0.0), TIMEOUT + TIMEOUT / 2);
         timer.on_other_candidate();
         assert_eq!(due_in(0.0), TIMEOUT + TIMEOUT / 2, "that does not shorten the wait");
-        timer.on_leader_transfer();
+        timer.on_leader_transfer(Vote::new_committed(1, 1), Duration::ZERO);
+        assert_eq!(timer.leader_within(TIMEOUT), Some(leader), "that transfer is outdated");
+        timer.on_leader_transfer(leader, Duration::ZERO);
+        timer.on_leader_contact(leader);
         assert_eq!(due_in(0.0), TIMEOUT / 2);
         tokio::time::advance(TIMEOUT).await;
         timer.on_other_candidate();

@@ -3,6 +3,7 @@
 //! Promises: a leader is elected whatever the latency between replicas. Never: a replica starts an
 //! election right after hearing from a leader, or a format is written that a member cannot read.
 
+pub(super) mod campaign;
 pub(super) mod contact;
 pub(super) mod election_timer;
 pub(super) mod format;

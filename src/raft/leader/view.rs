@@ -7,9 +7,12 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
+use crate::raft::peers::followers::has_quorum;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
-use crate::raft::types::Member;
+use crate::raft::types::{Member, Metrics};
+
+use super::election_timer::ElectionTimer;
 
 /// Added to the timeout of a call, for the network round trip.
 const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
@@ -20,6 +23,8 @@ pub(in crate::raft) struct LeaderView {
     raft: Raft,
     me: u64,
     peers: Arc<PeerPool>,
+    timer: ElectionTimer,
+    lease: Duration,
 }
 
 /// The current leader.
@@ -33,8 +38,29 @@ pub(in crate::raft) enum Leader {
 }
 
 impl LeaderView {
-    pub(in crate::raft) fn new(raft: Raft, me: u64, peers: Arc<PeerPool>) -> LeaderView {
-        LeaderView { raft, me, peers }
+    pub(in crate::raft) fn new(
+        raft: Raft,
+        peers: Arc<PeerPool>,
+        timer: ElectionTimer,
+        lease: Duration,
+    ) -> LeaderView {
+        LeaderView { raft, me: peers.me(), peers, timer, lease }
+    }
+
+    /// Raft's metrics, with the newest leader that has called: a stalled disk keeps Raft from noticing it.
+    pub(in crate::raft) fn metrics(&self) -> Metrics {
+        // Clone, because a borrow of the watch channel must not be held across an await.
+        let mut metrics = self.raft.metrics().borrow_watched().clone();
+        let newer = self.timer.leader_within(Duration::MAX).map(|vote| vote.leader_id);
+        if let Some(newer) = newer.filter(|it| it.term > metrics.current_term) {
+            metrics.current_leader = Some(newer.node_id);
+        }
+        metrics
+    }
+
+    /// Whether this replica is a leader with a quorum, as far as it knows.
+    pub(in crate::raft) fn has_quorum(&self) -> bool {
+        has_quorum(&self.raft.metrics().borrow_watched(), self.lease)
     }
 
     pub(in crate::raft) fn current(&self) -> Leader {

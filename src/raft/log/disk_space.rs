@@ -12,6 +12,8 @@ use crate::raft::runtime::log_throttle::LogThrottle;
 
 /// The value of `free` before the first sample.
 const UNKNOWN: u64 = u64::MAX;
+/// Free space that entries always leave for votes and metadata.
+const FREE_BYTES_MIN: u64 = 256 << 10;
 
 /// The free disk space, shared by the task that samples it and the writers that reserve it.
 #[derive(Debug)]
@@ -77,10 +79,21 @@ impl DiskSpace {
         self.check_free((self.reserve / 2).saturating_add(bytes))
     }
 
-    /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes.
-    pub(in crate::raft) fn accepts_replicated(&self, bytes: u64) -> bool {
+    /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes. If the quorum
+    /// needs this replica, entries may use the rest of the reserve: the leader then appends no pushes.
+    pub(in crate::raft) fn accepts_replicated(
+        &self,
+        bytes: u64,
+        is_needed: impl FnOnce() -> bool,
+    ) -> bool {
         const BLOCKED: &str = "cannot follow the leader";
-        let result = self.check_replicated(bytes);
+        let result = self.check_replicated(bytes).or_else(|full| {
+            if is_needed() {
+                self.check_free(FREE_BYTES_MIN.saturating_add(bytes))
+            } else {
+                Err(full)
+            }
+        });
         match &result {
             Err(full) if self.log_throttle.is_due(BLOCKED) => {
                 tracing::warn!(err = %full, "{BLOCKED}");
@@ -94,16 +107,24 @@ impl DiskSpace {
     }
 
     /// Reserves log space for a mutation. Mutations that store no group data are always admitted.
+    /// `is_quorum_full`: too few followers have space for the others.
     pub(in crate::raft) fn try_reserve_for(
         self: &Arc<Self>,
         mutation: &Mutation,
+        is_quorum_full: bool,
     ) -> Result<Option<Reservation>, Unavailable> {
         match mutation.change {
             Change::Push { .. }
             | Change::PackedPush { .. }
             | Change::Addition(_)
             | Change::FailedPush { .. }
-            | Change::Import(_) => self.try_reserve(mutation.encoded_len() as u64).map(Some),
+            | Change::Import(_) => match self.try_reserve(mutation.encoded_len() as u64)? {
+                reservation if is_quorum_full => {
+                    reservation.cancel();
+                    Err(Unavailable::DiskFull { free: 0, needed: 0 })
+                }
+                reservation => Ok(Some(reservation)),
+            },
             Change::Delete { .. }
             | Change::Wipe
             | Change::DeleteSelected(_)

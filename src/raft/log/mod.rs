@@ -4,9 +4,11 @@
 //! for it. Never: a read skips an entry that the log has.
 
 pub(super) mod backpressure;
+pub(super) mod disk_monitor;
 pub(super) mod disk_space;
 pub(super) mod meter;
 pub(super) mod sample;
 pub(super) mod store;
 pub(super) mod tail;
 mod traced;
+pub(super) mod votes;

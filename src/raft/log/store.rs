@@ -17,6 +17,7 @@ use crate::storage::{DataDir, Identity, NodeMetadata, OnDurable, RaftLog, Record
 
 use super::tail::LogTail;
 use super::traced::TraceContexts;
+use super::votes::Votes;
 
 /// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
@@ -27,13 +28,15 @@ pub(in crate::raft) struct LogStore {
     log: Arc<RaftLog>,
     tail: Arc<LogTail>,
     traced: Arc<TraceContexts>,
+    pub(in crate::raft) votes: Votes,
     /// The log's data directory and identity, for marking it as untrusted.
     owner: (Arc<DataDir>, Identity),
 }
 
 impl LogStore {
     pub(in crate::raft) fn new(log: Arc<RaftLog>, dir: Arc<DataDir>, identity: Identity) -> Self {
-        Self { log, tail: Arc::default(), traced: Arc::default(), owner: (dir, identity) }
+        let votes = Votes::new(&log);
+        Self { log, votes, tail: Arc::default(), traced: Arc::default(), owner: (dir, identity) }
     }
 
     /// Fails, and marks the disk as untrusted, if truncation would drop committed entries. Only a leader
@@ -217,9 +220,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         fault_injection::at(FailPoint::VoteSaveBefore)?;
-        let (done, receiver) = completion();
-        self.submit(|log| log.save_vote(convert::encode_vote(vote), done));
-        durable(receiver).await?;
+        let write = async {
+            let (done, receiver) = completion();
+            self.submit(|log| log.save_vote(convert::encode_vote(vote), done));
+            durable(receiver).await
+        };
+        self.votes.save(*vote, write).await?;
         fault_injection::at(FailPoint::VoteSaveAfter)
     }
 

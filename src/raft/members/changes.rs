@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::{ChangeMembers, Instant as _, Precondition};
+use openraft::{ChangeMembers, Precondition};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, error::Elapsed, timeout};
 
@@ -171,7 +170,7 @@ impl Members {
     }
 
     pub(super) fn metrics(&self) -> Metrics {
-        self.inner.raft.metrics().borrow_watched().clone()
+        self.inner.leader.metrics()
     }
 
     pub(in crate::raft) fn policy(&self) -> Policy {
@@ -233,6 +232,7 @@ impl Members {
             let metrics = self.metrics();
             let responds = |voter: u64| {
                 time_since_ack(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
+                    && self.inner.transfer.stall_of(voter).is_none()
             };
             let up = voters.iter().filter(|id| **id == self.inner.me || responds(**id)).count();
             if up >= needed || start.elapsed() >= ALIVE_FOR {
@@ -244,10 +244,7 @@ impl Members {
 
     /// Whether this leader has a quorum, as far as it knows.
     pub(super) fn has_quorum(&self) -> bool {
-        let (raft, metrics) = (&self.inner.raft, self.metrics());
-        let lease = Duration::from_millis(raft.config().election_timeout_max);
-        let is_alone = metrics.membership_config.membership().voter_ids().eq([self.inner.me]);
-        is_alone || metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() < lease)
+        self.inner.leader.has_quorum()
     }
 
     /// Commits a change, provided that the membership in `metrics` is still current.
@@ -256,7 +253,6 @@ impl Members {
         metrics: &Metrics,
         change: ChangeMembers<u64, Member>,
     ) -> Result<(), MembershipError> {
-        // openraft would reject it too, but log an error for each attempt.
         if !self.has_quorum() {
             return Err(Retryable(TOO_FEW.to_owned()));
         }

@@ -1,40 +1,52 @@
-//! A leader that is low on disk space transfers leadership to a voter with enough, so that one full disk
-//! does not stop all pushes.
+//! A leader that cannot do its work transfers leadership to a voter that can, so that one disk or
+//! one replica's links do not stop all pushes.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::AbortHandle;
 
+use crate::raft::fault::Fault;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::ticks::Ticks;
+use crate::raft::timings::MONITOR_INTERVAL;
 
 use super::transfer::{Cause, LeaderTransfer};
 
-/// As often as the free space is sampled.
-const INTERVAL: Duration = Duration::from_millis(250);
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);
+/// How much later the other voters may report a disk stall that began on all of them together.
+const REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// Spawns the task that watches the free disk space.
+/// Spawns the task that watches the leader's disk and links.
 pub(in crate::raft) fn start(
     transfer: LeaderTransfer,
-    disk: Arc<DiskSpace>,
+    space: Arc<DiskSpace>,
     ticks: Ticks,
 ) -> AbortHandle {
-    tokio::spawn(run(transfer, disk, ticks)).abort_handle()
+    tokio::spawn(run(transfer, space, ticks)).abort_handle()
 }
 
-async fn run(transfer: LeaderTransfer, disk: Arc<DiskSpace>, ticks: Ticks) {
-    let mut ticks = ticks.every(INTERVAL);
+async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
+    let (mut ticks, mut waited) = (ticks.every(MONITOR_INTERVAL), Duration::ZERO);
     loop {
         ticks.tick().await;
-        if !disk.is_low() {
+        let fault = transfer.leader_fault();
+        waited = if fault.is_some() { waited + MONITOR_INTERVAL } else { Duration::ZERO };
+        let due = fault.filter(|fault| *fault == Fault::Link || waited > REPORT_DELAY);
+        let (successor, cause) = if let Some(fault) = due {
+            let Some(successor) = transfer.successor_with_quorum() else { continue };
+            tracing::warn!(cause = fault.text(), "cannot lead; transferring leadership");
+            (successor, Cause::Fault)
+        } else if let Some(successor) =
+            space.is_low().then(|| transfer.successor_with_space()).flatten()
+        {
+            tracing::warn!(free = space.free(), "low on disk space; transferring leadership");
+            (successor, Cause::Disk)
+        } else {
             continue;
-        }
-        let Some(successor) = transfer.successor_with_space() else { continue };
-        tracing::warn!(free = disk.free(), "low on disk space; transferring leadership");
-        if let Err(err) = transfer.transfer_to(successor, Cause::Disk).await {
+        };
+        if let Err(err) = transfer.transfer_to(successor, cause).await {
             tracing::warn!(err = %err, "leadership transfer failed");
         }
         tokio::time::sleep(PAUSE).await;

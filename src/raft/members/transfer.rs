@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout};
 
+use crate::raft::fault::Fault;
+use crate::raft::leader::view::LeaderView;
+use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, time_since_ack};
 use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
@@ -17,8 +19,10 @@ use crate::telemetry::trace::{Span, key};
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
 
-/// How long a successor may take to become the leader.
+/// How long a successor may take to become the leader, in addition to its fsyncs.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a transfer looks for a new leader that Raft has not noticed.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why leadership is transferred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +31,7 @@ pub(in crate::raft) enum Cause {
     Shutdown,
     Removal,
     Disk,
+    Fault,
     /// Another replica started the transfer; its log has the reason.
     Remote,
 }
@@ -38,6 +43,7 @@ impl Cause {
             Cause::Shutdown => "handed over: the leader shuts down",
             Cause::Removal => "handed over: the leader is to be removed",
             Cause::Disk => "handed over: the leader is low on disk space",
+            Cause::Fault => "handed over: the leader's disk or links have stalled",
             Cause::Remote => "handed over",
         }
     }
@@ -48,14 +54,22 @@ impl Cause {
 pub(in crate::raft) struct LeaderTransfer {
     raft: Raft,
     me: u64,
+    leader: LeaderView,
+    disk: DiskMonitor,
     peer_table: Arc<PeerTable>,
     /// The last term whose leader transferred leadership, and why.
     last: Arc<Mutex<Option<(u64, Cause)>>>,
 }
 
 impl LeaderTransfer {
-    pub(in crate::raft) fn new(raft: Raft, me: u64, peer_table: Arc<PeerTable>) -> LeaderTransfer {
-        LeaderTransfer { raft, me, peer_table, last: Arc::default() }
+    pub(in crate::raft) fn new(
+        raft: Raft,
+        leader: LeaderView,
+        disk: DiskMonitor,
+        peer_table: &Arc<PeerTable>,
+    ) -> LeaderTransfer {
+        let peer_table = Arc::clone(peer_table);
+        LeaderTransfer { me: *raft.node_id(), raft, leader, disk, peer_table, last: Arc::default() }
     }
 
     /// Records that the leader of `term`, another replica, is transferring leadership.
@@ -82,7 +96,37 @@ impl LeaderTransfer {
     }
 
     fn metrics(&self) -> Metrics {
-        self.raft.metrics().borrow_watched().clone()
+        self.leader.metrics()
+    }
+
+    /// The stall of a member's disk, or of its link to this replica.
+    pub(super) fn stall_of(&self, id: u64) -> Option<Fault> {
+        let fault = self.peer_table.fault_under(self.me, id);
+        fault.filter(|it| matches!(it, Fault::DiskWrites | Fault::DiskReads | Fault::Link))
+    }
+
+    /// Why this replica is a leader that should be replaced, if it is.
+    pub(super) fn leader_fault(&self) -> Option<Fault> {
+        let metrics = Some(self.metrics()).filter(|it| it.current_leader == Some(self.me))?;
+        let others = metrics.membership_config.voter_ids().filter(|id| *id != self.me);
+        let faults: Vec<_> = others.map(|id| self.peer_table.fault_under(self.me, id)).collect();
+        let has = |fault| faults.contains(&Some(fault)).then_some(fault);
+        // Followers that are catching up would lag under any leader. Only the lag of all points here.
+        let linked = faults.iter().filter(|it| matches!(it, None | Some(Fault::Lag))).count();
+        let links = has(Fault::Link).filter(|_| linked < faults.len().div_ceil(2));
+        let lag = has(Fault::Lag).filter(|_| !faults.contains(&None));
+        self.disk.fault().or(links).or(lag)
+    }
+
+    /// The most up-to-date other voter that can exchange log entries with a quorum.
+    pub(super) fn successor_with_quorum(&self) -> Option<u64> {
+        let voters: Vec<u64> = self.metrics().membership_config.voter_ids().collect();
+        let fault = |id| if id == self.me { self.disk.fault() } else { self.peer_table.fault(id) };
+        let writes = |id: &u64| matches!(fault(*id), None | Some(Fault::DiskReads));
+        let writing: Vec<u64> = voters.iter().copied().filter(writes).collect();
+        self.successor(|id| {
+            fault(id).is_none() && self.peer_table.links.reach(id, &writing) > voters.len() / 2
+        })
     }
 
     /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
@@ -91,8 +135,9 @@ impl LeaderTransfer {
         if self.metrics().current_leader != Some(self.me) {
             return Ok(());
         }
-        let best =
-            self.successor_with_space().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
+        let best = self.successor_with_space().or_else(|| {
+            self.successor(|id| !self.is_low_on_disk(id) && self.stall_of(id).is_none())
+        });
         match best.or_else(|| self.successor(|_| true)) {
             Some(id) => self.transfer_to(id, cause).await,
             None => {
@@ -161,6 +206,9 @@ impl LeaderTransfer {
                  some space there"
             )));
         }
+        if let Some(fault) = self.stall_of(to).filter(|_| cause == Cause::Requested) {
+            return Err(Permanent(format!("{name} cannot become the leader: {}", fault.text())));
+        }
         self.record(metrics.current_term, cause);
         tracing::info!(to = name, reason = cause.text(), "transferring leadership");
         let span = Span::always_sampled("hand over lead");
@@ -173,13 +221,16 @@ impl LeaderTransfer {
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
         self.raft.trigger().transfer_leader(to).await.map_err(|err| Retryable(err.to_string()))?;
-        let deadline = Instant::now() + TRANSFER_TIMEOUT;
-        let mut server = self.raft.server_metrics();
-        while server.borrow_watched().current_leader.is_none_or(|id| id == self.me) {
-            let changed = timeout_at(deadline, server.changed()).await;
-            let late = |_| Retryable(format!("{name} did not become the leader in time"));
-            changed.map_err(late)?.map_err(|err| Retryable(err.to_string()))?;
+        let deadline = Instant::now() + TRANSFER_TIMEOUT + 3 * self.disk.latency();
+        loop {
+            let leader = self.metrics().current_leader;
+            if leader.is_some_and(|id| id != self.me) {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                return Err(Retryable(format!("{name} did not become the leader in time")));
+            }
+            let _elapsed = timeout(POLL_INTERVAL, self.leader.wait_for_change(leader)).await;
         }
-        Ok(())
     }
 }

@@ -11,6 +11,7 @@ use crate::raft::error::Error;
 use crate::raft::log::store::LogStore;
 use crate::raft::peers::network::Network;
 use crate::raft::state::store::{Raft, StateStore};
+use crate::raft::timings::DISK_TIMEOUT;
 
 /// The timing of leader failure detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +21,14 @@ pub(crate) struct Timing {
     /// The election timeout. A follower starts an election after a random 1.5 to 2 times this without
     /// a heartbeat, so that followers do not all start at once.
     pub(crate) election: Duration,
+}
+
+impl Timing {
+    /// How long a heartbeat keeps a follower from voting, and its acknowledgement lets the leader
+    /// append. It expires before the first candidate asks for votes. No read depends on it.
+    pub(in crate::raft) fn lease(self) -> Duration {
+        self.election * 7 / 5
+    }
 }
 
 /// Starts openraft on this log and state.
@@ -45,23 +54,20 @@ pub(in crate::raft) fn raft_error(err: impl Display) -> Error {
 
 fn config(timing: Timing) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let election = millis(timing.election);
-    // The lease must expire before the first candidate asks for votes, at 1.5 times the timeout.
-    let lease = election * 7 / 5;
+    // A vote may wait for two fsyncs.
+    let vote_timeout = millis(timing.lease() + 2 * DISK_TIMEOUT);
     Config {
         cluster_name: "quorumgate".to_owned(),
-        // `leader::{heartbeat, election_timer}` trigger heartbeats and elections. The three times below
-        // only set the heartbeat RPC timeout, the vote RPC timeout and the leader lease. The next
-        // heartbeat waits for the previous response, which a slow disk delays, and must fall in the lease.
+        // `leader::{heartbeat, campaign}` trigger heartbeats and elections. The three times below only
+        // set the heartbeat RPC timeout, the vote RPC timeout and openraft's leader lease. That lease
+        // must exceed the vote timeout, which would delay failover, so `Timing::lease` replaces it.
         enable_elect: false,
         enable_heartbeat: false,
         // Without those two, a tick has nothing to do.
         enable_tick: false,
-        heartbeat_interval: election * 4 / 5,
-        election_timeout_min: lease - 1,
-        election_timeout_max: lease,
-        // A leader that reaches some voters but no quorum must yield to one that reaches a quorum.
-        quorum_loss_probe_interval: Some(election * 4),
+        heartbeat_interval: millis(timing.election) * 4 / 5,
+        election_timeout_min: vote_timeout,
+        election_timeout_max: vote_timeout + 1,
         // `housekeeping` triggers snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,

@@ -1,4 +1,4 @@
-//! The background task that triggers snapshots, compacts the log and monitors free disk space.
+//! The background task that triggers snapshots and compacts the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Command, LogId, Metrics, TypeConfig};
-use crate::storage::{DataDir, RaftLog};
+use crate::storage::RaftLog;
 use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -41,7 +41,6 @@ pub(crate) struct Policy {
 /// The components that the housekeeping task works on.
 pub(super) struct Housekeeper {
     pub(super) raft: Raft,
-    pub(super) data_dir: Arc<DataDir>,
     pub(super) log: Arc<RaftLog>,
     pub(super) meter: Arc<LogMeter>,
     pub(super) tail: Arc<LogTail>,
@@ -83,10 +82,9 @@ impl Housekeeper {
         let snapshot = self.snapshots.newest().map(|file| file.index);
         let mut state = SinceSnapshot { snapshot, ..SinceSnapshot::default() };
         let mut retention = Retention::default();
-        let (mut disk_unknown, mut reclaim_failing) = (false, false);
+        let mut reclaim_failing = false;
         loop {
             ticks.tick().await;
-            self.watch_disk(&mut disk_unknown);
             self.watch_log(&mut reclaim_failing);
             self.tail.evict_old();
             let result = async {
@@ -102,24 +100,6 @@ impl Housekeeper {
                 tracing::debug!(err = %err, "housekeeping stopped");
                 return;
             }
-        }
-    }
-
-    /// Updates the free disk space. `unknown` tracks a failure, so that it is logged only once.
-    fn watch_disk(&self, unknown: &mut bool) {
-        let free = self.data_dir.free_bytes();
-        let was_unknown = std::mem::replace(unknown, free.is_err());
-        match free {
-            Ok(free) => {
-                self.disk_space.set_free(free);
-                if was_unknown {
-                    tracing::info!(free, "free disk space can be determined again");
-                }
-            }
-            Err(err) if !was_unknown => {
-                tracing::warn!(err = %err, "cannot determine free disk space; retrying");
-            }
-            Err(_) => {}
         }
     }
 

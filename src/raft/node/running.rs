@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::Limits;
 use crate::raft::error::{Error, Unavailable};
+use crate::raft::fault::Fault;
+use crate::raft::leader::campaign::Campaign;
 use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
 use crate::raft::leader::election_timer::ElectionTimer;
 use crate::raft::leader::format::FormatSelector;
@@ -21,9 +23,11 @@ use crate::raft::leader::heartbeat;
 use crate::raft::leader::stall::StallMonitor;
 use crate::raft::leader::view::LeaderView;
 use crate::raft::leader::window::{self, DowngradeWindow};
+use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::store::LogStore;
 use crate::raft::log::tail::LogTail;
+use crate::raft::log::votes::Votes;
 use crate::raft::members::autopilot::{self, CleanUp};
 use crate::raft::members::changes::Members;
 use crate::raft::members::target::members_with_target;
@@ -32,6 +36,7 @@ use crate::raft::members::{slots, step_down};
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::followers::{Followers, matched};
 use crate::raft::peers::incarnations::Incarnations;
+use crate::raft::peers::link_monitor;
 use crate::raft::peers::network::Network;
 use crate::raft::peers::table::PeerTable;
 use crate::raft::peers::time::AgreedTime;
@@ -92,7 +97,10 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) contact: Arc<ContactHistory>,
     pub(in crate::raft) incarnations: Arc<Incarnations>,
     followers: Arc<Followers>,
+    leader: LeaderView,
     pub(in crate::raft) election_timer: ElectionTimer,
+    pub(in crate::raft) votes: Votes,
+    pub(in crate::raft) disk: DiskMonitor,
     pub(in crate::raft) stall: StallMonitor,
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) log: Arc<RaftLog>,
@@ -107,47 +115,54 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) ticks: Ticks,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     housekeeping: HousekeepingTask,
-    tasks: [AbortHandle; 7],
+    tasks: [AbortHandle; 9],
     /// Why the last request to join was rejected; empty if it was not.
     join_error: Mutex<String>,
     pub(in crate::raft) data_dir: Arc<DataDir>,
 }
 
-/// Starts Raft on a loaded disk. Also returns the in-memory log tail and the follower tracker.
+/// Starts Raft on a loaded disk. Also returns the in-memory log tail, and what elections need.
 async fn start_raft(
     recovered: &Recovered,
-    timing: Timing,
-    peers: &Arc<PeerPool>,
-) -> Result<(Raft, Arc<LogTail>, Arc<Followers>), Error> {
-    let Recovered { identity, log, data_dir, .. } = recovered;
+    options: &Options,
+    route: Route,
+    table: Arc<PeerTable>,
+) -> Result<(Campaign, Arc<LogTail>), Error> {
+    let (Recovered { identity, log, data_dir, .. }, timing) = (recovered, options.timing);
     let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
-    let (tail, followers) = (log_store.tail(), Arc::default());
-    let network = Network::new(identity.node, peers, &followers);
-    let raft = engine::start(timing, network, log_store, recovered.state_store()).await?;
-    Ok((raft, tail, followers))
+    let (tail, votes) = (log_store.tail(), log_store.votes.clone());
+    let network =
+        Network::new(PeerPool::new(Arc::clone(&options.transport), route), timing.lease());
+    let raft = engine::start(timing, network.clone(), log_store, recovered.state_store()).await?;
+    let (timer, disk) = (ElectionTimer::new(timing.election), DiskMonitor::default());
+    Ok((Campaign { raft, timer, votes, disk, table, network }, tail))
 }
 
 /// Creates the committer, which writes batches to this Raft's log.
 fn new_committer(
     recovered: &Recovered,
     options: &Options,
-    raft: &Raft,
-    peers: &Arc<PeerPool>,
-    peer_table: &Arc<PeerTable>,
+    Campaign { raft, timer, table, network, .. }: &Campaign,
     stored: window::StoredWindow,
 ) -> Arc<Committer> {
     let Recovered { identity, machine, .. } = recovered;
     let (me, clock) = (identity.node, options.clock.clone());
-    let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(peer_table), clock };
+    let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(table), clock };
     let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
     Arc::new(Committer {
         raft: raft.clone(),
-        leader: LeaderView::new(raft.clone(), me, Arc::clone(peers)),
+        leader: LeaderView::new(
+            raft.clone(),
+            Arc::clone(&network.peers),
+            timer.clone(),
+            options.timing.lease(),
+        ),
         formats: Arc::new(FormatSelector::new(machine, &time, window, identity.cluster)),
         machine: Arc::clone(machine),
         time,
         limits: options.limits.clone(),
         job_limiter: JobLimiter::new(options.job_limits.clone()),
+        log: Arc::downgrade(&recovered.log),
         disk_space: Arc::new(DiskSpace::new(options.limits.disk_free_bytes)),
         metrics: options.metrics.clone(),
         log_access: RwLock::default(),
@@ -163,22 +178,24 @@ impl Running {
         peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
         let Options { timing, voters, clean_up, .. } = options;
-        let peers = Arc::new(PeerPool::new(Arc::clone(&options.transport), route));
         let stored = blocking::in_place(|| window::StoredWindow::read(&recovered))?;
-        let (raft, tail, followers) = start_raft(&recovered, timing, &peers).await?;
-        let committer = new_committer(&recovered, &options, &raft, &peers, &peer_table, stored);
+        let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
+        let committer = new_committer(&recovered, &options, &campaign, stored);
+        let Campaign { raft, timer, votes, disk, table, network } = campaign.clone();
+        let Network { peers, followers, .. } = network.clone();
         let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
-
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
-        let transfer = LeaderTransfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
         let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
+        let transfer = LeaderTransfer::new(raft.clone(), leader.clone(), disk.clone(), &table);
         let members =
             Members::new(raft.clone(), &peers, leader, transfer.clone(), proposer.clone(), voters);
-        let (candidacy, stall) = (ElectionTimer::new(timing.election), StallMonitor::default());
+        let stall = StallMonitor::default();
         let tasks = [
+            disk.start(&log, &committer.disk_space, ticks),
+            link_monitor::start(raft.clone(), network, Arc::clone(&table), disk.clone(), ticks),
             autopilot::start(members.clone(), clean_up, ticks),
             step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
-            candidacy.start(raft.clone()),
+            campaign.start(),
             heartbeat::start(raft.clone(), formats, ticks, timing.heartbeat, timing.election),
             stall.start(raft.clone(), ticks),
             expiry::start(Arc::clone(&committer), proposer.clone(), ticks),
@@ -186,7 +203,6 @@ impl Running {
         ];
         let housekeeper = Housekeeper {
             raft: raft.clone(),
-            data_dir: Arc::clone(&data_dir),
             log: Arc::clone(&log),
             meter,
             tail,
@@ -204,11 +220,14 @@ impl Running {
             proposer,
             members,
             transfer,
-            peer_table,
+            peer_table: table,
             contact: Arc::default(),
             incarnations: Arc::default(),
             followers,
-            election_timer: candidacy,
+            leader: committer.leader.clone(),
+            election_timer: timer,
+            votes,
+            disk,
             stall,
             machine,
             log,
@@ -257,8 +276,7 @@ impl Running {
     }
 
     pub(in crate::raft) fn metrics(&self) -> Metrics {
-        // Clone, because a borrow of the watch channel must not be held across an await.
-        self.raft.metrics().borrow_watched().clone()
+        self.leader.metrics()
     }
 
     /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
@@ -304,8 +322,18 @@ impl Running {
     /// Why this replica cannot accept entries from a leader; `None` if it can.
     pub(in crate::raft) fn follow_error(&self) -> Option<String> {
         let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
-        let full = || self.disk_space.check_replicated(0).err().map(|_| "disk full".to_owned());
-        stopped.or_else(full)
+        let full = self.disk_space.check_replicated(0).err().map(|_| Fault::Space);
+        stopped.or_else(|| Some(self.disk.fault().or(full)?.text().to_owned()))
+    }
+
+    /// Whether the other voters that are up are fewer than a quorum.
+    pub(in crate::raft) fn is_needed_for_quorum(&self) -> bool {
+        let (metrics, me) = (self.metrics(), self.identity.node);
+        let (voters, leader) =
+            (|| metrics.membership_config.voter_ids(), metrics.current_leader.unwrap_or(me));
+        let up =
+            voters().filter(|id| *id != me && self.peer_table.fault_under(leader, *id).is_none());
+        up.count() <= voters().count() / 2
     }
 
     /// An upper bound on the age of the applied state; `None` if unknown.

@@ -59,6 +59,7 @@ impl PendingAppends {
     /// Records that an append of this size was sent.
     pub(super) fn record_sent(&self, bytes: u64, spans: Vec<CancelGuard>) {
         let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
+        self.followers.record_append(bytes);
         self.appends.lock().push_back(append);
     }
 

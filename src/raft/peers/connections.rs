@@ -143,6 +143,13 @@ impl PeerPool {
         }
     }
 
+    /// Makes the next calls to a node on these lanes use new connections.
+    pub(super) fn disconnect(&self, node: u64, address: &str, lanes: &[Lane]) {
+        let observed = self.observed_address(node, address);
+        let address = observed.as_deref().unwrap_or(address);
+        self.open.lock().retain(|(to, lane), _| to != address || !lanes.contains(lane));
+    }
+
     /// The node id of this replica.
     pub(in crate::raft) fn me(&self) -> u64 {
         self.route.from

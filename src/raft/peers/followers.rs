@@ -36,6 +36,8 @@ pub(in crate::raft) struct Followers {
     acked: watch::Sender<BTreeMap<u64, Moment>>,
     /// The index up to which the log is purged, or about to be.
     purged: AtomicU64,
+    /// The size of the largest append since [`Followers::take_largest_append`].
+    largest_append: AtomicU64,
 }
 
 impl Followers {
@@ -50,6 +52,14 @@ impl Followers {
             let newest = acked.entry(member).or_insert(sent);
             *newest = sent.max(*newest);
         });
+    }
+
+    pub(super) fn record_append(&self, bytes: u64) {
+        self.largest_append.fetch_max(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn take_largest_append(&self) -> u64 {
+        self.largest_append.swap(0, Ordering::Relaxed)
     }
 
     /// When a quorum last acknowledged this leader; `None` if none has since its election.
@@ -99,6 +109,13 @@ fn quorum(acked: &BTreeMap<u64, Moment>, me: u64, members: &Membership) -> Optio
         moments.get(moments.len().saturating_sub(1) / 2).copied().flatten()
     };
     members.get_joint_config().iter().map(majority).min().flatten()
+}
+
+/// Whether this replica is a leader that a quorum has acknowledged within `lease`.
+pub(in crate::raft) fn has_quorum(metrics: &Metrics, lease: Duration) -> bool {
+    metrics.last_quorum_acked.is_some_and(|acked| {
+        acked.elapsed() < lease || metrics.membership_config.voter_ids().eq([metrics.id])
+    })
 }
 
 /// Whether a member has recently responded to this leader's heartbeats.

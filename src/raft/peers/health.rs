@@ -6,7 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::pb::v1;
-use crate::raft::timings::{REACHABLE_AFTER_FAILURE, REACHABLE_FOR};
+use crate::raft::fault::Fault;
+use crate::raft::timings::REACHABLE_FOR;
 use crate::raft::transport::CallError;
 use crate::raft::types::Membership;
 use crate::storage::PeerDurableIndexes;
@@ -64,12 +65,33 @@ impl PeerTable {
         let entries = self.lock();
         let health = entries.members.get(&node);
         let failure = health.and_then(|health| health.failure.clone());
-        let limit = if failure.is_some() { REACHABLE_AFTER_FAILURE } else { REACHABLE_FOR };
-        let last = health.and_then(|health| health.last.as_ref());
-        match last.filter(|report| report.at.elapsed() < limit) {
-            Some(report) => Ok(report.response.clone()),
-            None => Err(failure.unwrap_or_else(|| "not probed yet".to_owned())),
+        let recent = health.and_then(MemberHealth::recent).cloned();
+        recent.ok_or_else(|| failure.unwrap_or_else(|| "not probed yet".to_owned()))
+    }
+
+    /// Why another member cannot accept entries from any leader, according to the probes.
+    pub(in crate::raft) fn fault(&self, node: u64) -> Option<Fault> {
+        match self.lock().members.get(&node).and_then(MemberHealth::recent) {
+            Some(report) => Fault::from_report(&report.cannot_follow),
+            None => Some(Fault::Unreachable),
         }
+    }
+
+    /// Why another member cannot accept entries from `leader`.
+    pub(in crate::raft) fn fault_under(&self, leader: u64, node: u64) -> Option<Fault> {
+        self.fault(node).or_else(|| self.links.between(leader, node))
+    }
+
+    /// Whether `leader`, which is this replica, has a quorum only with followers whose disks are full.
+    pub(in crate::raft) fn is_quorum_full(&self, leader: u64, membership: &Membership) -> bool {
+        let faults = || {
+            membership
+                .voter_ids()
+                .filter(|id| *id != leader)
+                .filter_map(|id| self.fault_under(leader, id))
+        };
+        let spare = membership.voter_ids().count().saturating_sub(1) / 2;
+        faults().count() > spare && faults().filter(|it| *it != Fault::Space).count() <= spare
     }
 
     /// Whether a member has responded to a probe that was sent at `since` or later.

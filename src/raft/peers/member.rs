@@ -3,6 +3,7 @@
 use tokio::time::Instant;
 
 use crate::pb::v1;
+use crate::raft::timings::{REACHABLE_AFTER_FAILURE, REACHABLE_FOR};
 use crate::raft::transport::CallError;
 use crate::time::clock::UnixNanos;
 
@@ -33,6 +34,12 @@ pub(super) struct MemberHealth {
 }
 
 impl MemberHealth {
+    /// The last response, unless it is so old that the member counts as unreachable.
+    pub(super) fn recent(&self) -> Option<&v1::IdentifyResponse> {
+        let limit = if self.failure.is_some() { REACHABLE_AFTER_FAILURE } else { REACHABLE_FOR };
+        self.last.as_ref().filter(|it| it.at.elapsed() < limit).map(|it| &it.response)
+    }
+
     /// Records a probe result. `committed` is this replica's commit index.
     pub(super) fn record(
         &mut self,

@@ -12,6 +12,8 @@ mod health;
 mod heartbeats;
 pub(super) mod incarnations;
 pub(super) mod info;
+pub(super) mod link_monitor;
+pub(super) mod links;
 mod member;
 pub(super) mod network;
 pub(super) mod prober;

@@ -15,20 +15,24 @@ use openraft::raft::{
     AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
-use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
+use openraft::{Instant as _, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use prost::Message as _;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::raft::state::snapshots::SnapshotData;
+use crate::raft::timings::DISK_TIMEOUT;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
-use crate::raft::types::{AppendRequest, AppendResult, Member, Metrics, TypeConfig, convert};
+use crate::raft::types::{
+    AppendRequest, AppendResult, Member, Membership, Metrics, TypeConfig, convert,
+};
 use crate::telemetry::trace::{Span, key};
 
 use super::appends::{PendingAppends, decode_with_timeout, start_replication_spans};
 use super::connections::PeerPool;
 use super::elections::ElectionTracer;
-use super::followers::Followers;
+use super::followers::{Followers, has_quorum};
 use super::heartbeats::{Heartbeats, Responses};
 use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::{commit_notices, snapshot_transfer};
@@ -41,22 +45,46 @@ const APPEND_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(in crate::raft) struct Network {
     pub(in crate::raft) me: u64,
-    peers: Arc<PeerPool>,
+    pub(in crate::raft) peers: Arc<PeerPool>,
     /// The metrics of the Raft instance that uses this network. Set once Raft has started.
     pub(in crate::raft) metrics: Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>,
-    followers: Arc<Followers>,
+    pub(in crate::raft) followers: Arc<Followers>,
+    lease: Duration,
     elections: ElectionTracer,
 }
 
 impl Network {
-    pub(in crate::raft) fn new(me: u64, peers: &Arc<PeerPool>, followers: &Arc<Followers>) -> Self {
-        let (peers, followers) = (Arc::clone(peers), Arc::clone(followers));
-        Self { me, peers, metrics: Arc::default(), followers, elections: ElectionTracer::default() }
+    pub(in crate::raft) fn new(peers: PeerPool, lease: Duration) -> Self {
+        let (metrics, followers, elections) = Default::default();
+        Self { me: peers.me(), peers: Arc::new(peers), metrics, followers, lease, elections }
+    }
+
+    /// Sends a vote request to the other voters, and ignores their responses.
+    pub(in crate::raft) fn announce_candidate(
+        &self,
+        members: &Membership,
+        request: &VoteRequest<TypeConfig>,
+    ) {
+        let others = members.voter_ids().filter(|id| *id != self.me);
+        for (id, member) in others.filter_map(|id| Some((id, members.get_node(&id)?))) {
+            let (connection, request) =
+                (self.connection(id, member, Lane::Control), request.clone());
+            tokio::spawn(
+                async move { connection.request_vote(request, DISK_TIMEOUT, false).await },
+            );
+        }
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
         let (network, member) = (self.clone(), Arc::new(member.clone()));
-        Connection { network, target, member, lane, heartbeats: Mutex::default() }
+        Connection {
+            network,
+            target,
+            member,
+            lane,
+            created_at: Instant::now(),
+            heartbeats: Mutex::default(),
+        }
     }
 }
 
@@ -83,6 +111,7 @@ pub(in crate::raft) struct Connection {
     /// The target's name and address when openraft created the connection.
     member: Arc<Member>,
     lane: Lane,
+    created_at: Instant,
     heartbeats: Mutex<Heartbeats>,
 }
 
@@ -137,7 +166,22 @@ impl Connection {
         Ok(decode_with_timeout(responses, pending, errors).boxed())
     }
 
+    /// A leader without a quorum alternates between pausing its heartbeats and sending them. The voters
+    /// that it still reaches can then elect a leader that reaches a quorum.
+    fn is_pausing(&self) -> bool {
+        let Network { metrics, lease, .. } = &self.network;
+        let Some(metrics) = metrics.get().map(WatchReceiver::borrow_watched) else { return false };
+        let silence =
+            metrics.last_quorum_acked.map_or_else(|| self.created_at.elapsed(), |at| at.elapsed());
+        let phase =
+            silence.checked_sub(*lease).map(|lost| lost.as_micros() / (3 * lease.as_micros()));
+        !has_quorum(&metrics, *lease) && phase.is_some_and(|phase| phase % 2 == 0)
+    }
+
     async fn send_heartbeat(&self, request: AppendRequest) -> RpcResult<AppendResult> {
+        if self.is_pausing() {
+            return Err(protocol_error(&"the leader has no quorum"));
+        }
         let open = |requests| self.open_append_stream(requests);
         self.heartbeats.lock().await.send(request, open).await
     }
@@ -145,7 +189,7 @@ impl Connection {
     async fn request_vote(
         &self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        timeout: Duration,
         pre_vote: bool,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
         let term = request.vote.leader_id.term;
@@ -154,8 +198,6 @@ impl Connection {
         let name = if pre_vote { "request pre-vote" } else { "request vote" };
         let span = election.unwrap_or_default().rpc_client(name, "Vote").fail_on_drop("timed out");
         self.member.describe(span.set_number(key::TERM, term));
-        // The soft timeout is 25% shorter, which would lose votes over slow links.
-        let timeout = option.hard_ttl();
         let (call, request) = (self.call(timeout), convert::vote_request_to_pb(&request, pre_vote));
         let response =
             span.scope(self.request(Lane::Control, |peer| peer.vote(call, request))).await;
@@ -211,15 +253,16 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
-        self.request_vote(request, option, false).await
+        self.request_vote(request, option.hard_ttl(), false).await
     }
 
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
-        self.request_vote(request, option, true).await
+        // A pre-vote waits for no disk, and a late one may predate a new leader.
+        self.request_vote(request, self.network.lease, true).await
     }
 
     async fn full_snapshot(

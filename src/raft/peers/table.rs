@@ -13,6 +13,7 @@ use crate::raft::transport::Route;
 use crate::storage::{NO_CLUSTER, ReplicaRef};
 
 use super::info::{Contact, Mismatch, PeerInfo};
+use super::links::Links;
 use super::member::MemberHealth;
 use super::round::ProbeRound;
 
@@ -48,6 +49,7 @@ pub(super) struct Entries {
 pub(in crate::raft) struct PeerTable {
     entries: Mutex<Entries>,
     probe_request: Notify,
+    pub(in crate::raft) links: Links,
 }
 
 impl PeerTable {

@@ -26,6 +26,12 @@ impl Batch {
         self.overflow.is_some() || !fits(self.changes.len() + 1, self.bytes + 1)
     }
 
+    /// How many of `parts` equal parts of a log entry this batch needs.
+    pub(super) fn share(&self, parts: usize) -> usize {
+        let by_count = (self.changes.len() * parts).div_ceil(BATCH_MUTATIONS_MAX);
+        by_count.max((self.bytes * parts).div_ceil(BATCH_BYTES_MAX)).min(parts)
+    }
+
     /// Adds queued changes up to the size of one log entry.
     pub(super) fn fill(&mut self, queue: &mut mpsc::Receiver<Run>) {
         while !self.is_full() {

@@ -3,9 +3,10 @@
 //! The leader appends the batch to its own log; a follower forwards it. Retries keep their request ids,
 //! so a change takes effect once even if an attempt that seemed to fail was committed.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
@@ -23,6 +24,7 @@ use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
+use crate::raft::log::backpressure::wait_for_capacity;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::blocking;
@@ -30,6 +32,7 @@ use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
+use crate::storage::RaftLog;
 use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
@@ -43,6 +46,7 @@ use super::{pending::PendingChange, spans::BatchSpan};
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// How long changes that set no expiry time wait for the other voters to report their clocks.
 const CLOCK_WAIT: Duration = Duration::from_secs(2);
+const NO_QUORUM: &str = "the leader cannot reach a quorum";
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
@@ -53,6 +57,7 @@ pub(in crate::raft) struct Committer {
     pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) job_limiter: JobLimiter,
+    pub(in crate::raft) log: Weak<RaftLog>,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     pub(in crate::raft) metrics: telemetry::Metrics,
     /// Writers take this lock shared, except one that must know the exact state its entry applies to.
@@ -189,18 +194,25 @@ impl Committer {
         }
     }
 
-    /// Appends the changes for which the leader's disk has space. Only that disk matters: a quorum can
-    /// commit without a follower whose disk is full.
+    /// Appends the changes for which the leader's disk and those of a quorum have space.
     async fn write_what_fits(
         &self,
         format: BatchFormat,
         waiting: &[PendingChange],
         deadline: Instant,
     ) -> Attempt {
+        if let Some(log) = self.log.upgrade()
+            && timeout_at(deadline, wait_for_capacity(&log)).await.is_err()
+        {
+            return Attempt::retry(waiting.len(), false, "the log is overloaded");
+        }
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let reservations = waiting.iter().map(|w| self.disk_space.try_reserve_for(&w.mutation));
+        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let is_full = self.time.peer_table.is_quorum_full(self.time.me, members.membership());
+        let reservations =
+            waiting.iter().map(|w| self.disk_space.try_reserve_for(&w.mutation, is_full));
         let reservations: Vec<_> = reservations.collect();
         let reserved =
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
@@ -302,6 +314,9 @@ impl Committer {
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
         let count = mutations.len();
+        if !self.leader.has_quorum() {
+            return (Attempt::retry(count, false, NO_QUORUM), None);
+        }
         let mut batch = BatchSpan::new(waiting.iter().map(|w| &w.trace));
         let job_limits = self.job_limiter.for_entry(header.format, mutations);
         let bytes = encode_batch(&header, mutations.iter().copied().chain(&job_limits));
@@ -327,7 +342,7 @@ impl Committer {
                 if !proposed {
                     batch.discard();
                 }
-                Attempt::retry(count, proposed, "the leader cannot reach a quorum")
+                Attempt::retry(count, proposed, NO_QUORUM)
             }
             Ok(Err(fatal)) => Attempt::failed(count, &Unavailable::Fatal(fatal.to_string())),
             Err(_elapsed) => {

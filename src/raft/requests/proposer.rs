@@ -27,8 +27,11 @@ use super::{attempt::Applied, committer::Committer, pending::PendingChange};
 /// How long after its deadline a change gets a result at the latest.
 const GRACE: Duration = Duration::from_millis(250);
 
-/// How long after the start of a batch the next one stops waiting for it.
+/// How long after the start of a batch the next one stops waiting for it, per batch in flight.
 const BATCH_SPACING: Duration = Duration::from_millis(10);
+/// How many small batches may be in flight in place of a full one. On slow disks, a change would
+/// otherwise wait for a whole commit before its own begins.
+const SHARES_PER_BATCH: usize = 8;
 /// With this many concurrent clients, a batch briefly waits for those of the previous one to return.
 /// Otherwise they would take turns in small batches.
 const GATHER_MIN: usize = 8;
@@ -208,14 +211,15 @@ fn no_result() -> Unavailable {
     Unavailable::Timeout("the proposal got no result in time".to_owned())
 }
 
-/// Passes queued changes to `commit` in batches, with up to [`BATCHES_IN_FLIGHT`] at once.
+/// Passes queued changes to `commit` in batches, with up to [`BATCHES_IN_FLIGHT`] full ones at once.
 async fn run<C, F>(mut queue: mpsc::Receiver<Run>, commit: C)
 where
     C: Fn(Vec<PendingChange>) -> F,
     F: Future<Output = ()> + Send + 'static,
 {
-    let in_flight = Arc::new(Semaphore::new(BATCHES_IN_FLIGHT));
-    let others = u32::try_from(BATCHES_IN_FLIGHT - 1).unwrap_or(u32::MAX);
+    let in_flight = Arc::new(Semaphore::new(BATCHES_IN_FLIGHT * SHARES_PER_BATCH));
+    let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    let others = to_u32((BATCHES_IN_FLIGHT - 1) * SHARES_PER_BATCH);
     let (mut left, mut last_start, mut last_len) = (None, Instant::now(), 0);
     loop {
         let first = match left.take() {
@@ -223,10 +227,13 @@ where
             left => left,
         };
         let Some(first) = first else { return };
-        let Ok(permit) = Arc::clone(&in_flight).acquire_owned().await else { return };
+        // Each permit holds a reference.
+        let spacing = BATCH_SPACING * to_u32(Arc::strong_count(&in_flight) - 1).max(1);
+        let whole = Arc::clone(&in_flight).acquire_many_owned(to_u32(SHARES_PER_BATCH));
+        let Ok(mut whole) = whole.await else { return };
         let mut batch = Batch::new(first);
         batch.fill(&mut queue);
-        let (mut expected, latest) = (last_len, last_start + BATCH_SPACING);
+        let (mut expected, latest) = (last_len, last_start + spacing);
         if !batch.is_full() && in_flight.try_acquire_many(others).is_err() {
             drop(timeout_at(latest, in_flight.acquire_many(others)).await);
             batch.fill(&mut queue);
@@ -238,6 +245,7 @@ where
             let until = latest.min(now + (now - last_start));
             let _elapsed = timeout_at(until, batch.gather(&mut queue, expected)).await;
         }
+        let permit = whole.split(batch.share(SHARES_PER_BATCH));
         (left, last_start, last_len) = (batch.overflow, Instant::now(), batch.changes.len());
         let committed = commit(batch.changes);
         tokio::spawn(async move {

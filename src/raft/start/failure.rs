@@ -50,8 +50,10 @@ async fn wait_for_failure(running: &Running) -> Error {
             record_leader_change(running, leader, term, previous_term);
         }
         previous_term = leader.map(|_| term).or(previous_term);
-        if let Err(fatal) = running.metrics().running_state {
-            return check_dir().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
+        let fatal = running.metrics().running_state.err().map(|fatal| fatal.to_string());
+        // Raft does not learn of a failed probe write.
+        if let Some(why) = fatal.or_else(|| running.log.failure()) {
+            return check_dir().map_or_else(Error::Storage, |()| Error::Raft(why));
         }
         if has_exited {
             return Error::Raft("the Raft task has exited".to_owned());

@@ -83,7 +83,9 @@ impl Monitor {
             || !me.has_leader_within(PROBE_INTERVAL);
         if let Some(running) = running.filter(|_| is_full) {
             // An unreadable log is reported where it is needed.
-            me.committed = blocking::in_place(|| Sample::newest(&running.log)).unwrap_or_default();
+            let log = Arc::clone(&running.log);
+            me.committed =
+                running.disk.try_read(move || Sample::newest(&log).ok()?).await.flatten();
         }
         let (committed, raft) = (me.committed, running.map(raft_parts));
         let mut round = self.prober.probe(Probe { sender, me, is_full, raft }).await;
@@ -96,8 +98,16 @@ impl Monitor {
         if let Some(recovered) = recovered {
             mark_contradictions(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }
+        if let Some(running) = running.filter(|_| is_full) {
+            let (log, mut marked) = (Arc::clone(&running.log), round.clone());
+            let compare = move || {
+                let _unreadable = mark_contradictions(&log, &mut marked);
+                marked
+            };
+            round = running.disk.try_read(compare).await.unwrap_or(round);
+        }
         match running {
-            Some(running) => self.observe(running, &mut round),
+            Some(running) => self.observe(running, &round),
             None => self.replica.refresh_set_aside_count(),
         }
         Ok(round)
@@ -133,11 +143,8 @@ impl Monitor {
         log_store_error(&self.throttle, changed);
     }
 
-    /// Handles a round while Raft runs: compares logs, and persists peer indexes and memberships.
-    fn observe(&mut self, running: &Running, round: &mut ProbeRound) {
-        if round.is_full {
-            let _unreadable = mark_contradictions(&running.log, round);
-        }
+    /// Handles a round while Raft runs: persists peer indexes and memberships.
+    fn observe(&mut self, running: &Running, round: &ProbeRound) {
         if !round.me.has_leader_within(PROBE_INTERVAL) {
             // If all members have moved, the addresses in the log cannot elect a leader.
             let members = round.in_cluster(round.me.cluster);

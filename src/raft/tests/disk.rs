@@ -13,7 +13,6 @@ use tokio::time::timeout;
 
 use super::cluster::{WAIT_TIMEOUT, eventually};
 use super::{id, push, soon, start};
-use crate::pb::v1::{self, AppendRequest};
 use crate::raft::log::backpressure;
 use crate::raft::log::store::LogStore;
 use crate::raft::types::{Entry, LeaderId, LogId};
@@ -68,11 +67,9 @@ fn a_full_queue_blocks_only_the_appending_task() {
 async fn a_slow_disk_applies_backpressure() {
     let dir = tempfile::tempdir().unwrap();
     let (log, mut disk, _store) = slow_log(&dir);
-    let entries = AppendRequest { entries: vec![v1::Entry::default()], ..AppendRequest::default() };
     let mut accepted = 0;
-    // openraft accepts up to 64 appends ahead of the disk.
     for index in 0..64 {
-        let capacity = backpressure::wait_for_capacity(&log, &entries);
+        let capacity = backpressure::wait_for_capacity(&log);
         if timeout(Duration::from_millis(50), capacity).await.is_err() {
             break;
         }
@@ -81,10 +78,8 @@ async fn a_slow_disk_applies_backpressure() {
         accepted += 1;
     }
     assert_eq!(accepted, 4, "of 4 MiB each");
-    // Heartbeats still get through.
-    backpressure::wait_for_capacity(&log, &AppendRequest::default()).await;
-    drain(&mut disk, || log.queued_bytes() == 0);
-    backpressure::wait_for_capacity(&log, &entries).await;
+    drain(&mut disk, || log.backlog() == (0, 0));
+    backpressure::wait_for_capacity(&log).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::Semaphore;
 
+use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
@@ -311,6 +312,12 @@ impl Peer for Link {
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
         self.unary(call, &request, |service, route, request| async move {
             service.propose(route, request).await
+        })
+    }
+
+    fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse> {
+        self.unary(call, &request, |service: Service, route, request| async move {
+            service.check_link(route, &request)
         })
     }
 

@@ -47,7 +47,7 @@ const PREFIX_BYTES: usize = 8 + 4;
 /// An open raft-engine instance.
 pub(super) struct LogEngine {
     engine: Engine<LogFileSystem>,
-    files: Arc<LogFileSystem>,
+    pub(super) files: Arc<LogFileSystem>,
     dir: PathBuf,
     /// One past the last entry that may be in a rewrite file; 0 if there is nothing to clean up.
     rewrite_end: AtomicU64,

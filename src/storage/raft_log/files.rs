@@ -6,7 +6,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
@@ -31,6 +31,8 @@ pub(super) struct LogFileSystem {
     needed: Mutex<BTreeSet<PathBuf>>,
     /// Files that wait for deletion, oldest first.
     stale: Mutex<VecDeque<PathBuf>>,
+    /// The number of completed syncs, shared with the files.
+    syncs: Arc<AtomicU64>,
 }
 
 /// An open file of the log.
@@ -41,6 +43,7 @@ pub(super) struct LogFile {
     path: PathBuf,
     /// The errno of the last failed read; 0 if none has failed.
     read_errno: AtomicI32,
+    syncs: Arc<AtomicU64>,
 }
 
 pub(super) struct LogFileReader {
@@ -62,7 +65,21 @@ impl LogFileSystem {
             *self.newest.lock() = Some((Arc::clone(&content), path.clone()));
         }
         self.needed.lock().insert(path.clone());
-        Ok(LogFile { inner: Arc::new(inner), content, path, read_errno: AtomicI32::new(0) })
+        let (read_errno, syncs) = (AtomicI32::new(0), Arc::clone(&self.syncs));
+        Ok(LogFile { inner: Arc::new(inner), content, path, read_errno, syncs })
+    }
+
+    pub(super) fn syncs(&self) -> u64 {
+        self.syncs.load(Ordering::Relaxed)
+    }
+
+    /// Whether the first page of the current file can be read from the disk.
+    pub(super) fn can_read_newest(&self) -> bool {
+        let Some((file, _)) = self.newest.lock().clone() else { return true };
+        #[cfg(target_os = "linux")]
+        let _cached =
+            rustix::fs::fadvise(&*file, 0, 4096.try_into().ok(), rustix::fs::Advice::DontNeed);
+        file.read_at(&mut [0], 0).is_ok()
     }
 
     /// Fails if the current file was removed, moved or replaced. A sync would still succeed, but the
@@ -166,7 +183,9 @@ impl Handle for LogFile {
         if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
-        match fsutil::sync_with(&self.path, || self.inner.sync()) {
+        let synced = fsutil::sync_with(&self.path, || self.inner.sync());
+        self.syncs.fetch_add(1, Ordering::Relaxed);
+        match synced {
             Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }

@@ -93,6 +93,12 @@ impl RaftLog {
         self.submit(Operation::Vote(vote), done);
     }
 
+    /// Replaces the vote with one whose loss is harmless. It is written with the next change.
+    pub(crate) fn save_vote_later(&self, vote: Bytes) {
+        let mut live = self.shared.live.lock();
+        (live.vote, live.is_vote_deferred) = (Some(vote), true);
+    }
+
     /// Saves the committed log id as a hint. It is written with the next batch or on close, so it may
     /// be stale after a crash.
     pub(crate) fn save_committed(&self, committed: Bytes) {
@@ -190,9 +196,39 @@ impl RaftLog {
         self.shared.live.lock().is_full()
     }
 
-    /// Size of the changes in the write queue.
-    pub(crate) fn queued_bytes(&self) -> usize {
-        self.shared.live.lock().queue_bytes
+    /// The number and the size of the changes in the write queue.
+    pub(crate) fn backlog(&self) -> (usize, usize) {
+        let live = self.shared.live.lock();
+        (live.queue.len(), live.queue_bytes)
+    }
+
+    /// A number that grows with each completed write, and whether a write is pending. It includes the
+    /// syncs within a batch, because starting a new file takes several.
+    pub(crate) fn write_progress(&self) -> (u64, bool) {
+        let syncs = self.reader.lock().as_ref().map_or(0, |reader| reader.syncs());
+        let live = self.shared.live.lock();
+        (live.written + syncs, live.written < live.operations)
+    }
+
+    /// Queues a write that changes nothing. Like any write, it fails the log if it fails.
+    pub(crate) fn probe_write(&self) {
+        self.submit(Operation::Probe, Box::new(drop));
+    }
+
+    /// Reads from the newest file, after the reads that are pending. Blocks on the disk.
+    pub(crate) fn probe_read(&self) -> bool {
+        let reader = self.reader.lock().clone();
+        reader.is_some_and(|reader| reader.probe())
+    }
+
+    /// The free space on the log's file system. May block.
+    pub(crate) fn free_bytes(&self) -> io::Result<u64> {
+        fsutil::free_bytes(&self.dir)
+    }
+
+    /// Why the log accepts no more writes, if it has failed.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.shared.live.lock().failed.as_ref().map(|(_, text)| text.clone())
     }
 
     /// The error of the last attempt to delete purged files, if it failed.

@@ -22,6 +22,7 @@ pub(super) struct Reader {
 }
 
 enum Request {
+    Probe(SyncSender<bool>),
     Read { range: Range<u64>, bytes_max: usize, reply: SyncSender<Result<Vec<Record>, Error>> },
     Verify { range: Range<u64>, reply: SyncSender<Option<CorruptEntries>> },
 }
@@ -52,6 +53,16 @@ impl Reader {
         self.engine.check_present()
     }
 
+    /// Whether the newest file can be read.
+    pub(super) fn probe(&self) -> bool {
+        self.call(Request::Probe).unwrap_or(false)
+    }
+
+    /// How many syncs of the log's files have completed.
+    pub(super) fn syncs(&self) -> u64 {
+        self.engine.files.syncs()
+    }
+
     fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
         let (reply, receiver) = sync_channel(1);
         let sent = self.requests.send(request(reply)).ok();
@@ -64,6 +75,7 @@ fn serve(engine: &LogEngine, requests: &Receiver<Request>) {
     // A failed send means that the caller no longer waits for the reply.
     while let Ok(request) = requests.recv() {
         match request {
+            Request::Probe(reply) => _ = reply.send(engine.files.can_read_newest()),
             Request::Read { range, bytes_max, reply } => {
                 drop(reply.send(read(engine, range, bytes_max)));
             }

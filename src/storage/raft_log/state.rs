@@ -22,6 +22,8 @@ const RECORD_OVERHEAD: usize = 64;
 pub(super) enum Operation {
     Append(Vec<Record>),
     Vote(Bytes),
+    /// Changes nothing, but makes its batch write to the disk.
+    Probe,
     Truncate {
         next: u64,
     },
@@ -63,6 +65,8 @@ pub(super) struct LogState {
     /// One past the highest index.
     pub(super) next: u64,
     pub(super) vote: Option<Bytes>,
+    /// Whether `vote` has yet to be queued, before the next change.
+    pub(super) is_vote_deferred: bool,
     pub(super) committed: Option<Bytes>,
     pub(super) marker: Option<Bytes>,
     /// The newest records, consecutive and ending at `next`: all unwritten ones, plus a bounded cache.
@@ -70,7 +74,7 @@ pub(super) struct LogState {
     recent: VecDeque<(u64, Record)>,
     recent_bytes: usize,
     /// The number of the last operation that is durable.
-    written: u64,
+    pub(super) written: u64,
     /// Incremented whenever entries are dropped, so that a concurrent disk read can detect it.
     pub(super) epoch: u64,
     pub(super) queue: VecDeque<Queued>,
@@ -78,7 +82,7 @@ pub(super) struct LogState {
     /// The writer is woken when the queue reaches this length, and when it stops being empty.
     pub(super) wake_at_len: usize,
     /// The number of the last operation that was enqueued.
-    operations: u64,
+    pub(super) operations: u64,
     pub(super) closing: bool,
     pub(super) failed: Option<(io::ErrorKind, String)>,
     pub(super) required_reset: Option<RequiredReset>,
@@ -99,6 +103,11 @@ impl LogState {
 
     /// Applies a change in memory and queues it for the writer, or queues its rejection.
     pub(super) fn enqueue(&mut self, operation: Operation, done: OnDurable) {
+        if std::mem::take(&mut self.is_vote_deferred)
+            && let Some(vote) = self.vote.clone()
+        {
+            self.enqueue(Operation::Vote(vote), Box::new(drop));
+        }
         self.operations += 1;
         let number = self.operations;
         let operation = match self.rejection(&operation) {
@@ -221,7 +230,7 @@ impl LogState {
             Operation::Truncate { next } if *next < self.first => {
                 invalid(format!("cannot truncate at entry {next}: it is already purged"))
             }
-            Operation::Truncate { .. } => None,
+            Operation::Truncate { .. } | Operation::Probe => None,
             Operation::Purge { marker, .. } => too_long(marker),
             Operation::Reset { first, marker, .. } => {
                 let needed = self.required_reset.as_ref().map_or(0, |reset| reset.first_min);
@@ -250,6 +259,7 @@ impl LogState {
                 }
                 Operation::Append(records)
             }
+            Operation::Probe => Operation::Probe,
             Operation::Vote(vote) => {
                 self.vote = Some(vote.clone());
                 Operation::Vote(vote)

@@ -158,6 +158,9 @@ impl Writer {
             changed |= self.add(operation).map_err(not_fatal)?;
         }
         if !changed {
+            if pending.iter().any(|queued| matches!(queued.operation, Ok(Operation::Probe))) {
+                self.high_water.probe().map_err(not_fatal)?;
+            }
             return Ok(Written::default());
         }
         let (records, bytes) = (self.batch.records, self.batch.bytes);
@@ -191,6 +194,7 @@ impl Writer {
                 }
                 return Ok(!records.is_empty());
             }
+            Operation::Probe => return Ok(false),
             Operation::Vote(_) if fault_injection::bug(Bug::VoteNotStored) => return Ok(false),
             Operation::Vote(vote) => self.state.vote = Some(vote.clone()),
             Operation::Truncate { next } => {

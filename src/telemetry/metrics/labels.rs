@@ -172,12 +172,16 @@ pub(crate) enum HealthIssue {
     Disagrees,
     /// This replica has too little free disk space for pushes.
     DiskFull,
+    /// This replica's disk does not complete writes or reads.
+    DiskStalled,
     /// This replica has had a fatal error and is exiting.
     Failed,
     /// A replica of another cluster responds at a peer address, or calls this replica.
     ForeignReplica,
     /// This replica cannot reach the leader that other members follow.
     LeaderUnreachable,
+    /// Two voters follow the leader, but cannot exchange log entries with each other.
+    LinkDown,
     /// A voter is not following the leader, but a quorum remains.
     MemberDown,
     /// Another member follows the leader, but rejects pushes from clients.
@@ -201,13 +205,15 @@ pub(crate) enum HealthIssue {
 }
 
 impl HealthIssue {
-    pub(super) const ALL: [HealthIssue; 16] = [
+    pub(super) const ALL: [HealthIssue; 18] = [
         HealthIssue::Behind,
         HealthIssue::Disagrees,
         HealthIssue::DiskFull,
+        HealthIssue::DiskStalled,
         HealthIssue::Failed,
         HealthIssue::ForeignReplica,
         HealthIssue::LeaderUnreachable,
+        HealthIssue::LinkDown,
         HealthIssue::MemberDown,
         HealthIssue::MemberRefuses,
         HealthIssue::NoCluster,
@@ -226,9 +232,11 @@ impl HealthIssue {
             HealthIssue::Behind => "behind",
             HealthIssue::Disagrees => "disagrees",
             HealthIssue::DiskFull => "disk_full",
+            HealthIssue::DiskStalled => "disk_stalled",
             HealthIssue::Failed => "failed",
             HealthIssue::ForeignReplica => "foreign_replica",
             HealthIssue::LeaderUnreachable => "leader_unreachable",
+            HealthIssue::LinkDown => "link_down",
             HealthIssue::MemberDown => "member_down",
             HealthIssue::MemberRefuses => "member_refuses",
             HealthIssue::NoCluster => "no_cluster",
@@ -249,7 +257,9 @@ impl HealthIssue {
             HealthIssue::Behind
                 | HealthIssue::Disagrees
                 | HealthIssue::DiskFull
+                | HealthIssue::DiskStalled
                 | HealthIssue::ForeignReplica
+                | HealthIssue::LinkDown
                 | HealthIssue::MemberDown
                 | HealthIssue::MemberRefuses
                 | HealthIssue::Slow

@@ -24,7 +24,8 @@ struct Member {
 impl ClusterPanel {
     pub(super) fn new(mut status: ClusterStatus) -> ClusterPanel {
         let voters = status.members.iter().filter(|member| member.voter).count();
-        let is_intact = status.troubles.is_empty() && status.members.iter().all(|m| m.follows);
+        let is_intact =
+            status.troubles.is_empty() && status.members.iter().all(MemberStatus::follows);
         let (tone, headline) = match (status.healthy, is_intact) {
             (true, true) => ("good", "Healthy"),
             (true, false) => ("warn", "Needs attention"),
@@ -55,7 +56,7 @@ impl Member {
         };
         let (tone, state) = match status.lag {
             _ if !status.reachable => ("bad", "unreachable".to_owned()),
-            _ if !status.follows => ("warn", "not replicating".to_owned()),
+            _ if !status.follows() => ("warn", "not replicating".to_owned()),
             None => ("warn", "lag unknown".to_owned()),
             Some(0) => ("good", "no lag".to_owned()),
             Some(lag) => ("good", format!("lag: {}", count_with_noun(lag, "entry", "entries"))),

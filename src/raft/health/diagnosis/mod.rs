@@ -6,9 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use crate::raft::fault::Fault;
 use crate::raft::leader::latency::SLOW;
 use crate::raft::node::messages;
 use crate::raft::peers::info::Mismatch;
+use crate::raft::timings::DISK_TIMEOUT;
 use crate::storage::ReplicaRef;
 use crate::telemetry::HealthIssue;
 use crate::time::clock::UnixNanos;
@@ -18,6 +20,7 @@ use super::members::MemberStatus;
 /// How far a replica may lag behind the leader and still be ready.
 pub(super) const BEHIND_MAX: Duration = Duration::from_secs(5);
 const BEHIND_REMEDY: &str = "if this persists, check the load on its disk";
+const LINK_REMEDY: &str = "check the network path between them: its MTU, its firewalls and DNS";
 
 /// One health issue with its description and remedy, which every health signal shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,13 +61,15 @@ pub(super) enum DiskState {
     Enough,
     /// This replica's disk is nearly full, but the cluster can still accept pushes.
     FullHere,
-    /// The leader's disk is nearly full, and no voter has enough space to take over.
+    /// No voter has enough space to lead, or too few have enough to follow.
     FullEverywhere,
 }
 
 /// Everything that [`diagnose`] evaluates.
 #[derive(Debug, Clone)]
 pub(super) struct HealthInputs {
+    /// The node id of this replica.
+    pub(super) me: u64,
     pub(super) now: UnixNanos,
     /// The fatal error, if the replica has failed.
     pub(super) failure: Option<String>,
@@ -74,6 +79,8 @@ pub(super) struct HealthInputs {
     pub(super) joining: Option<String>,
     /// All members as this replica sees them, itself included.
     pub(super) members: Vec<MemberStatus>,
+    /// Describes each broken link between two voters that are up.
+    pub(super) broken_links: Vec<String>,
     /// The target voter count; 0: unlimited.
     pub(super) target_voters: usize,
     /// The node id of the leader, as far as this replica knows.
@@ -101,6 +108,13 @@ pub(super) struct HealthInputs {
     pub(super) recovery_hint: String,
     /// Recently seen replicas of other clusters.
     pub(super) foreign: Vec<(ReplicaRef, Mismatch)>,
+}
+
+impl HealthInputs {
+    /// Why this replica does not count as up.
+    pub(super) fn own_fault(&self) -> Option<Fault> {
+        self.members.iter().find(|member| member.id == self.me)?.fault
+    }
 }
 
 /// Returns the health issues, worst first. A missing leader is tolerated for `grace`, since an election
@@ -133,6 +147,7 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         let remedy = "check the disk of --audit.log, or the process that reads it";
         findings.push(Finding::new(HealthIssue::Unaudited, text, remedy));
     }
+    findings.extend(inputs.own_fault().and_then(own_stall));
     match inputs.disk {
         DiskState::Enough => {}
         DiskState::FullHere => findings.push(Finding::new(
@@ -142,7 +157,14 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         )),
         DiskState::FullEverywhere => findings.push(Finding::new(
             HealthIssue::NoRoom,
-            "no voter has enough free disk space for pushes",
+            if following(inputs) > voters(inputs).count() / 2 {
+                "no voter has enough free disk space for pushes".to_owned()
+            } else {
+                format!(
+                    "too few voters have free disk space for pushes: {}",
+                    describe_voters(inputs)
+                )
+            },
             "free disk space, or delete groups: deletes and scrapes still work",
         )),
     }
@@ -154,12 +176,30 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
     findings.extend(disagreement(inputs));
     if !findings.iter().any(|finding| finding.issue.is_critical()) {
         findings.extend(members_down(inputs));
+        findings.extend((!inputs.broken_links.is_empty()).then(|| {
+            Finding::new(HealthIssue::LinkDown, inputs.broken_links.join("; "), LINK_REMEDY)
+        }));
         findings.extend(too_few_voters(inputs));
         findings.extend(members_rejecting(inputs));
         findings.extend(inputs.is_slow.then(slow));
     }
     findings.extend(Finding::from_foreign(&inputs.foreign));
     findings
+}
+
+/// The finding for a stall of this replica's disk, or of its link to the leader.
+fn own_stall(fault: Fault) -> Option<Finding> {
+    let (issue, what, remedy) = match fault {
+        Fault::DiskWrites | Fault::DiskReads => {
+            (HealthIssue::DiskStalled, "cannot use its disk", "check its volume, or replace it")
+        }
+        Fault::Link => {
+            (HealthIssue::Behind, "cannot exchange log entries with the leader", LINK_REMEDY)
+        }
+        Fault::Lag => (HealthIssue::Behind, "is behind the leader", BEHIND_REMEDY),
+        Fault::Unreachable | Fault::Dns | Fault::Space | Fault::Stopped => return None,
+    };
+    Some(Finding::new(issue, format!("this replica {what}: {}", fault.text()), remedy))
 }
 
 fn slow() -> Finding {
@@ -188,7 +228,18 @@ fn voters(inputs: &HealthInputs) -> impl Iterator<Item = &MemberStatus> {
 
 /// How many voters respond and accept log entries.
 fn following(inputs: &HealthInputs) -> usize {
-    voters(inputs).filter(|member| member.follows).count()
+    voters(inputs).filter(|member| member.follows()).count()
+}
+
+/// How many voters can help to commit an entry, at least a deletion. This replica counts even if it
+/// cannot call the leader, which is an issue of its own.
+fn committing(inputs: &HealthInputs) -> usize {
+    let commits = |member: &&MemberStatus| match member.fault {
+        None | Some(Fault::Space | Fault::DiskReads) => true,
+        Some(Fault::Unreachable | Fault::Dns | Fault::Stopped) => member.id == inputs.me,
+        Some(Fault::Link | Fault::Lag | Fault::DiskWrites) => false,
+    };
+    voters(inputs).filter(commits).count()
 }
 
 /// Summarizes for a client why its request found no quorum: no error details, and no remedy.
@@ -201,7 +252,7 @@ pub(super) fn client_summary(inputs: &HealthInputs) -> String {
         }
         Some(HealthIssue::LeaderUnreachable) => "this replica cannot reach the leader".to_owned(),
         _ => {
-            let missing = voters(inputs).filter(|m| !m.follows).map(|m| m.name.as_str());
+            let missing = voters(inputs).filter(|m| !m.follows()).map(|m| m.name.as_str());
             match (voters_reachable(inputs), missing.collect::<Vec<_>>()) {
                 (count, names) if names.is_empty() => count,
                 (count, names) => format!("{count} (missing: {})", names.join(", ")),
@@ -212,7 +263,7 @@ pub(super) fn client_summary(inputs: &HealthInputs) -> String {
 
 /// Describes how many voters follow the leader, and why the others do not.
 fn describe_voters(inputs: &HealthInputs) -> String {
-    let missing = voters(inputs).filter(|m| !m.follows).map(MemberStatus::describe_problem);
+    let missing = voters(inputs).filter(|m| !m.follows()).map(MemberStatus::describe_problem);
     let (count, why) = (voters_reachable(inputs), missing.collect::<Vec<_>>().join("; "));
     if why.is_empty() { count } else { format!("{count} ({why})") }
 }
@@ -224,10 +275,10 @@ fn voters_reachable(inputs: &HealthInputs) -> String {
 /// The finding that explains why no push can be committed, if that is the case.
 fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
     let quorum = voters(inputs).count() / 2 + 1;
-    let lacks_quorum = following(inputs) < quorum;
+    let lacks_quorum = committing(inputs) < quorum;
     // Voters that respond but accept no entries can still elect a leader.
     let responding = voters(inputs).filter(|member| member.reachable).count();
-    let (silent, stuck) = (inputs.leaderless_for > grace, inputs.uncommitted > grace);
+    let (silent, stuck) = (inputs.leaderless_for > grace, inputs.uncommitted > DISK_TIMEOUT);
     let summary = describe_voters(inputs);
     if lacks_quorum && (silent || stuck || responding >= quorum) {
         let remedy = remedy(inputs, "`quorumgate recover` continues without them");
@@ -256,7 +307,7 @@ fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
 /// The finding for voters that are down while the cluster still has a quorum.
 fn members_down(inputs: &HealthInputs) -> Option<Finding> {
     // A voter that has not been probed yet has no `since`.
-    let is_missing = |m: &&MemberStatus| !m.follows && (m.reachable || m.since.is_some());
+    let is_missing = |m: &&MemberStatus| !m.follows() && (m.reachable || m.since.is_some());
     let missing: Vec<_> = voters(inputs).filter(is_missing).collect();
     if missing.is_empty() {
         return None;
@@ -287,7 +338,7 @@ fn too_few_voters(inputs: &HealthInputs) -> Option<Finding> {
 /// The finding for members that reject pushes. Load balancers skip them, so the others must report it.
 fn members_rejecting(inputs: &HealthInputs) -> Option<Finding> {
     let describe = |member: &MemberStatus| {
-        let why = inputs.rejecting.get(&member.id).filter(|_| member.follows)?;
+        let why = inputs.rejecting.get(&member.id).filter(|_| member.follows())?;
         Some(format!("{} rejects pushes: {why}", member.name))
     };
     let text = inputs.members.iter().filter_map(describe).collect::<Vec<_>>().join("; ");
@@ -301,7 +352,7 @@ fn remedy(inputs: &HealthInputs, last_resort: &str) -> String {
         return inputs.recovery_hint.clone();
     }
     let names = |reachable: bool| {
-        let blocked = voters(inputs).filter(|m| !m.follows && m.reachable == reachable);
+        let blocked = voters(inputs).filter(|m| !m.follows() && m.reachable == reachable);
         blocked.map(|member| member.name.as_str()).collect::<Vec<_>>()
     };
     let (down, blocked) = (names(false), names(true));

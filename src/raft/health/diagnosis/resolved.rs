@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::raft::fault::Fault;
 use crate::raft::health::SILENCE_MAX;
 use crate::telemetry::HealthIssue;
 
-use super::{BEHIND_MAX, DiskState, HealthInputs, following, voters};
+use super::{BEHIND_MAX, DiskState, HealthInputs, MemberStatus, committing, voters};
 
 /// The members whose own reports raise an issue. Only their later reports can clear it.
 pub(in crate::raft::health) fn reporters(
@@ -37,7 +38,7 @@ pub(in crate::raft::health) fn is_resolved(
     let reaches_leader =
         has_leader && inputs.members.iter().any(|m| Some(m.id) == inputs.leader && m.reachable);
     let commits = has_leader
-        && following(inputs) > voters(inputs).count() / 2
+        && committing(inputs) > voters(inputs).count() / 2
         && inputs.uncommitted <= SILENCE_MAX;
     match issue {
         HealthIssue::Failed | HealthIssue::Removed | HealthIssue::NoCluster => true,
@@ -48,10 +49,16 @@ pub(in crate::raft::health) fn is_resolved(
         HealthIssue::Slow => commits && reaches_leader && !inputs.is_slow,
         HealthIssue::Behind if inputs.is_leader => commits,
         HealthIssue::Behind => inputs.behind.is_some_and(|behind| behind <= BEHIND_MAX),
+        HealthIssue::DiskStalled => {
+            !matches!(inputs.own_fault(), Some(Fault::DiskWrites | Fault::DiskReads))
+        }
+        HealthIssue::LinkDown => {
+            inputs.broken_links.is_empty() && voters(inputs).all(MemberStatus::follows)
+        }
         HealthIssue::DiskFull => inputs.disk == DiskState::Enough,
         HealthIssue::NoRoom => reaches_leader && inputs.disk != DiskState::FullEverywhere,
         HealthIssue::Unaudited => !inputs.is_unaudited,
-        HealthIssue::MemberDown => voters(inputs).all(|member| member.follows),
+        HealthIssue::MemberDown => voters(inputs).all(MemberStatus::follows),
         HealthIssue::TooFewVoters => voters(inputs).count() >= inputs.target_voters,
         HealthIssue::MemberRefuses => inputs.rejecting.is_empty() && reporters.all(|m| m.reachable),
         HealthIssue::Disagrees => reporters.all(|member| inputs.agreeing.contains(&member.id)),

@@ -14,7 +14,7 @@ fn member(number: u64) -> MemberStatus {
         role: if number == 1 { Role::Leader } else { Role::Follower },
         voter: true,
         reachable: true,
-        follows: true,
+        fault: None,
         since: None,
         detail: String::new(),
         match_index: Some(9),
@@ -28,7 +28,7 @@ fn member(number: u64) -> MemberStatus {
 fn down(number: u64) -> MemberStatus {
     MemberStatus {
         reachable: false,
-        follows: false,
+        fault: Some(Fault::Unreachable),
         since: Some(UnixNanos(NOW.0 - 10_000_000_000)),
         detail: "connection refused".to_owned(),
         ..member(number)
@@ -36,11 +36,13 @@ fn down(number: u64) -> MemberStatus {
 }
 
 fn full(number: u64) -> MemberStatus {
-    MemberStatus { follows: false, detail: "disk full".to_owned(), ..member(number) }
+    MemberStatus { fault: Some(Fault::Space), detail: "disk full".to_owned(), ..member(number) }
 }
 
 fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
     HealthInputs {
+        me: 2,
+        broken_links: Vec::new(),
         now: NOW,
         failure: None,
         removed: None,

@@ -13,6 +13,7 @@ use prost::Message;
 
 use super::disk::Process;
 use super::random::Random;
+use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
@@ -410,6 +411,12 @@ impl Peer for Link {
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
         self.unary(call, &request, true, |service: Service, route, request| async move {
             service.propose(route, request).await
+        })
+    }
+
+    fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse> {
+        self.unary(call, &request, true, |service: Service, route, request| async move {
+            service.check_link(route, &request)
         })
     }
 

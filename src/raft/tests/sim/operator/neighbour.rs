@@ -81,7 +81,7 @@ impl Side {
         self.replicas.clone().all(|at| {
             self.world.replica(at).is_some_and(|(replica, _)| {
                 let members = replica.status().members;
-                let voters = members.iter().filter(|member| member.voter && member.follows);
+                let voters = members.iter().filter(|member| member.voter && member.follows());
                 is_ready(&replica) && voters.count() == self.replicas.len()
             })
         })

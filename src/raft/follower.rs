@@ -1,0 +1,168 @@
+//! A replica's responses to leaders and candidates.
+//!
+//! openraft responds to a heartbeat only once all earlier entries are durable, and to nothing while it
+//! saves a vote. A slow disk would then look like a lost leader or a lost quorum. Heartbeats and
+//! pre-votes promise nothing about the disk, so they get their responses here.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{Either, ready};
+use futures_util::{Stream, StreamExt as _};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::{AppendEntriesResponse, StreamAppendError, VoteRequest, VoteResponse};
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, timeout};
+
+use super::fault::Fault;
+use super::leader::contact::{self, LeaderContact};
+use super::log::backpressure::{WAITING_APPENDS_MAX, wait_for_capacity};
+use super::node::running::Running;
+use super::peers::followers::{QUORUM_AGE_UNKNOWN, has_quorum};
+use super::state::store::Raft;
+use super::transport::{CallError, ResponseStream, Route};
+use super::types::{AppendRequest, AppendResult, TypeConfig, convert};
+use crate::instrument::fault_injection::{Bug, bug};
+use crate::pb::v1;
+
+/// Decides on a vote or a pre-vote. Both are denied while this replica has a working leader.
+pub(super) async fn vote(
+    running: &Running,
+    request: VoteRequest<TypeConfig>,
+    is_pre_vote: bool,
+) -> Result<VoteResponse<TypeConfig>, CallError> {
+    let (metrics, lease) = (running.metrics(), running.timing.lease());
+    let last_log = running.raft.data_metrics().borrow_watched().last_log;
+    let has_leader = has_quorum(&metrics, lease)
+        || running
+            .election_timer
+            .leader_within(lease)
+            .is_some_and(|it| Some(it) >= running.votes.newest());
+    if is_pre_vote {
+        let is_open = !has_leader && !running.votes.is_election_pending();
+        let is_granted = is_open && request.last_log_id >= last_log && request.vote >= metrics.vote;
+        return Ok(VoteResponse::new(metrics.vote, last_log, is_granted));
+    }
+    running.election_timer.on_other_candidate();
+    if request.leadership_transfer {
+        // The successor's vote request may arrive before the old leader's transfer request.
+        running.transfer.record_remote(request.vote.leader_id.term.saturating_sub(1));
+    } else if has_leader {
+        return Ok(VoteResponse::new(metrics.vote, last_log, false));
+    }
+    // This flag only makes openraft skip its own lease, which is much longer: see `node::engine`.
+    let response = running.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await;
+    response.map_err(|err| CallError::Failed(err.to_string()))
+}
+
+/// Responds to a leader's heartbeats and entries, in order. The first rejection ends the stream.
+pub(super) fn append(
+    running: &Arc<Running>,
+    route: Route,
+    requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
+) -> ResponseStream<v1::AppendResponse> {
+    // An idle stream must not keep a stopped Raft in memory.
+    let state = (Box::pin(requests), Arc::downgrade(running));
+    let accepted = futures_util::stream::unfold(state, move |(mut requests, weak)| async move {
+        let request = requests.next().await?.ok()?;
+        let running = weak.upgrade()?;
+        let request = accept(&running, route, request).await?;
+        let result = if confirm_heartbeat(&running, &request) {
+            Either::Left(ready(Ok(Ok(request.prev_log_id))))
+        } else {
+            // The first poll must submit the request, or a later one could overtake it.
+            Either::Right(unconstrained(submit(running.raft.clone(), request)))
+        };
+        Some((result, (requests, weak)))
+    });
+    // Entries are applied before they are durable, so reading ahead keeps scrapes off a slow disk.
+    let results = Some(accepted.buffered(WAITING_APPENDS_MAX).boxed());
+    let responses = futures_util::stream::unfold(results, |mut results| async move {
+        let result = results.as_mut()?.next().await?;
+        let rest = results.filter(|_| matches!(result, Ok(Ok(_))));
+        Some((result.map(|result| convert::append_result_to_pb(&result)), rest))
+    });
+    responses.boxed()
+}
+
+/// Decodes a request, and records the contact with its sender. `None` ends the stream: the leader
+/// retries later, and commits with the other replicas.
+async fn accept(running: &Running, route: Route, pb: v1::AppendRequest) -> Option<AppendRequest> {
+    // A newer incarnation may have replaced a paused sender.
+    running.incarnations.admits(route.from, route.incarnation).then_some(())?;
+    // A leader that no quorum has acknowledged yet neither proves freshness nor revokes it.
+    let quorum_age = Some(pb.quorum_age_ms).filter(|age| *age != QUORUM_AGE_UNKNOWN);
+    let at =
+        quorum_age.and_then(|age| Instant::now().checked_sub(Duration::from_millis(age.into())));
+    let bytes = new_bytes(running, &pb);
+    let request = convert::append_from_pb(pb).inspect_err(|err| {
+        tracing::error!(
+            err = %err,
+            "cannot decode the log entries that a peer sent; if this repeats, compare the versions"
+        );
+    });
+    let request = request.ok()?;
+    if Some(request.vote) >= running.votes.newest() {
+        running.election_timer.on_leader_contact(request.vote);
+        if let Some(at) = at {
+            let commit = contact::commit_known_to(&request.vote, request.leader_commit);
+            running.contact.record(LeaderContact { at, commit });
+        }
+    }
+    let is_needed = || running.is_needed_for_quorum();
+    if running.disk.fault() == Some(Fault::DiskWrites)
+        || bytes > 0 && !running.disk_space.accepts_replicated(bytes, is_needed)
+    {
+        return None;
+    }
+    if bytes > 0 {
+        wait_for_capacity(&running.log).await;
+    }
+    Some(request)
+}
+
+/// The size of the batches that would be written. A new leader also sends some that the log has.
+fn new_bytes(running: &Running, request: &v1::AppendRequest) -> u64 {
+    let last = running.raft.data_metrics().borrow_watched().last_log;
+    let new =
+        request.entries.iter().filter(|it| it.log_id.as_ref().map(convert::log_id_from_pb) > last);
+    new.flat_map(|entry| &entry.batch).map(|batch| batch.len() as u64).sum()
+}
+
+/// Whether a request can be acknowledged at once: it has no entries, the log is durable up to its
+/// position, and no higher vote has been granted. If so, passes what is new in it on to openraft.
+fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
+    if !request.entries.is_empty() || bug(Bug::HeartbeatWaitsForDisk) {
+        return false;
+    }
+    let flushed = running.raft.watch_log_progress().get().filter(|it| it.vote == request.vote);
+    let is_durable = request.prev_log_id <= flushed.and_then(|it| it.last_log_id);
+    let (vote, metrics) = (running.votes.newest(), running.raft.metrics());
+    let metrics = metrics.borrow_watched();
+    let is_confirmed = is_durable && Some(request.vote) >= vote && metrics.running_state.is_ok();
+    let has_news = Some(request.vote) != vote || request.leader_commit > metrics.local_committed;
+    if is_confirmed && has_news {
+        // If this times out, the next heartbeat repeats it.
+        tokio::spawn(timeout(
+            running.timing.election,
+            submit(running.raft.clone(), request.clone()),
+        ));
+    }
+    is_confirmed
+}
+
+/// Passes a request to openraft, and waits until it is durable or rejected.
+async fn submit(raft: Raft, request: AppendRequest) -> Result<AppendResult, CallError> {
+    let previous = request.prev_log_id;
+    let last = request.entries.last().map(|entry| entry.log_id).or(previous);
+    let response = raft.append_entries(request).await;
+    Ok(match response.map_err(|err| CallError::Failed(err.to_string()))? {
+        AppendEntriesResponse::Success => Ok(last),
+        AppendEntriesResponse::PartialSuccess(matched) => Ok(matched),
+        AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote)),
+        // A request without a previous entry cannot conflict.
+        AppendEntriesResponse::Conflict => {
+            previous.map_or(Ok(None), |id| Err(StreamAppendError::Conflict(id)))
+        }
+    })
+}

@@ -1,0 +1,175 @@
+//! Collects evidence that the log's disk works: it completes writes and reads, and has free space.
+//!
+//! An idle log gets a probe write. Waits are counted in ticks, so that a pause of the whole process
+//! does not look like a stalled disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::AbortHandle;
+
+use super::disk_space::DiskSpace;
+use crate::instrument::fault_injection::{Bug, bug};
+use crate::raft::fault::Fault;
+use crate::raft::runtime::blocking;
+use crate::raft::runtime::ticks::Ticks;
+use crate::raft::timings::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
+use crate::storage::RaftLog;
+
+/// How long a caller of [`DiskMonitor::try_read`] waits.
+const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The health of the local disk. Clones share their state.
+#[derive(Clone, Default)]
+pub(in crate::raft) struct DiskMonitor(Arc<Mutex<Waits>>);
+
+#[derive(Debug, Default)]
+struct Waits {
+    /// The result of [`RaftLog::write_progress`] at the last tick.
+    progress: (u64, bool),
+    /// How long the current write has taken so far.
+    write: Duration,
+    /// How long the write before it took.
+    last_write: Duration,
+    /// How long the log has had nothing to write.
+    idle: Duration,
+    /// The time since the last successful probe read.
+    read: Duration,
+}
+
+impl Waits {
+    /// Counts one tick. Returns whether a probe write is due.
+    fn tick(&mut self, (steps, is_busy): (u64, bool)) -> bool {
+        if steps != self.progress.0 {
+            self.last_write = std::mem::take(&mut self.write);
+            self.idle = Duration::ZERO;
+        } else if self.progress.1 {
+            self.write += MONITOR_INTERVAL;
+        }
+        self.idle += MONITOR_INTERVAL;
+        self.read += MONITOR_INTERVAL;
+        // A slow disk gets fewer probes, because entries and votes queue behind them.
+        let is_due = self.idle >= PROBE_INTERVAL + self.latency() || self.is_write_stalled();
+        self.progress = (steps, is_busy || is_due);
+        is_due && !is_busy
+    }
+
+    fn latency(&self) -> Duration {
+        self.write.max(self.last_write).min(DISK_TIMEOUT / 2)
+    }
+
+    /// A stall ends only with a write that completes in time.
+    fn is_write_stalled(&self) -> bool {
+        self.write.max(self.last_write) >= DISK_TIMEOUT
+    }
+}
+
+impl DiskMonitor {
+    /// Spawns the task that probes the disk and samples its free space.
+    pub(in crate::raft) fn start(
+        &self,
+        log: &Arc<RaftLog>,
+        space: &Arc<DiskSpace>,
+        ticks: Ticks,
+    ) -> AbortHandle {
+        let (monitor, log, space) = (self.clone(), Arc::clone(log), Arc::clone(space));
+        let task = async move {
+            let (writes, reads) =
+                (monitor.probe_writes(&log, ticks), monitor.probe_reads(&log, ticks));
+            tokio::join!(biased; writes, reads, sample_space(&log, &space, ticks));
+        };
+        tokio::spawn(task).abort_handle()
+    }
+
+    /// The stall of this disk, if it has one.
+    pub(in crate::raft) fn fault(&self) -> Option<Fault> {
+        let waits = self.0.lock();
+        let reads = (waits.read >= PROBE_INTERVAL + DISK_TIMEOUT).then_some(Fault::DiskReads);
+        let fault = waits.is_write_stalled().then_some(Fault::DiskWrites).or(reads);
+        fault.filter(|_| !bug(Bug::DiskStallIgnored))
+    }
+
+    /// The approximate duration of an fsync, to extend timeouts by. Zero on a fast disk.
+    pub(in crate::raft) fn latency(&self) -> Duration {
+        self.0.lock().latency()
+    }
+
+    /// Whether an optional read is worth trying. On a hung disk, each one would block another thread.
+    pub(in crate::raft) fn is_readable(&self) -> bool {
+        self.0.lock().read <= 2 * PROBE_INTERVAL
+    }
+
+    /// Runs an optional read without waiting long for it. `None`: the disk did not respond in time.
+    pub(in crate::raft) async fn try_read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let read = self.is_readable().then(|| blocking::spawn_blocking(read))?;
+        tokio::time::timeout(OPTIONAL_READ_TIMEOUT, read).await.ok()?.ok()
+    }
+
+    async fn probe_writes(&self, log: &RaftLog, ticks: Ticks) {
+        let mut ticks = ticks.every(MONITOR_INTERVAL);
+        loop {
+            ticks.tick().await;
+            if self.0.lock().tick(log.write_progress()) {
+                log.probe_write();
+            }
+        }
+    }
+
+    async fn probe_reads(&self, log: &Arc<RaftLog>, ticks: Ticks) {
+        let mut ticks = ticks.every(PROBE_INTERVAL);
+        loop {
+            ticks.tick().await;
+            let log = Arc::clone(log);
+            if blocking::spawn_blocking(move || log.probe_read()).await.unwrap_or(false) {
+                self.0.lock().read = Duration::ZERO;
+            }
+        }
+    }
+}
+
+async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
+    let (mut ticks, mut is_unknown) = (ticks.every(MONITOR_INTERVAL), false);
+    loop {
+        ticks.tick().await;
+        let log = Arc::clone(log);
+        let free = blocking::spawn_blocking(move || log.free_bytes()).await.flatten();
+        match (std::mem::replace(&mut is_unknown, free.is_err()), &free) {
+            (true, Ok(free)) => tracing::info!(free, "free disk space can be determined again"),
+            (false, Err(err)) => {
+                tracing::warn!(err = %err, "cannot determine free disk space; retrying");
+            }
+            _ => {}
+        }
+        if let Ok(free) = free {
+            space.set_free(free);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_log_is_probed_and_a_stall_lasts_until_a_timely_write() {
+        let mut waits = Waits::default();
+        assert_eq!([(); 4].map(|()| waits.tick((0, false))), [false, false, false, true]);
+        for _ in 0..20 {
+            assert!(!waits.is_write_stalled() && !waits.tick((0, true)));
+        }
+        assert!(waits.is_write_stalled());
+        assert!(waits.tick((1, false)) && waits.is_write_stalled());
+        assert!(!waits.tick((2, false)) && !waits.is_write_stalled());
+    }
+
+    #[test]
+    fn a_busy_log_that_makes_progress_is_neither_slow_nor_probed() {
+        let mut waits = Waits::default();
+        assert!((1..100).all(|steps| !waits.tick((steps, true))));
+        assert_eq!(waits.latency(), Duration::ZERO);
+    }
+}

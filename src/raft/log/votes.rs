@@ -1,0 +1,71 @@
+//! Saves this replica's vote, and shows the progress of that write, during which openraft is blocked.
+
+use std::io;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use crate::raft::runtime::watch;
+use crate::raft::timings::DISK_TIMEOUT;
+use crate::raft::types::{Vote, convert};
+use crate::storage::RaftLog;
+
+/// The vote in the log. Cheap to clone.
+#[derive(Clone)]
+pub(in crate::raft) struct Votes {
+    log: Arc<RaftLog>,
+    write: Arc<watch::Sender<Write>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Write {
+    Pending(Vote),
+    /// The other disks may be as slow as this one, so their votes may be pending until then.
+    Done(Instant),
+}
+
+impl Votes {
+    pub(super) fn new(log: &Arc<RaftLog>) -> Votes {
+        let write = Arc::new(watch::Sender::new(Write::Done(Instant::now())));
+        Votes { log: Arc::clone(log), write }
+    }
+
+    /// The newest vote, even if it is not durable yet. No higher vote has been granted.
+    pub(in crate::raft) fn newest(&self) -> Option<Vote> {
+        // Raft does not start with a vote that cannot be decoded.
+        convert::decode_vote(&self.log.vote()?).ok()
+    }
+
+    /// Whether an election is waiting for disks. Starting another one would discard its work.
+    pub(in crate::raft) fn is_election_pending(&self) -> bool {
+        !matches!(*self.write.borrow(), Write::Done(until) if until <= Instant::now())
+    }
+
+    /// Waits until a vote above `previous` is being written, and returns it.
+    pub(in crate::raft) async fn next_pending(&self, previous: Option<Vote>) -> Option<Vote> {
+        let is_next = |it: &Write| matches!(*it, Write::Pending(vote) if Some(vote) > previous);
+        match *self.write.subscribe().wait_for(is_next).await.ok()? {
+            Write::Pending(vote) => Some(vote),
+            Write::Done(_) => None,
+        }
+    }
+
+    /// Saves `vote`. `write` makes it durable.
+    pub(super) async fn save(
+        &self,
+        vote: Vote,
+        write: impl Future<Output = io::Result<()>>,
+    ) -> io::Result<()> {
+        // That the chosen candidate has won promises nothing new, so it needs no fsync of its own.
+        if self.newest().is_some_and(|durable| durable.leader_id == vote.leader_id) {
+            self.log.save_vote_later(convert::encode_vote(&vote));
+            return Ok(());
+        }
+        let start = Instant::now();
+        self.write.send_replace(Write::Pending(vote));
+        write.await?;
+        self.write
+            .send_replace(Write::Done(Instant::now() + start.elapsed().min(DISK_TIMEOUT / 2)));
+        Ok(())
+    }
+}

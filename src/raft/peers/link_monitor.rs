@@ -1,0 +1,194 @@
+//! Collects evidence that log entries can travel to each other member.
+//!
+//! Heartbeats fit into one small packet, so they prove little. Every member therefore sends a large
+//! message to every other, because any two may have to form the next quorum. The leader also watches
+//! the real entries.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::async_runtime::WatchReceiver;
+use tokio::task::AbortHandle;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::connections::PeerPool;
+use super::followers::{is_member_alive, matched};
+use super::links::LinkFaults;
+use super::network::Network;
+use super::snapshot_transfer::transfer_time;
+use super::table::PeerTable;
+use crate::pb::links::CheckRequest;
+use crate::raft::fault::Fault;
+use crate::raft::log::disk_monitor::DiskMonitor;
+use crate::raft::runtime::ticks::Ticks;
+use crate::raft::state::store::Raft;
+use crate::raft::timings::{
+    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
+};
+use crate::raft::transport::{CallError, Lane};
+use crate::raft::types::Metrics;
+
+/// Larger than a jumbo frame, and smaller than TCP's initial congestion window.
+static PADDING: [u8; 10 << 10] = [0; 10 << 10];
+/// A link has stalled after this many large messages were lost, each right after a small one arrived.
+const LOSSES_MIN: u32 = 2;
+
+/// What is known about the link to one member.
+#[derive(Default)]
+struct Link {
+    check: Option<AbortOnDropHandle<Result<(), Fault>>>,
+    /// When the latest check began, and the view that it carried.
+    sent: Option<(Instant, LinkFaults)>,
+    failure: Option<Failure>,
+    awaited: Option<AwaitedEntry>,
+    /// Whether the entry before the awaited one was acknowledged too late.
+    was_late: bool,
+}
+
+/// The checks since the last one that passed.
+struct Failure {
+    /// Counted in ticks, so that a pause of this process does not count.
+    duration: Duration,
+    losses: u32,
+    latest: Fault,
+}
+
+/// An entry that the leader has appended, and the member has not acknowledged.
+struct AwaitedEntry {
+    index: u64,
+    waited: Duration,
+    timeout: Duration,
+}
+
+impl Link {
+    fn record(&mut self, result: Result<(), Fault>) {
+        let (duration, losses) =
+            self.failure.as_ref().map_or((Duration::ZERO, 0), |it| (it.duration, it.losses));
+        self.failure = result.err().map(|latest| Failure {
+            duration,
+            losses: losses + u32::from(latest == Fault::Link),
+            latest,
+        });
+    }
+
+    /// Counts one tick. `timeout` is how long the entries that are being sent may take.
+    fn tick(&mut self, metrics: &Metrics, id: u64, timeout: Duration) {
+        if let Some(failure) = &mut self.failure {
+            failure.duration += MONITOR_INTERVAL;
+        }
+        let has = |index| matched(metrics, id).is_some_and(|it| it.index >= index);
+        if let Some(done) = self.awaited.take_if(|entry| has(entry.index)) {
+            self.was_late = done.waited > done.timeout;
+        }
+        // Only a leader sees members as alive.
+        let last = metrics.last_log_index.filter(|it| is_member_alive(metrics, id) && !has(*it));
+        let Some(index) = last else { return (self.awaited, self.was_late) = (None, false) };
+        let entry =
+            self.awaited.get_or_insert(AwaitedEntry { index, waited: Duration::ZERO, timeout });
+        (entry.waited, entry.timeout) =
+            (entry.waited + MONITOR_INTERVAL, entry.timeout.max(timeout));
+    }
+
+    fn fault(&self) -> Option<Fault> {
+        let is_late = self.awaited.as_ref().is_some_and(|entry| entry.waited > entry.timeout);
+        match self.failure.as_ref().filter(|failure| failure.duration >= LINK_TIMEOUT) {
+            Some(failure) if failure.losses >= LOSSES_MIN => Some(Fault::Link),
+            Some(failure) if failure.latest != Fault::Link => Some(failure.latest),
+            _ => (is_late || self.was_late).then_some(Fault::Lag),
+        }
+    }
+
+    fn is_check_due(&self, now: Instant, view: &LinkFaults) -> bool {
+        let is_current =
+            |(at, sent): &(Instant, _)| now < *at + LINK_CHECK_INTERVAL && sent == view;
+        self.check.is_none()
+            && (self.failure.is_some() || !self.sent.as_ref().is_some_and(is_current))
+    }
+}
+
+/// Spawns the task that checks the links, and shares this replica's view of them.
+pub(in crate::raft) fn start(
+    raft: Raft,
+    network: Network,
+    table: Arc<PeerTable>,
+    disk: DiskMonitor,
+    ticks: Ticks,
+) -> AbortHandle {
+    tokio::spawn(run(raft, network, table, disk, ticks)).abort_handle()
+}
+
+async fn run(raft: Raft, network: Network, table: Arc<PeerTable>, disk: DiskMonitor, ticks: Ticks) {
+    let Network { peers, followers, .. } = network;
+    let (mut ticks, mut links) = (ticks.every(MONITOR_INTERVAL), BTreeMap::<u64, Link>::new());
+    loop {
+        let now = ticks.tick().await;
+        let metrics = raft.metrics().borrow_watched().clone();
+        let members = metrics.membership_config.membership();
+        let others = || members.nodes().filter(|(id, _)| **id != metrics.id);
+        links.retain(|id, _| members.get_node(id).is_some());
+        // Disks of one cluster tend to be slow together.
+        let timeout =
+            LAG_TIMEOUT + 2 * disk.latency() + transfer_time(followers.take_largest_append());
+        for (id, member) in others() {
+            let link = links.entry(*id).or_default();
+            if let Some(check) = link.check.take_if(|check| check.is_finished()) {
+                let result = check.await.unwrap_or(Err(Fault::Unreachable));
+                if result.is_ok() && link.fault() == Some(Fault::Link) {
+                    // These may still be waiting for a lost packet.
+                    peers.disconnect(*id, &member.address, &[Lane::Log, Lane::Snapshot]);
+                }
+                link.record(result);
+            }
+            link.tick(&metrics, *id, timeout);
+        }
+        let view: LinkFaults =
+            links.iter().filter_map(|(id, it)| Some((*id, it.fault()?))).collect();
+        for (id, member) in others() {
+            let Some(link) = links.get_mut(id).filter(|it| it.is_check_due(now, &view)) else {
+                continue;
+            };
+            let is_retry = link.failure.is_some() && table.report(*id).is_ok();
+            let (peers, address) = (Arc::clone(&peers), member.address.clone());
+            let check = tokio::spawn(check(peers, *id, address, view.clone(), is_retry));
+            (link.check, link.sent) =
+                (Some(AbortOnDropHandle::new(check)), Some((now, view.clone())));
+        }
+        table.links.record(metrics.id, view);
+    }
+}
+
+/// Sends a large message. A retry sends a small one first, to tell a stalled link from a dead one.
+async fn check(
+    peers: Arc<PeerPool>,
+    id: u64,
+    address: String,
+    view: LinkFaults,
+    is_retry: bool,
+) -> Result<(), Fault> {
+    let send = |lane, padding, timeout| {
+        let faults = view.iter().map(|(id, fault)| (*id, i32::from(*fault))).collect();
+        let (call, request) = (peers.call(id, timeout), CheckRequest { faults, padding });
+        peers.request_node(id, &address, lane, move |peer| peer.check_link(call, request))
+    };
+    let to_fault = |err: CallError| Fault::from_call_error(&err.to_string());
+    let start = Instant::now();
+    if is_retry {
+        send(Lane::Control, Bytes::new(), LINK_CHECK_TIMEOUT).await.map_err(to_fault)?;
+    }
+    // A new connection with TLS takes four round trips.
+    let timeout = LINK_CHECK_TIMEOUT + 4 * start.elapsed();
+    send(Lane::Check, Bytes::from_static(&PADDING), timeout).await.map(drop).map_err(|err| {
+        if matches!(err, CallError::Refused(_)) {
+            return Fault::Stopped;
+        }
+        peers.disconnect(id, &address, &[Lane::Check]);
+        if is_retry && !matches!(err, CallError::Unreachable(_)) {
+            Fault::Link
+        } else {
+            to_fault(err)
+        }
+    })
+}

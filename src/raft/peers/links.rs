@@ -1,0 +1,65 @@
+//! Which pairs of members cannot exchange log entries, according to either of the two.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::raft::fault::Fault;
+use crate::raft::timings::LINK_CHECK_INTERVAL;
+
+/// The members to which one replica cannot send log entries, by node id.
+pub(in crate::raft) type LinkFaults = BTreeMap<u64, Fault>;
+
+/// The latest view of each member, including this replica.
+#[derive(Default)]
+pub(in crate::raft) struct Links(Mutex<BTreeMap<u64, (Instant, LinkFaults)>>);
+
+impl Links {
+    /// Replaces a member's view, and drops the views that were not renewed.
+    pub(in crate::raft) fn record(&self, from: u64, faults: LinkFaults) {
+        let mut views = self.0.lock();
+        views.retain(|_, (at, _)| at.elapsed() < 3 * LINK_CHECK_INTERVAL);
+        views.insert(from, (Instant::now(), faults));
+    }
+
+    /// Why two members cannot exchange log entries. Lag is only a symptom, so other faults come first.
+    pub(in crate::raft) fn between(&self, a: u64, b: u64) -> Option<Fault> {
+        let views = self.0.lock();
+        let fault = |(from, to)| views.get(&from)?.1.get(&to).copied();
+        [(a, b), (b, a)].into_iter().filter_map(fault).min_by_key(|fault| *fault == Fault::Lag)
+    }
+
+    /// With how many of `voters`, including itself, a member can exchange log entries.
+    pub(in crate::raft) fn reach(&self, member: u64, voters: &[u64]) -> usize {
+        voters.iter().filter(|voter| self.between(member, **voter).is_none()).count()
+    }
+
+    /// How many of the voters that are `up` may fail, so that one of the rest still reaches a quorum.
+    /// Assumes that those with the most links fail.
+    pub(in crate::raft) fn failure_tolerance(&self, up: &[u64], quorum: usize) -> usize {
+        let mut reach: Vec<usize> = up.iter().map(|voter| self.reach(*voter, up)).collect();
+        reach.sort_unstable_by(|a, b| b.cmp(a));
+        let after_failures = reach.into_iter().enumerate().skip(1);
+        after_failures.take_while(|(failed, reach)| *reach >= quorum + failed).count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_link_between_followers_costs_tolerance_only_if_a_quorum_needs_it() {
+        let links = Links::default();
+        let tolerance = |up: &[u64], quorum| links.failure_tolerance(up, quorum);
+        assert_eq!(
+            [tolerance(&[1], 1), tolerance(&[1, 2], 2), tolerance(&[1, 2, 3], 2)],
+            [0, 0, 1]
+        );
+        links.record(2, [(3, Fault::Link)].into());
+        assert_eq!([tolerance(&[1, 2, 3], 2), tolerance(&[1, 2, 3, 4, 5], 3)], [0, 2]);
+        links.record(4, [(3, Fault::Link)].into());
+        assert_eq!(tolerance(&[1, 2, 3, 4, 5], 3), 1);
+    }
+}
