@@ -1,4 +1,4 @@
-//! Builds and controls `sync.c`, a preloaded library that injects fsync and read faults.
+//! Builds and controls `sync.c`, a preloaded library that injects disk and DNS faults.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ pub(crate) fn build_library(dir: &Path) -> Result<String, String> {
     Ok(library)
 }
 
-/// The control file that switches the disk faults of one replica on and off.
+/// The control file that switches the faults of one replica on and off.
 #[derive(Debug, Clone)]
 pub(crate) struct FaultSwitch(PathBuf);
 
@@ -27,7 +27,7 @@ impl FaultSwitch {
         ("QUORUMGATE_DISK_FAULT", self.0.display().to_string())
     }
 
-    /// Starts a fault: `fail`, `fail-once`, `slow MILLISECONDS` or `read COUNT`. See `sync.c`.
+    /// Starts one of the faults that `sync.c` lists, such as `hang` or `slow 500`.
     pub(crate) fn on(&self, fault: &str) {
         std::fs::write(&self.0, fault).unwrap();
     }
@@ -39,7 +39,7 @@ impl FaultSwitch {
         drop(std::fs::remove_file(self.0.with_extension("fault.fired")));
     }
 
-    /// One character per call that the current fault has hit: `L` for the Raft log, `-` for another file.
+    /// One character per call that the current fault has hit: `L` for the Raft log, otherwise `-`.
     pub(crate) fn fired(&self) -> String {
         std::fs::read_to_string(self.0.with_extension("fault.fired")).unwrap_or_default()
     }
