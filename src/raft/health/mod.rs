@@ -104,8 +104,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
 /// Combines the free disk space of this replica, the leader and the other voters.
 fn disk_state(running: &Running, metrics: &Metrics, members: &[MemberStatus]) -> DiskState {
     let voters = || members.iter().filter(|member| member.voter);
-    let count = |fault| voters().filter(|voter| voter.fault == fault).count();
-    if (count(None)..count(None) + count(Some(Fault::Space))).contains(&(voters().count() / 2)) {
+    if voters().filter(|voter| voter.fault != Some(Fault::Space)).count() <= voters().count() / 2 {
         return DiskState::FullEverywhere;
     }
     let is_full = running.disk_space.check().is_err();

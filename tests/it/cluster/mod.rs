@@ -3,6 +3,7 @@
 //! The clients of `load` check every scrape against the writes that were acknowledged.
 
 mod bootstrap;
+mod ctl_views;
 mod failover;
 mod full_disk;
 mod health_signals;
@@ -18,6 +19,7 @@ mod rollout;
 mod slow_dns;
 mod slow_link;
 mod stale_readiness;
+mod stalls;
 mod status;
 mod survivor;
 mod vip;

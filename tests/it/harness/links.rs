@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
@@ -27,6 +27,8 @@ pub(crate) struct Links {
 struct Inner {
     /// The cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(String, String)>>,
+    /// The size of the largest chunk that crosses a cut link.
+    spared_bytes: AtomicUsize,
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
@@ -67,6 +69,11 @@ impl Links {
         self.inner.cut.lock().unwrap().insert((from.to_owned(), to.to_owned()));
     }
 
+    /// Makes cut links carry small chunks, and stall at the first larger one, as with a wrong MTU.
+    pub(crate) fn spare_chunks_up_to(&self, bytes: usize) {
+        self.inner.spared_bytes.store(bytes, Ordering::Relaxed);
+    }
+
     /// Restores all links, and closes the connections that have lost data.
     pub(crate) fn heal(&self) {
         self.inner.cut.lock().unwrap().clear();
@@ -89,7 +96,9 @@ impl Links {
                 Arc::new(Connection { links, from, proxy_addr, to: name, caller: OnceLock::new() });
             connection.links.inner.connections.lock().unwrap().push(Arc::downgrade(&connection));
             // The TCP handshake needs both directions.
-            while connection.is_cut(Direction::ToServer) || connection.is_cut(Direction::ToClient) {
+            while connection.is_cut(Direction::ToServer, 1)
+                || connection.is_cut(Direction::ToClient, 1)
+            {
                 std::thread::sleep(POLL_INTERVAL);
             }
             let Ok(inner) = TcpStream::connect(to) else { return };
@@ -148,8 +157,9 @@ impl Connection {
         self.caller.get_or_init(|| self.links.owner(self.from, self.proxy_addr)).clone()
     }
 
-    fn is_cut(&self, direction: Direction) -> bool {
-        if self.links.inner.cut.lock().unwrap().is_empty() {
+    fn is_cut(&self, direction: Direction, bytes: usize) -> bool {
+        let is_spared = bytes <= self.links.inner.spared_bytes.load(Ordering::Relaxed);
+        if is_spared || self.links.inner.cut.lock().unwrap().is_empty() {
             return false;
         }
         // The client is gone, so discarding its data is harmless.
@@ -169,7 +179,7 @@ impl Connection {
             if count == 0 {
                 break;
             }
-            if !broken && self.is_cut(direction) {
+            if !broken && self.is_cut(direction, count) {
                 broken = true;
                 let mut all = self.links.inner.broken.lock().unwrap();
                 all.extend([from.try_clone().unwrap(), to.try_clone().unwrap()]);

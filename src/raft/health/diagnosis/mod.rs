@@ -231,12 +231,15 @@ fn following(inputs: &HealthInputs) -> usize {
     voters(inputs).filter(|member| member.follows()).count()
 }
 
-/// How many voters can help to commit an entry, at least a deletion. This replica counts even if it
-/// cannot call the leader, which is an issue of its own.
+/// How many voters can help to commit an entry. Two cases count because they are issues of their own:
+/// too many full disks, and that this replica cannot call the leader.
 fn committing(inputs: &HealthInputs) -> usize {
     let commits = |member: &&MemberStatus| match member.fault {
-        None | Some(Fault::Space | Fault::DiskReads) => true,
-        Some(Fault::Unreachable | Fault::Dns | Fault::Stopped) => member.id == inputs.me,
+        None | Some(Fault::DiskReads) => true,
+        Some(Fault::Space) => inputs.disk == DiskState::FullEverywhere,
+        Some(Fault::Unreachable | Fault::Dns | Fault::Stopped) => {
+            member.reachable && member.id == inputs.me
+        }
         Some(Fault::Link | Fault::Lag | Fault::DiskWrites) => false,
     };
     voters(inputs).filter(commits).count()

@@ -112,7 +112,10 @@ fn down_member_is_reported_with_time_and_remedy() {
 fn a_full_disk_and_a_lost_replica_together_are_no_quorum() {
     let facts = facts_of([member(1), full(2), down(3)]);
     // No push is pending yet: the members' own reports raise the issue.
-    check(&facts_of([member(1), full(2), full(3)]), "no_quorum", &["1 of 3 voters reachable"]);
+    check(&facts, "no_quorum", &["1 of 3 voters reachable"]);
+    let two_full =
+        HealthInputs { disk: DiskState::FullEverywhere, ..facts_of([member(1), full(2), full(3)]) };
+    check(&two_full, "no_room", &["gate-3: not replicating: disk full", "deletes"]);
     let stuck = HealthInputs { uncommitted: GRACE * 2, ..facts };
     let parts = [
         "no quorum: 1 of 3 voters reachable (gate-2: not replicating: disk full; gate-3: no response",
@@ -140,7 +143,7 @@ fn no_leader_is_distinguished_from_no_quorum() {
     let silent =
         HealthInputs { leaderless_for: GRACE * 2, leader: None, ..facts_of([1, 2, 3].map(member)) };
     check(&silent, "no_leader", &["3 of 3 voters reachable", "logs of all members"]);
-    let stuck = HealthInputs { uncommitted: GRACE * 2, ..facts_of([1, 2, 3].map(member)) };
+    let stuck = HealthInputs { uncommitted: DISK_TIMEOUT * 2, ..facts_of([1, 2, 3].map(member)) };
     check(&stuck, "no_quorum", &["nothing is committed"]);
 }
 

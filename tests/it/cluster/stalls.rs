@@ -1,0 +1,124 @@
+//! Disks and links that fail only in part. A preloaded library delays the fsyncs, and a proxy stalls
+//! the connections; `tests/jepsen-like` drops real packets.
+
+use tempfile::TempDir;
+
+use crate::ctl::{ctl, stdout_text};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::eventually;
+use crate::harness::process::WAIT_TIMEOUT;
+use crate::support::sync::{FaultSwitch, build_library};
+
+fn with_disk_faults() -> (Cluster, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let library = build_library(dir.path()).unwrap();
+    // Relative to each replica's working directory.
+    let env = [("LD_PRELOAD", &*library), ("QUORUMGATE_DISK_FAULT", "disk.fault")];
+    let cluster = Cluster::new(THREE, &["--limits.request-timeout=25s"]).with_env(&env).bootstrap();
+    cluster.push("g1", "job/before", "a 1\n");
+    cluster.assert_converged(THREE);
+    (cluster, dir)
+}
+
+fn disk(cluster: &Cluster, name: &str) -> FaultSwitch {
+    FaultSwitch::new(cluster.data_dir(name).parent().unwrap(), "disk")
+}
+
+fn others(name: &str) -> Vec<&'static str> {
+    THREE.iter().copied().filter(|other| *other != name).collect()
+}
+
+/// Waits until `name` is unready, and the others name it with `cause` and continue without it.
+fn assert_down(cluster: &Cluster, name: &str, cause: &str) {
+    eventually(2 * WAIT_TIMEOUT, &format!("{name} to be unready because of its {cause}"), || {
+        let ready = cluster.ready(name);
+        (ready.status == 503 && ready.text().contains(&format!("{cause} stalled"))).then_some(())
+    });
+    cluster.leader_among(&others(name));
+    for at in others(name) {
+        eventually(WAIT_TIMEOUT, &format!("{at} to name the cause"), || {
+            (cluster.member(at, name, "cause") == cause).then_some(())
+        });
+        assert_eq!(cluster.status(at)["failure_tolerance"], 0);
+        cluster.push(at, "job/during", &format!("a{{large=\"{}\"}} 1\n", "x".repeat(8000)));
+    }
+}
+
+fn assert_recovers(cluster: &Cluster) {
+    eventually(2 * WAIT_TIMEOUT, "a tolerance of 1", || {
+        THREE.iter().all(|at| cluster.status(at)["failure_tolerance"] == 1).then_some(())
+    });
+    cluster.until_ready(THREE);
+    cluster.assert_converged(THREE);
+}
+
+#[test]
+fn slow_disks_elect_a_new_leader() {
+    let (mut cluster, _library) = with_disk_faults();
+    for name in THREE {
+        disk(&cluster, name).on("slow 700");
+    }
+    let leader = cluster.leader();
+    cluster.push(leader, "job/slow", "a 1\n");
+    cluster.kill(leader);
+    for name in others(leader) {
+        cluster.push(name, "job/after", "a 1\n");
+    }
+}
+
+#[test]
+fn an_idle_leader_with_a_hung_disk_steps_down() {
+    let (cluster, _library) = with_disk_faults();
+    for fault in ["hang", "hang-reads"] {
+        let leader = cluster.leader();
+        disk(&cluster, leader).on(fault);
+        assert_down(&cluster, leader, "disk");
+        disk(&cluster, leader).off();
+        assert_recovers(&cluster);
+    }
+}
+
+#[test]
+fn a_transfer_away_from_a_hung_disk_succeeds_and_the_follower_counts_as_down() {
+    let (cluster, _library) = with_disk_faults();
+    let leader = cluster.leader();
+    disk(&cluster, leader).on("hang");
+    let url = format!("http://{}", cluster.web_address(leader));
+    let output = ctl(&["leader", "transfer", "--endpoint", &url]);
+    assert!(output.status.success(), "{output:?}");
+    assert!(others(leader).iter().any(|name| stdout_text(&output).contains(name)), "{output:?}");
+    assert_down(&cluster, leader, "disk");
+    assert!(cluster.server(leader).get("/-/metrics").contains("\nquorumgate_is_leader 0\n"));
+}
+
+#[test]
+fn an_idle_leader_whose_links_lose_large_packets_steps_down_and_counts_as_down() {
+    let cluster = Cluster::start_with_links(THREE, &[]);
+    let leader = cluster.leader();
+    cluster.links().spare_chunks_up_to(4096);
+    cluster.isolate(leader);
+    assert_down(&cluster, leader, "link");
+    cluster.links().heal();
+    assert_recovers(&cluster);
+}
+
+#[test]
+fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    for job in ["job/kept", "job/deleted"] {
+        cluster.push("g1", job, "a 1\n");
+    }
+    for name in THREE {
+        cluster.kill(name);
+        // More than any disk has.
+        cluster.start_with(name, &["--limits.disk-free-bytes=281474976710656"]);
+    }
+    cluster.until_ready(THREE);
+    let follower = cluster.follower();
+    assert_eq!(cluster.send(follower, "PUT", "/metrics/job/new", "a 1\n").status, 507);
+    assert_eq!(cluster.send(follower, "DELETE", "/metrics/job/deleted", "").status, 202);
+    for name in THREE {
+        let scrape = cluster.scrape(name);
+        assert!(scrape.contains("\"kept\"") && !scrape.contains("\"deleted\""), "{scrape}");
+    }
+}
