@@ -326,14 +326,15 @@ impl Running {
         stopped.or_else(|| Some(self.disk.fault().or(full)?.text().to_owned()))
     }
 
-    /// Whether the other voters that are up are fewer than a quorum.
+    /// Whether this replica is a voter, and so many others are known to be down that a quorum needs it.
     pub(in crate::raft) fn is_needed_for_quorum(&self) -> bool {
-        let (metrics, me) = (self.metrics(), self.identity.node);
-        let (voters, leader) =
-            (|| metrics.membership_config.voter_ids(), metrics.current_leader.unwrap_or(me));
-        let up =
-            voters().filter(|id| *id != me && self.peer_table.fault_under(leader, *id).is_none());
-        up.count() <= voters().count() / 2
+        let (metrics, me, table) = (self.metrics(), self.identity.node, &self.peer_table);
+        let leader = metrics.current_leader.unwrap_or(me);
+        let is_down =
+            |id| table.failing_since(id).is_some() || table.links.between(leader, id).is_some();
+        let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
+        let others = voters.iter().filter(|id| **id != me && !is_down(**id));
+        voters.contains(&me) && others.count() <= voters.len() / 2
     }
 
     /// An upper bound on the age of the applied state; `None` if unknown.

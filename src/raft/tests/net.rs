@@ -269,7 +269,18 @@ impl Peer for Link {
     ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
         let link = self.clone();
         async move {
-            let responses = link.target()?.append(call.route, link.transmit(requests))?;
+            let mut served = link.target()?.append(call.route, link.transmit(requests))?;
+            // Like a real server, this one keeps working while its responses are in flight.
+            let (sender, mut sent) = tokio::sync::mpsc::channel(1024);
+            tokio::spawn(async move {
+                let serve = async {
+                    while let Some(response) = served.next().await {
+                        drop(sender.send(response).await);
+                    }
+                };
+                tokio::select! { () = serve => {}, () = sender.closed() => {} }
+            });
+            let responses = futures_util::stream::poll_fn(move |context| sent.poll_recv(context));
             let back = link.clone();
             Ok(responses
                 .then(move |response| {

@@ -44,7 +44,7 @@ fn check_member(member: &Value, leader: &str) {
     let name = member["name"].as_str().unwrap();
     let mut fields = keys(member);
     if name == "g4" {
-        fields.retain(|key| !["detail", "since"].contains(key));
+        fields.retain(|key| !["cause", "detail", "since"].contains(key));
     }
     assert_eq!(fields, expected, "{member}");
     let role = match name {
