@@ -6,14 +6,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream, StreamExt};
-use http::Uri;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioIo;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
-use tower::{BoxError, ServiceExt as _};
 
+use super::dial::Dialer;
 use super::forwarding::{self, ProposeStreams};
 use super::{PeerSecurity, propose, route, spans};
 use crate::limits::{
@@ -28,23 +25,35 @@ use crate::pb::v1::{
     ReadIndexRequest, ReadIndexResponse,
 };
 use crate::raft::{
-    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
+    Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Transport,
 };
-use crate::tls::BoxedIo;
 use crate::tls::peers::PeerCredentials;
 
 type Client = ClusterClient<Channel>;
 
 /// The production [`Transport`]: gRPC over TCP.
-pub(crate) struct TcpTransport(pub(crate) PeerSecurity);
+pub(crate) struct TcpTransport {
+    security: PeerSecurity,
+    resolver: Resolver,
+}
+
+impl TcpTransport {
+    pub(crate) fn new(security: PeerSecurity) -> TcpTransport {
+        TcpTransport { security, resolver: Resolver::default() }
+    }
+}
 
 impl Transport for TcpTransport {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
-        Arc::new(Connection::new(lane, address, self.0.clone()))
+        Arc::new(Connection::new(lane, address, self.security.clone(), self.resolver()))
+    }
+
+    fn resolver(&self) -> Resolver {
+        self.resolver.clone()
     }
 
     fn first_round_trips(&self) -> u32 {
-        if self.0.outgoing_tls().is_some() { 4 } else { 2 }
+        if self.security.outgoing_tls().is_some() { 4 } else { 2 }
     }
 }
 
@@ -60,40 +69,30 @@ impl<T> Stream for Outbound<T> {
     }
 }
 
-/// Opens a TCP connection, with TLS if configured. The connect timeout starts after the DNS lookup.
-async fn connect_tcp(uri: Uri, security: PeerSecurity) -> Result<TokioIo<BoxedIo>, BoxError> {
-    let mut connector = HttpConnector::new();
-    connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
-    connector.set_nodelay(true);
-    #[cfg(target_os = "linux")]
-    connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
-    let address = uri.authority().map(ToString::to_string).unwrap_or_default();
-    let stream = connector.oneshot(uri).await?.into_inner();
-    Ok(TokioIo::new(security.secure_outgoing(stream, &address).await?))
-}
-
 /// A lazily connected gRPC client.
 #[derive(Clone)]
 pub(crate) struct Connection {
     /// An error is one of the configuration, which every call returns.
     channel: Result<Channel, String>,
     propose_streams: Arc<ProposeStreams>,
+    /// `None` without TCP.
+    dialer: Option<Arc<Dialer>>,
 }
 
 impl Connection {
     /// Creates a command-line tool's client for `host:port` or `unix:PATH`.
     pub(crate) fn for_tool(lane: Lane, address: &str, tls: Option<&PeerCredentials>) -> Connection {
         match PeerSecurity::for_tool(tls) {
-            Ok(security) => Connection::new(lane, address, security),
+            Ok(security) => Connection::new(lane, address, security, Resolver::default()),
             Err(why) => Connection::over(Err(why)),
         }
     }
 
     fn over(channel: Result<Channel, String>) -> Connection {
-        Connection { channel, propose_streams: Arc::default() }
+        Connection { channel, propose_streams: Arc::default(), dialer: None }
     }
 
-    fn new(lane: Lane, address: &str, security: PeerSecurity) -> Connection {
+    fn new(lane: Lane, address: &str, security: PeerSecurity, resolver: Resolver) -> Connection {
         let ping_timeout = match lane {
             Lane::Control => PEER_PING_TIMEOUT,
             Lane::Log | Lane::Snapshot | Lane::Check => PEER_BULK_PING_TIMEOUT,
@@ -111,17 +110,30 @@ impl Connection {
             .keep_alive_while_idle(lane != Lane::Check)
             .initial_stream_window_size(PEER_WINDOW_BYTES)
             .initial_connection_window_size(PEER_WINDOW_BYTES);
-        let channel = if is_socket {
-            endpoint.connect_lazy()
-        } else {
-            // Connect in a separate task, or a call's timeout would leave the handshake half done.
-            let connect = move |uri| {
-                AbortOnDropHandle::new(tokio::spawn(connect_tcp(uri, security.clone())))
-                    .map(|connected| connected?)
-            };
-            endpoint.connect_with_connector_lazy(tower::service_fn(connect))
+        if is_socket {
+            return Connection::over(Ok(endpoint.connect_lazy()));
+        }
+        let dialer = Arc::new(Dialer::new(address, security, resolver));
+        let shared = Arc::clone(&dialer);
+        // Connect in a separate task, or a call's timeout would leave the handshake half done.
+        let connect = move |uri| {
+            AbortOnDropHandle::new(tokio::spawn(Arc::clone(&shared).dial(uri)))
+                .map(|connected| connected?)
         };
-        Connection::over(Ok(channel))
+        let channel = endpoint.connect_with_connector_lazy(tower::service_fn(connect));
+        Connection { dialer: Some(dialer), ..Connection::over(Ok(channel)) }
+    }
+
+    /// Reports a timeout while connecting as a DNS failure, if there is one. Only for health checks,
+    /// where it does not matter whether the call was sent.
+    fn explain_timeout<T: 'static>(&self, response: ResponseFuture<T>) -> ResponseFuture<T> {
+        let dialer = self.dialer.clone();
+        let explain = |err| {
+            let failure =
+                dialer.filter(|_| err == CallError::Timeout).and_then(|it| it.dns_failure(&err));
+            failure.map_or(err, CallError::Unreachable)
+        };
+        response.map(|result| result.map_err(explain)).boxed()
     }
 
     /// Asks the replica to drain its clients before it is removed.
@@ -246,11 +258,12 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 
 impl Peer for Connection {
     fn identify(&self, call: Call, request: IdentifyRequest) -> ResponseFuture<IdentifyResponse> {
-        self.send(call, request, async |mut client, request| client.identify(request).await)
+        let send = async |mut client: Client, request| client.identify(request).await;
+        self.explain_timeout(self.send(call, request, send))
     }
 
     fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse> {
-        self.call(call, request, async |channel, request| {
+        self.explain_timeout(self.call(call, request, async |channel, request| {
             match LinksClient::new(channel).check(request).await {
                 // The link to an older version cannot be checked.
                 Err(status) if status.code() == Code::Unimplemented => Ok(Response::from_parts(
@@ -260,7 +273,7 @@ impl Peer for Connection {
                 )),
                 response => response,
             }
-        })
+        }))
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {
@@ -332,7 +345,7 @@ mod tests {
     use hyper::body::Incoming;
     use hyper::server::conn::http2;
     use hyper::service::service_fn;
-    use hyper_util::rt::TokioExecutor;
+    use hyper_util::rt::{TokioExecutor, TokioIo};
     use tokio::net::TcpListener;
 
     use super::*;

@@ -7,6 +7,7 @@
 mod accept;
 mod audit;
 mod client;
+mod dial;
 mod forwarding;
 mod propose;
 mod route;

@@ -39,6 +39,12 @@ pub const PEER_MESSAGE_BYTES_MAX: usize = 1024 * MIB;
 pub const ENTRY_BYTES_MAX: usize = PEER_MESSAGE_BYTES_MAX - 16 * MIB;
 /// Timeout for resolving a peer's name. A busy DNS server responds late, or only to a retry.
 pub const PEER_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a new connection waits for a lookup before it uses the peer's last known address.
+pub(crate) const PEER_LOOKUP_GRACE: Duration = Duration::from_millis(20);
+/// A lookup that has run for this long is reported as failed. A late result is still used.
+pub(crate) const PEER_LOOKUP_OVERDUE: Duration = Duration::from_secs(3);
+/// Names of peers whose addresses are remembered. Each has at most one lookup thread.
+pub(crate) const PEER_NAMES_MAX: usize = 256;
 /// Timeout for connecting to a peer, after its address is resolved.
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for the TLS handshake with a peer, after connecting.

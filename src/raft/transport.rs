@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
+use super::resolver::Resolver;
 use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1::{self, ProposeReply};
 
@@ -90,6 +91,11 @@ pub(crate) type ResponseStream<T> = BoxStream<'static, Result<T, CallError>>;
 pub(crate) trait Transport: Send + Sync + 'static {
     /// Returns a connection that is established lazily, and re-established whenever it is lost.
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer>;
+
+    /// The resolver that the connections use.
+    fn resolver(&self) -> Resolver {
+        Resolver::default()
+    }
 
     /// How many round trips a new connection needs for its first response.
     fn first_round_trips(&self) -> u32 {

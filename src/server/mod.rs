@@ -396,7 +396,7 @@ fn replica_options(
             label: cluster.label,
         }),
         run: raft::RunOptions {
-            transport: Arc::new(grpc::TcpTransport(security.clone())),
+            transport: Arc::new(grpc::TcpTransport::new(security.clone())),
             timing,
             voters: voters.unwrap_or_default(),
             clean_up: clean_up.filter(|clean_up| !clean_up.after.is_zero()),

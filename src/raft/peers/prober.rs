@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use futures_util::FutureExt as _;
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::limits::PEER_CONNECTIONS_MAX;
+use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
+use crate::raft::resolver::{KnownAddresses, Resolver};
 use crate::raft::state::machine::Machine;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
@@ -19,7 +20,7 @@ use crate::time::clock::Clock;
 use super::connections::PeerPool;
 use super::info::{Contact, Mismatch, PeerInfo};
 use super::member::ProbeTime;
-use super::resolve::{Target, optional_addresses, resolve};
+use super::resolve::{Target, by_address, optional_addresses, resolve};
 use super::round::{Cause, ProbeRound, SilentAddress};
 use super::table::PeerTable;
 
@@ -56,6 +57,7 @@ struct ProbeResult {
 /// Probes all peers in rounds. The only caller of `Identify` in a replica, except `member add`.
 pub(in crate::raft) struct Prober {
     transport: Arc<dyn Transport>,
+    resolver: Resolver,
     table: Arc<PeerTable>,
     /// `--cluster.join`.
     join: Vec<String>,
@@ -75,7 +77,8 @@ impl Prober {
         join: Vec<String>,
     ) -> Prober {
         let (learned, responders, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Prober { transport, table, join, learned, responders, resolved, resolving: None }
+        let resolver = transport.resolver();
+        Prober { transport, resolver, table, join, learned, responders, resolved, resolving: None }
     }
 
     /// Adds to later rounds the addresses that a cluster's replicas advertise or have for members.
@@ -87,6 +90,12 @@ impl Prober {
         if !known.is_empty() {
             self.learned = known;
         }
+    }
+
+    /// The last known addresses of the other members.
+    pub(in crate::raft) fn known_addresses(&self, me: &PeerInfo) -> KnownAddresses {
+        let names = addresses_in(&me.membership).chain(self.learned.iter().cloned());
+        self.resolver.known(names.filter(|name| *name != me.member.address))
     }
 
     /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
@@ -106,11 +115,16 @@ impl Prober {
             answered: self.responders.clone(),
         };
         let started_at = Instant::now();
-        let (members, others) =
-            join(self.probe_members(&probe, &request), self.probe_others(&probe, &request)).await;
+        let (members, others, unresolved) = join3(
+            self.probe_members(&probe, &request),
+            self.probe_others(&probe, &request),
+            self.probe_unresolved(&probe, &request),
+        )
+        .await;
         let mut round =
             ProbeRound { is_full: probe.is_full, ..ProbeRound::new(probe.me, started_at) };
-        let results: Vec<ProbeResult> = members.into_iter().chain(others).collect();
+        let results: Vec<ProbeResult> =
+            members.into_iter().chain(others).chain(unresolved).collect();
         self.responders = responses(&results).map(|peer| peer.process).collect();
         self.classify(results, &mut round);
         self.table.complete(&mut round);
@@ -130,14 +144,18 @@ impl Prober {
         // The first probe of a replica that has just joined must reach the leader.
         if probe.raft.is_none() || probe.me.membership.nodes().next().is_none() {
             self.resolving = None;
-            self.resolved = resolve(names).await;
+            let is_member = probe.raft.is_some() || probe.me.initialized;
+            let needs_dns = !is_member || self.known_addresses(&probe.me).is_empty();
+            let patience = if needs_dns { PEER_LOOKUP_TIMEOUT } else { PEER_LOOKUP_OVERDUE };
+            self.resolved = resolve(self.resolver.clone(), names, patience).await;
             return;
         }
         if let Some(task) = self.resolving.take_if(|task| task.is_finished()) {
             self.resolved = task.await.unwrap_or_default();
         }
         if probe.is_full && self.resolving.is_none() {
-            self.resolving = Some(AbortOnDropHandle::new(tokio::spawn(resolve(names))));
+            let lookups = resolve(self.resolver.clone(), names, PEER_LOOKUP_TIMEOUT);
+            self.resolving = Some(AbortOnDropHandle::new(tokio::spawn(lookups)));
         }
     }
 
@@ -157,6 +175,13 @@ impl Prober {
         // Record all at once, so that the agreed time never rests on only the faster clocks.
         let responses = others.iter().zip(join_all(calls).await);
         let results = responses.map(|((id, member), (peer, response))| {
+            // The last known address may belong to another replica by now.
+            let response = match (response, self.resolver.failure(&member.address)) {
+                (Err(CallError::Refused(why)), Some(dns)) => {
+                    Err(CallError::Refused(format!("{why}; {dns}")))
+                }
+                (response, _) => response,
+            };
             let failure = response.as_ref().err().cloned();
             self.table.record_member(**id, &member.name, sent, response, raft.committed);
             let (name, address) = (member.address.clone(), member.address.clone());
@@ -198,6 +223,34 @@ impl Prober {
         });
         results.extend(join_all(calls).await);
         results
+    }
+
+    /// For a member that starts, probes the last known addresses of the members that DNS cannot find.
+    ///
+    /// A response can confirm this replica's disk, but does not show where `--cluster.join` leads: the
+    /// peer is not listed, and its name still counts as silent.
+    async fn probe_unresolved(
+        &self,
+        probe: &Probe<'_>,
+        request: &v1::IdentifyRequest,
+    ) -> Vec<ProbeResult> {
+        let me = &probe.me;
+        if probe.raft.is_some() || !me.initialized {
+            return Vec::new();
+        }
+        let (mut known, mut sockets) = (self.known_addresses(me), Vec::new());
+        for Target { name, .. } in self.resolved.iter().filter(|it| it.addresses.is_err()) {
+            sockets.extend(by_address(name, known.remove(name).into_iter().flatten().collect()));
+        }
+        let calls = sockets.into_iter().take(ADDRESSES_MAX).map(|(address, socket)| async move {
+            let response = self.probe_socket(probe, &socket.to_string(), request.clone()).await;
+            let result = Ok(PeerInfo::from_pb(&response.ok()?, me).ok()?);
+            Some(ProbeResult { name: address.clone(), address, is_listed: false, result })
+        });
+        let results: Vec<_> = join_all(calls).await.into_iter().flatten().collect();
+        // Another cluster there may have replaced this one, and needs DNS to fence this replica.
+        let is_outdated = responses(&results).any(|it| it.initialized && it.mismatch(me).is_some());
+        if is_outdated { Vec::new() } else { results }
     }
 
     /// Probes a socket address, without expecting a particular node id.

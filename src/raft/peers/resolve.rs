@@ -1,12 +1,12 @@
 //! Resolves the names in `--cluster.join` to socket addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::limits::PEER_LOOKUP_TIMEOUT;
+use crate::raft::resolver::Resolver;
 
 use super::info::PeerInfo;
 
@@ -19,24 +19,27 @@ pub(super) struct Target {
     pub(super) addresses: Result<BTreeMap<String, SocketAddr>, String>,
 }
 
-pub(super) async fn resolve(names: Vec<String>) -> Vec<Target> {
+/// Asks DNS. Last known addresses are no substitute: the name may cover other replicas by now.
+pub(super) async fn resolve(
+    resolver: Resolver,
+    names: Vec<String>,
+    patience: Duration,
+) -> Vec<Target> {
     let lookups = names.into_iter().map(|name| async {
-        let addresses = lookup(&name).await.map_err(|err| err.to_string());
+        let addresses =
+            resolver.current(&name, patience).await.map(|found| by_address(&name, found));
         Target { name, addresses }
     });
     join_all(lookups).await
 }
 
-async fn lookup(name: &str) -> io::Result<BTreeMap<String, SocketAddr>> {
-    let found = tokio::time::timeout(PEER_LOOKUP_TIMEOUT, tokio::net::lookup_host(name)).await;
-    let timed_out =
-        |_| io::Error::other(format!("DNS lookup timed out after {PEER_LOOKUP_TIMEOUT:?}"));
+/// Builds [`Target::addresses`].
+pub(super) fn by_address(name: &str, found: Vec<SocketAddr>) -> BTreeMap<String, SocketAddr> {
     // The same address may be listed several times.
-    let found: BTreeSet<_> = found.map_err(timed_out)??.collect();
+    let found: BTreeSet<_> = found.into_iter().collect();
     match (found.first(), found.len()) {
-        (None, _) => Err(io::Error::other("DNS returned no address")),
-        (Some(only), 1) => Ok([(name.to_owned(), *only)].into()),
-        _ => Ok(found.into_iter().map(|socket| (socket.to_string(), socket)).collect()),
+        (Some(only), 1) => [(name.to_owned(), *only)].into(),
+        _ => found.into_iter().map(|socket| (socket.to_string(), socket)).collect(),
     }
 }
 

@@ -13,6 +13,7 @@
 //! existing cluster is joined, never formed again. A waiting replica reports why it waits. A disk
 //! that may have lost votes or entries never votes.
 
+mod address_hints;
 mod failure;
 mod join;
 mod monitor;

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use crate::pb::v1;
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
@@ -12,6 +14,7 @@ use crate::raft::peers::prober::{Probe, Prober, RaftParts};
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::recovered::{Recovered, unreadable_entry};
 use crate::raft::replica::Replica;
+use crate::raft::resolver::KnownAddresses;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::state::history::History;
@@ -21,6 +24,7 @@ use crate::raft::timings::{
 };
 use crate::storage::{self, Lineage, PeerDurableIndexes, RaftLog};
 
+use super::address_hints;
 use super::starting::Starting;
 
 /// Runs the rounds of probes for the supervisor, or alone on a replica without one.
@@ -31,13 +35,18 @@ pub(super) struct Monitor {
     rounds: u64,
     /// The peers' durable indexes as last persisted.
     stored: PeerDurableIndexes,
+    /// The members' addresses as last persisted.
+    stored_addresses: Arc<Mutex<KnownAddresses>>,
     /// A background write, so that a hung disk does not delay the probes.
     storing: Option<tokio::task::JoinHandle<()>>,
     throttle: Arc<LogThrottle>,
 }
 
 impl Monitor {
-    pub(super) fn new(Starting { replica, run, .. }: &Starting) -> Monitor {
+    pub(super) fn new(Starting { replica, run, data_dir, .. }: &Starting) -> Monitor {
+        let hints = blocking::in_place(|| data_dir.address_hints()).unwrap_or_default();
+        let addresses = address_hints::decode(&hints, &replica.state().options.address);
+        run.transport.resolver().restore(addresses.clone());
         let table = Arc::clone(replica.peer_table());
         let join = replica.state().options.join.clone();
         Monitor {
@@ -45,6 +54,7 @@ impl Monitor {
             prober: Prober::new(Arc::clone(&run.transport), table, join),
             rounds: 0,
             stored: PeerDurableIndexes::new(),
+            stored_addresses: Arc::new(Mutex::new(addresses)),
             storing: None,
             throttle: Arc::default(),
         }
@@ -143,7 +153,7 @@ impl Monitor {
         log_store_error(&self.throttle, changed);
     }
 
-    /// Handles a round while Raft runs: persists peer indexes and memberships.
+    /// Handles a round while Raft runs: persists peer indexes, memberships and addresses.
     fn observe(&mut self, running: &Running, round: &ProbeRound) {
         if !round.me.has_leader_within(PROBE_INTERVAL) {
             // If all members have moved, the addresses in the log cannot elect a leader.
@@ -158,7 +168,10 @@ impl Monitor {
         // Only a new membership needs storing. The log shows how long it has been in effect.
         let stored = self.replica.state().metadata.memberships.last().map(|span| span.first);
         let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
-        if known.is_none() && history.is_none() {
+        let stored_addresses = Arc::clone(&self.stored_addresses);
+        let addresses = Some(self.prober.known_addresses(&round.me))
+            .filter(|it| !it.is_empty() && *it != *stored_addresses.lock());
+        if known.is_none() && history.is_none() && addresses.is_none() {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
@@ -172,6 +185,11 @@ impl Monitor {
                     let written = replica.update_metadata(|it| it.memberships.clone_from(&spans));
                     log_store_error(&throttle, written);
                 }
+            }
+            if let Some(addresses) = addresses {
+                let hints = address_hints::encode(&addresses, &replica.state().options.address);
+                let written = data_dir.write_address_hints(&hints);
+                log_store_error(&throttle, written.map(|()| *stored_addresses.lock() = addresses));
             }
         };
         self.storing = Some(tokio::spawn(async { drop(blocking::spawn_blocking(store).await) }));

@@ -1,0 +1,69 @@
+//! Opens TCP connections to a peer, also while DNS fails.
+
+use std::convert::Infallible;
+use std::error::Error;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use http::Uri;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tower::{BoxError, ServiceExt as _};
+
+use super::security::PeerSecurity;
+use crate::limits::PEER_CONNECT_TIMEOUT;
+use crate::raft::Resolver;
+use crate::tls::BoxedIo;
+
+/// Opens the successive connections of one gRPC channel.
+pub(super) struct Dialer {
+    address: String,
+    security: PeerSecurity,
+    resolver: Resolver,
+    /// Whether the latest attempt has succeeded.
+    is_connected: AtomicBool,
+}
+
+impl Dialer {
+    pub(super) fn new(address: &str, security: PeerSecurity, resolver: Resolver) -> Dialer {
+        Dialer { address: address.to_owned(), security, resolver, is_connected: false.into() }
+    }
+
+    /// Opens a connection, with TLS if configured. The connect timeout starts after the DNS lookup.
+    pub(super) async fn dial(self: Arc<Self>, uri: Uri) -> Result<TokioIo<BoxedIo>, BoxError> {
+        self.is_connected.store(false, Ordering::Relaxed);
+        let addresses = self.resolver.usable(&self.address).await?;
+        let opened = tokio::select! {
+            opened = self.open(uri.clone(), addresses.clone()) => opened,
+            Some(new) = self.resolver.moved(&self.address, &addresses) => self.open(uri, new).await,
+        };
+        self.is_connected.store(opened.is_ok(), Ordering::Relaxed);
+        opened.map(TokioIo::new).map_err(|err| {
+            let explained = self.dns_failure(err.source().unwrap_or(&*err));
+            explained.map_or(err, BoxError::from)
+        })
+    }
+
+    /// Describes `err` as a DNS failure, if there is no connection and lookups fail or hang.
+    pub(super) fn dns_failure(&self, err: &dyn Error) -> Option<String> {
+        let failure = self.resolver.failure(&self.address)?;
+        (!self.is_connected.load(Ordering::Relaxed)).then(|| format!("{failure}; {err}"))
+    }
+
+    async fn open(&self, uri: Uri, addresses: Vec<SocketAddr>) -> Result<BoxedIo, BoxError> {
+        let stream = connect_tcp(uri, addresses).await?;
+        Ok(self.security.secure_outgoing(stream, &self.address).await?)
+    }
+}
+
+async fn connect_tcp(uri: Uri, addresses: Vec<SocketAddr>) -> Result<TcpStream, BoxError> {
+    let resolved = move |_| std::future::ready(Ok::<_, Infallible>(addresses.clone().into_iter()));
+    let mut connector = HttpConnector::new_with_resolver(tower::service_fn(resolved));
+    connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
+    connector.set_nodelay(true);
+    #[cfg(target_os = "linux")]
+    connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
+    Ok(connector.oneshot(uri).await?.into_inner())
+}
