@@ -48,6 +48,7 @@ error_codes! {
     INTERNAL = "internal",
     OVERLOADED = "overloaded",
     NO_QUORUM = "no_quorum",
+    REPLICA_STALLED = "replica_stalled",
     STARTING = "starting",
     NOT_READY = "not_ready",
     SHUTTING_DOWN = "shutting_down",

@@ -15,9 +15,16 @@ pub(crate) enum Unavailable {
         "timed out, and it is unknown whether it will take effect; retry with the same Idempotency-Key ({0:.110})"
     )]
     Timeout(String),
-    /// The replica did not find a leader, or catch up with it, in time; nothing was proposed.
+    /// No leader with a quorum was found in time; nothing was proposed. The queues report every
+    /// such timeout this way, and `timeouts::diagnose` then finds the cause.
     #[error("no quorum: {0:.190}")]
     NoQuorum(String),
+    /// The request timed out in a queue, although the cluster works; nothing was proposed.
+    #[error("this replica is overloaded, or its leader is: {0:.150}; try again")]
+    Overloaded(String),
+    /// The cluster has a quorum, but this replica cannot follow the leader; nothing was proposed.
+    #[error("this replica is not keeping up: {0:.150}; try another replica")]
+    Stalled(String),
     /// The replica does not belong to a cluster yet; nothing was proposed.
     #[error("this replica is not part of a cluster yet: {0}")]
     Starting(String),
@@ -48,7 +55,10 @@ impl Unavailable {
     /// The cause alone, to be embedded in another error that a client may see.
     pub(crate) fn cause(&self) -> String {
         match self {
-            Self::Timeout(detail) | Self::NoQuorum(detail) => detail.clone(),
+            Self::Timeout(detail)
+            | Self::NoQuorum(detail)
+            | Self::Overloaded(detail)
+            | Self::Stalled(detail) => detail.clone(),
             Self::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
             Self::DiskFull { .. } => "disk nearly full".to_owned(),
             Self::Fatal(_) => "a replica has failed".to_owned(),
@@ -72,6 +82,16 @@ fn staleness(age: Option<Duration>) -> String {
 }
 
 impl Error {
+    /// Whether a write failed for lack of disk space.
+    pub(super) fn is_disk_full(&self) -> bool {
+        let cause = match self {
+            Error::Storage(err) => Some(err),
+            Error::Write { source, .. } => source.get_ref().and_then(|err| err.downcast_ref()),
+            _ => None,
+        };
+        cause.is_some_and(|err| err.is_disk_full)
+    }
+
     /// Whether the disk works but its contents cannot be trusted.
     pub(super) fn is_untrusted_disk(&self) -> bool {
         match self {

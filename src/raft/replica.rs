@@ -17,9 +17,7 @@ use crate::time::clock::UnixNanos;
 
 use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
-use super::health::{
-    current_issues, diagnosis::Finding, explain, log_issues, logger::HealthLogger, stale,
-};
+use super::health::{current_issues, diagnosis::Finding, log_issues, logger::HealthLogger, stale};
 use super::leader::upgrade::UpgradeStatus;
 use super::local::LocalState;
 use super::members::{error::MembershipError, request::MembershipRequest, transfer::Cause};
@@ -29,6 +27,7 @@ use super::read::{self, Consistency, ReadResult};
 use super::requests::attempt::Applied;
 use super::runtime::{blocking, watch};
 use super::status::{self, ClusterStatus};
+use super::timeouts::diagnose;
 
 /// How long a request waits for a replica that is starting.
 const START_WAIT: Duration = Duration::from_secs(5);
@@ -250,8 +249,9 @@ impl Replica {
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         self.local().mark_served();
+        let started = Instant::now();
         let proposed = running.proposer.propose(Mutation { id, change }, deadline).await;
-        proposed.map_err(|err| self.with_diagnosis(&running, err))
+        proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
     }
 
     /// Commits several changes in their order, and returns the result of each.
@@ -262,8 +262,11 @@ impl Replica {
     ) -> Result<Vec<Result<Applied, Unavailable>>, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         self.local().mark_served();
+        let started = Instant::now();
         let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
-        Ok(results.map(|it| it.map_err(|err| self.with_diagnosis(&running, err))).collect())
+        Ok(results
+            .map(|it| it.map_err(|err| diagnose(&running, &self.state(), started, err)))
+            .collect())
     }
 
     /// Fails until an upgrade has ended. For a request that needs the newest log format although the
@@ -285,8 +288,9 @@ impl Replica {
         deadline: Instant,
     ) -> Result<ReadResult, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
+        let started = Instant::now();
         let result = read::read(&running, consistency, deadline).await;
-        result.map_err(|err| self.with_diagnosis(&running, err))
+        result.map_err(|err| diagnose(&running, &self.state(), started, err))
     }
 
     /// The latest local state, without any guarantee of freshness.
@@ -374,16 +378,6 @@ impl Replica {
     fn health_issues(&self, running: &Running) -> Vec<Finding> {
         let failure = self.inner.failure.borrow().clone();
         current_issues(running, failure.as_deref(), &self.state())
-    }
-
-    /// Adds the state of the cluster to a timeout or no-quorum error.
-    fn with_diagnosis(&self, running: &Running, unavailable: Unavailable) -> Unavailable {
-        let why = || explain(running, &self.state());
-        match unavailable {
-            Unavailable::NoQuorum(detail) => Unavailable::NoQuorum(format!("{}; {detail}", why())),
-            Unavailable::Timeout(detail) => Unavailable::Timeout(format!("{}; {detail}", why())),
-            other => other,
-        }
     }
 
     /// Asks the leader to change the membership. Unfencing is local.

@@ -98,6 +98,8 @@ fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
             let (kind, (free_bytes, needed_bytes)) = match unavailable {
                 Unavailable::Timeout(_) | Unavailable::Fatal(_) => (Kind::Unknown, (0, 0)),
                 Unavailable::NoQuorum(_)
+                | Unavailable::Overloaded(_)
+                | Unavailable::Stalled(_)
                 | Unavailable::ShuttingDown
                 | Unavailable::Starting(_)
                 | Unavailable::TooStale { .. } => (Kind::NotProposed, (0, 0)),

@@ -416,12 +416,16 @@ mod tests {
         gate.add_permits(1);
         assert_eq!((proposals.recv().await, proposals.recv().await), (Some(1), Some(5)));
         assert_eq!(start.elapsed(), Duration::ZERO, "a batch starts when the previous one ends");
-        for slow in (1..).take(BATCHES_IN_FLIGHT - 1) {
+        for in_flight in (1..).take((BATCHES_IN_FLIGHT - 1) * SHARES_PER_BATCH) {
+            let start = Instant::now();
             submit(3).await;
-            assert_eq!((proposals.recv().await, start.elapsed()), (Some(3), slow * BATCH_SPACING));
+            assert_eq!(
+                (proposals.recv().await, start.elapsed()),
+                (Some(3), in_flight * BATCH_SPACING)
+            );
         }
         submit(20).await;
-        tokio::time::sleep(2 * BATCH_SPACING).await;
+        tokio::time::sleep(100 * BATCH_SPACING).await;
         assert!(proposals.try_recv().is_err(), "the in-flight limit was exceeded");
         gate.add_permits(1);
         assert_eq!(proposals.recv().await, Some(20));

@@ -4,6 +4,8 @@
 
 mod bootstrap;
 mod ctl_views;
+mod dns_outage;
+mod error_causes;
 mod failover;
 mod full_disk;
 mod health_signals;
