@@ -31,10 +31,17 @@ impl Client {
         }
     }
 
-    /// Scrapes all groups with the server's `--read.consistency`. The drill expects the default,
-    /// `linearizable`, which includes every acknowledged push.
+    /// Scrapes all groups with every acknowledged push, whatever the server's `--read.consistency`.
     pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Response, String> {
-        let response = self.exchange(Method::GET, "/metrics", &[], "", deadline).await;
+        self.scrape_path("/metrics?consistency=linearizable", deadline).await
+    }
+
+    pub(super) async fn scrape_path(
+        &mut self,
+        path: &str,
+        deadline: Instant,
+    ) -> Result<Response, String> {
+        let response = self.exchange(Method::GET, path, &[], "", deadline).await;
         let response = response.map_err(|err| err.to_string())?;
         if response.status == StatusCode::OK { Ok(response) } else { Err(response.summary()) }
     }

@@ -5,11 +5,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use crate::api::ServerStatus;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 use crate::ctl::client::{Client, Response, fetch};
 use crate::ctl::digest::{Samples, Verdict};
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::table::or_dash;
+use crate::time::go_duration::parse_duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Timeout of one status or readiness request.
@@ -38,6 +40,18 @@ pub(super) async fn fetch_statuses(endpoints: &[Endpoint]) -> Vec<Result<Cluster
         response.data().map_err(|failure| failure.to_string())
     });
     join_all(requests).await
+}
+
+/// The highest `--read.max-staleness` of the endpoints that report `--read.consistency=stale`.
+pub(super) async fn max_staleness(endpoints: &[Endpoint], timeout: Duration) -> Option<Duration> {
+    let limits = endpoints.iter().map(|endpoint| async {
+        let response = fetch(endpoint, "/api/v1/status", timeout).await.ok()?;
+        let ServerStatus { flags, .. } = response.data().ok()?;
+        flags.get("read.consistency").filter(|value| *value == "stale")?;
+        let nanos = parse_duration(flags.get("read.max-staleness")?).ok()?.0;
+        Some(Duration::from_nanos(nanos.try_into().ok()?))
+    });
+    join_all(limits).await.into_iter().flatten().max()
 }
 
 /// Checks that these statuses describe one healthy cluster; the error is the first problem found.

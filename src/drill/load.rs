@@ -29,6 +29,8 @@ struct Worker {
     endpoint: Endpoint,
     run: Arc<str>,
     settings: LoadSettings,
+    /// How old the state in a stale read may be.
+    max_staleness: Duration,
     ledger: Arc<Ledger>,
     stop: CancellationToken,
 }
@@ -39,6 +41,7 @@ impl Load {
         endpoints: &[Endpoint],
         run: &str,
         settings: LoadSettings,
+        max_staleness: Duration,
         ledger: &Arc<Ledger>,
     ) -> Load {
         let (mut workers, stop) = (JoinSet::new(), CancellationToken::new());
@@ -50,6 +53,7 @@ impl Load {
                 endpoint: endpoint.clone(),
                 run: Arc::from(run),
                 settings,
+                max_staleness,
                 ledger: Arc::clone(ledger),
                 stop: stop.clone(),
             };
@@ -127,11 +131,13 @@ impl Worker {
     }
 
     async fn scrape_once(&self, client: &mut Client, due: Instant) {
-        let count = self.ledger.acknowledged_count();
-        let scraped = client.scrape(Instant::now() + self.settings.timeout).await;
+        let began = self.ledger.now();
+        let scraped = client.scrape_path("/metrics", Instant::now() + self.settings.timeout).await;
         let ended = self.ledger.now();
         let stale = scraped.as_ref().map_or(0, |response| {
-            self.ledger.count_missing(count, &parse_group_values(&response.body, &self.run))
+            let is_stale_read = response.headers.contains_key("x-quorumgate-staleness");
+            let time = if is_stale_read { began.saturating_sub(self.max_staleness) } else { began };
+            self.ledger.count_missing(time, &parse_group_values(&response.body, &self.run))
         });
         let due = self.ledger.elapsed_at(due);
         let scrape = Scrape { endpoint: self.index, due, ended, succeeded: scraped.is_ok(), stale };

@@ -51,7 +51,8 @@ pub(super) struct Scrape {
     pub(super) due: Duration,
     pub(super) ended: Duration,
     pub(super) succeeded: bool,
-    /// How many pushes the scrape lacked that were acknowledged before it began.
+    /// How many pushes the scrape lacked that were acknowledged before it began, or for a stale
+    /// read, more than `--read.max-staleness` before.
     pub(super) stale: usize,
 }
 
@@ -99,8 +100,6 @@ struct Inner {
     retired: BTreeSet<u64>,
     pushes: Vec<Push>,
     scrapes: Vec<Scrape>,
-    /// Groups, in the order in which their pushes were acknowledged.
-    acknowledged: Vec<u64>,
     /// Error messages and their counts.
     reasons: BTreeMap<String, usize>,
 }
@@ -143,16 +142,8 @@ impl Ledger {
 
     pub(super) fn record_push(&self, push: Push, reason: Option<String>) {
         let mut inner = self.inner.lock();
-        if push.is_acknowledged() {
-            inner.acknowledged.push(push.group);
-        }
         inner.pushes.push(push);
         inner.count_error(reason);
-    }
-
-    /// How many pushes were acknowledged so far.
-    pub(super) fn acknowledged_count(&self) -> usize {
-        self.inner.lock().acknowledged.len()
     }
 
     /// Whether each of the `endpoints` has acknowledged at least one push.
@@ -162,11 +153,11 @@ impl Ledger {
         (0..endpoints).all(at)
     }
 
-    /// How many of the first `count` acknowledged pushes are missing from `values`.
-    pub(super) fn count_missing(&self, count: usize, values: &GroupValues) -> usize {
+    /// How many of the pushes that were acknowledged before `time` are missing from `values`.
+    pub(super) fn count_missing(&self, time: Duration, values: &GroupValues) -> usize {
         let inner = self.inner.lock();
-        let first = inner.acknowledged.iter().take(count);
-        first.filter(|group| values.get(*group) != Some(&self.value(**group))).count()
+        let due = inner.pushes.iter().filter(|push| push.is_acknowledged() && push.ended < time);
+        due.filter(|push| values.get(&push.group) != Some(&self.value(push.group))).count()
     }
 
     pub(super) fn record_scrape(&self, scrape: Scrape, reason: Option<String>) {

@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use super::client::parse_group_values;
 use super::cluster::{
-    Comparison, HealthyCluster, compare_digests, compare_scrapes, scrape_all, wait_for_new_leader,
-    wait_until_healthy,
+    Comparison, HealthyCluster, compare_digests, compare_scrapes, max_staleness, scrape_all,
+    wait_for_new_leader, wait_until_healthy,
 };
 use super::command::FaultCommands;
 use super::fault::Fault;
@@ -213,6 +213,13 @@ impl Runner {
     /// Runs rounds until all are done or one goes wrong. An error means that the first could not run.
     async fn run_rounds(&mut self, record: &mut DrillRecord) -> Result<(), String> {
         let mut expected = ExpectedState::default();
+        let limit = max_staleness(&self.endpoints, self.settings.load.timeout).await;
+        record.remarks.extend(limit.map(|limit| {
+            format!(
+                "--read.consistency=stale: scrapes under load may lack the pushes of the last \
+                 {limit:?} (--read.max-staleness); the check after each round is linearizable"
+            )
+        }));
         let total = self.settings.faults.len() * self.settings.rounds;
         for fault in self.settings.faults.clone() {
             for _ in 0..self.settings.rounds {
@@ -229,7 +236,7 @@ impl Runner {
                     }
                 };
                 record.pushed = true;
-                let round = self.run_round((fault, number), &before, &mut expected).await?;
+                let round = self.run_round((fault, number), &before, limit, &mut expected).await?;
                 let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
                 self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
                 let stop_reason = round.stop_reason().cloned();
@@ -247,11 +254,13 @@ impl Runner {
         &mut self,
         (fault, round): (Fault, usize),
         before: &HealthyCluster,
+        max_staleness: Option<Duration>,
         expected: &mut ExpectedState,
     ) -> Result<Round, String> {
         let number = u64::try_from(round).unwrap_or(u64::MAX);
         let ledger = Arc::new(Ledger::new(number, expected.retired.clone()));
-        let load = Load::start(&self.endpoints, &self.run, self.settings.load, &ledger);
+        let limit = max_staleness.unwrap_or_default();
+        let load = Load::start(&self.endpoints, &self.run, self.settings.load, limit, &ledger);
         let reporter = self.progress.print_periodically(&ledger);
         sleep(self.settings.duration / 5).await;
         self.wait_for_first_acks(&ledger).await;

@@ -85,6 +85,16 @@ fn is_empty(dir: &Path) -> bool {
 }
 
 #[test]
+fn stale_reads_are_judged_by_their_limit() {
+    let dir = TempDir::new().unwrap();
+    let stale = "--replica-flag=--read.consistency=stale";
+    let limit = "--replica-flag=--read.max-staleness=1m";
+    let output = local(dir.path(), &["--fault=kill", "--rounds=1", stale, limit]);
+    let text = all_output(&output);
+    assert!(output.status.success() && text.contains("pushes of the last 60s"), "{text}");
+}
+
+#[test]
 fn a_killed_leader_costs_no_acknowledged_push() {
     let (dir, reports) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let (file, page) = (reports.path().join("a.json"), reports.path().join("a.html"));

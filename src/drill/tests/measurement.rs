@@ -75,9 +75,9 @@ fn the_ledger_skips_retired_groups() {
     ledger.record_push(push(0, 1, 0, Outcome::Acknowledged), None);
     ledger.record_push(push(0, 3, 0, Outcome::Unknown), Some("why".to_owned()));
     let shown = |group, value| [(group, value)].into_iter().collect();
-    assert_eq!(ledger.count_missing(1, &shown(1, value(3, 1))), 0);
-    assert_eq!(ledger.count_missing(1, &shown(1, value(2, 1))), 1);
-    assert_eq!(ledger.count_missing(0, &shown(9, 9)), 0);
+    assert_eq!(ledger.count_missing(ms(5), &shown(1, value(3, 1))), 0);
+    assert_eq!(ledger.count_missing(ms(5), &shown(1, value(2, 1))), 1);
+    assert_eq!(ledger.count_missing(ms(3), &shown(9, 9)), 0);
     assert_eq!(ledger.finish().reasons["why"], 1);
 }
 
