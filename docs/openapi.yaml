@@ -1090,6 +1090,10 @@ components:
               text: {type: string}
               remedy: {type: string}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        stored_members:
+          description: The members according to the disk, while a restarted replica waits for them and `members` is empty.
+          type: array
+          items: {$ref: "#/components/schemas/Member"}
         upgrade:
           type: object
           required: [log_format, newest_log_format, state]
@@ -1110,6 +1114,7 @@ components:
         role: {enum: [leader, follower, learner]}
         voter: {type: boolean}
         reachable: {type: boolean}
+        cause: {enum: [unreachable, dns, link, lag, disk, space, stopped], description: Why the member does not count as up.}
         detail: {type: string, description: "Why the member is unreachable, does not replicate, or does not vote."}
         since: *time
         match_index: *count

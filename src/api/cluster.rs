@@ -33,7 +33,11 @@ pub(crate) struct ClusterInfo {
     /// The most severe issue comes first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) troubles: Vec<Issue>,
+    /// Empty if Raft is not running. Every version of `ctl` then tries the next endpoint.
     pub(crate) members: Vec<Member>,
+    /// The members according to the disk, while a restarted replica waits for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stored_members: Vec<Member>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) upgrade: Option<Upgrade>,
     /// The Unix socket that stands in for the peer port, if the replica has one.
@@ -42,8 +46,21 @@ pub(crate) struct ClusterInfo {
 }
 
 impl ClusterInfo {
+    /// The current members, or else the stored ones.
+    pub(crate) fn known_members(&self) -> &[Member] {
+        if self.members.is_empty() { &self.stored_members } else { &self.members }
+    }
+
+    pub(crate) fn has_issue(&self, reason: &str) -> bool {
+        self.troubles.iter().any(|issue| issue.reason == reason)
+    }
+
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.known_members().iter().filter(|member| member.voter)
+    }
+
     pub(crate) fn voter_count(&self) -> usize {
-        self.members.iter().filter(|member| member.voter).count()
+        self.voters().count()
     }
 }
 
@@ -92,10 +109,13 @@ pub(crate) struct Member {
     #[serde(with = "hex_id")]
     pub(crate) id: u64,
     pub(crate) address: String,
-    /// `leader`, `follower` or `learner`. Clients only display it.
+    /// `leader`, `follower` or `learner`.
     pub(crate) role: String,
     pub(crate) voter: bool,
     pub(crate) reachable: bool,
+    /// Why the member does not count as up: the label `cause` of `quorumgate_member_fault`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<String>,
     /// Why the member is unreachable, does not replicate, or does not vote.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) detail: Option<String>,
@@ -109,6 +129,13 @@ pub(crate) struct Member {
     #[serde(flatten)]
     pub(crate) applied: Option<StateDigest>,
     pub(crate) version: String,
+}
+
+impl Member {
+    /// Whether a voter responds and replicates. Older servers report only a `detail`.
+    pub(crate) fn is_up(&self) -> bool {
+        self.reachable && self.cause.is_none() && self.detail.is_none()
+    }
 }
 
 /// The progress of a rolling upgrade to a newer log format.

@@ -4,9 +4,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::args::{Online, Status};
+use super::survey::{View, survey};
 use super::table::{cell, columns, or_dash, pairs, yes_no};
-use super::{Failure, Output, client, table};
-use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
+use super::{Failure, Output, table};
+use crate::api::cluster::{ClusterInfo, Member, Upgrade, UpgradeState};
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
 pub(super) fn format_voters(voters: usize, target: usize) -> String {
@@ -14,8 +15,7 @@ pub(super) fn format_voters(voters: usize, target: usize) -> String {
 }
 
 pub(super) async fn status(args: &Status) -> Result<Output, Failure> {
-    let response = client::read(&args.remote, CLUSTER_PATH).await?;
-    let cluster: ClusterInfo = response.data()?;
+    let View { info: cluster, response } = survey(&args.remote).await?.best;
     let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
@@ -23,9 +23,12 @@ pub(super) async fn status(args: &Status) -> Result<Output, Failure> {
         return Ok(Output::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
     }
     let why = match (&cluster.waits_for, worst) {
+        (Some(waits_for), _) if !cluster.stored_members.is_empty() => {
+            format!("the replica is waiting for its cluster: {waits_for}")
+        }
         (Some(waits_for), _) => format!("the replica is not part of a cluster yet: {waits_for}"),
         (None, Some(text)) => format!("the cluster is not healthy: {text}"),
-        (None, None) => "the cluster is not healthy".to_owned(),
+        (None, None) => "the cluster is not healthy: no leader has a quorum".to_owned(),
     };
     Ok(Output::with_notice(out, 3, &why))
 }
@@ -39,13 +42,13 @@ fn status_text(cluster: &ClusterInfo) -> String {
         ("applied index", cluster.applied_index.to_string()),
         ("digest", or_dash(&cluster.digest)),
         ("healthy", yes_no(cluster.healthy)),
-        ("voters", format_voters(cluster.voter_count(), cluster.voters_wanted)),
+        ("voters", voters_row(cluster)),
         ("failure tolerance", cluster.failure_tolerance.to_string()),
     ];
     rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
     let mut text = pairs(&rows);
-    if !cluster.members.is_empty() {
-        text = format!("{text}\n{}", member_table(&cluster.members));
+    if !cluster.known_members().is_empty() {
+        text = format!("{text}\n{}", member_table(cluster.known_members()));
     }
     for issue in &cluster.troubles {
         text.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
@@ -54,6 +57,17 @@ fn status_text(cluster: &ClusterInfo) -> String {
         }
     }
     text
+}
+
+/// "3 of 3" reads as if all voters were up, so it is shown only then.
+fn voters_row(cluster: &ClusterInfo) -> String {
+    let up = cluster.voters().filter(|voter| voter.is_up()).count();
+    match (cluster.voter_count(), cluster.voters_wanted) {
+        (0, _) => "-".to_owned(),
+        (voters, target) if up == voters => format_voters(voters, target),
+        (voters, target) if [0, voters].contains(&target) => format!("{voters} ({up} up)"),
+        (voters, target) => format!("{voters} ({up} up, target {target})"),
+    }
 }
 
 fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
@@ -67,9 +81,11 @@ fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
 }
 
 fn member_table(members: &[Member]) -> String {
+    let has_causes = members.iter().any(|member| member.cause.is_some());
     let has_details = members.iter().any(|member| member.detail.is_some());
     let mut header =
         vec!["NAME", "ID", "ROLE", "VOTER", "REACHABLE", "INDEX", "LAG", "VERSION", "ADDRESS"];
+    header.extend(has_causes.then_some("CAUSE"));
     header.extend(has_details.then_some("DETAIL"));
     let row = |member: &Member| {
         let cells = [
@@ -83,7 +99,9 @@ fn member_table(members: &[Member]) -> String {
             or_dash(&member.version),
             or_dash(&member.address),
         ];
-        cells.into_iter().chain(has_details.then(|| cell(member.detail.as_ref()))).collect()
+        let cause = has_causes.then(|| cell(member.cause.as_ref()));
+        let detail = has_details.then(|| cell(member.detail.as_ref()));
+        cells.into_iter().chain(cause).chain(detail).collect()
     };
     columns(&header, &members.iter().map(row).collect::<Vec<_>>())
 }
@@ -93,12 +111,14 @@ fn member_table(members: &[Member]) -> String {
 #[serde(default)]
 struct RawMembers {
     members: Vec<Value>,
+    stored_members: Vec<Value>,
 }
 
 pub(super) async fn members(args: &Online) -> Result<Output, Failure> {
-    let response = client::read(&args.remote, CLUSTER_PATH).await?;
+    let View { info, response } = survey(&args.remote).await?.best;
     if args.output.json {
-        return Ok(Output::ok(table::json(&response.data::<RawMembers>()?.members.into())));
+        let RawMembers { members, stored_members } = response.data()?;
+        return Ok(Output::ok(table::json(&[members, stored_members].concat().into())));
     }
-    Ok(Output::ok(member_table(&response.data::<ClusterInfo>()?.members)))
+    Ok(Output::ok(member_table(info.known_members())))
 }

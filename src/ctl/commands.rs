@@ -46,7 +46,7 @@ fn online(examples: &[&str], exit_codes: &[(u8, &str)]) -> String {
 pub(super) enum Ctl {
     /// Show the cluster status, with advice for each health issue.
     ///
-    /// The first reachable endpoint reports it.
+    /// Among several endpoints, the leader reports it, or else one of its followers.
     #[command(after_help = online(
         &[
             "ctl status",
@@ -233,7 +233,7 @@ pub(super) enum Leader {
 pub(super) enum Rollout {
     /// Check that restarting the members one at a time keeps the quorum.
     ///
-    /// Succeeds if the quorum is already lost.
+    /// Also succeeds if the endpoints of all voters show that the quorum is already lost.
     #[command(after_help = online(
         &["ctl rollout check gate-3,gate-2,gate-1"],
         &[(1, "a voter that the quorum would need is down, or the check failed")],

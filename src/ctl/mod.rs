@@ -38,6 +38,7 @@ mod rollout;
 mod secrets;
 pub(crate) mod selection;
 mod snapshot;
+mod survey;
 pub(crate) mod table;
 mod target;
 #[cfg(test)]

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use crate::telemetry::{HealthIssue, StateGauges};
 
+use super::fault::Fault;
 use super::health::diagnosis::Finding;
-use super::health::members::{MemberStatus, local_applied, members, target_voters};
+use super::health::members::{MemberStatus, Role, local_applied, members, target_voters};
 use super::leader::upgrade::UpgradePhase;
 use super::node::running::Running;
-use super::node::state::NodeState;
+use super::node::state::{NodeState, Phase};
+use super::peers::followers::ALIVE_FOR;
 use super::peers::table::PeerTable;
 
 /// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
@@ -56,7 +58,10 @@ pub(crate) struct ClusterStatus {
     pub(crate) fenced: bool,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
+    /// Empty if Raft is not running.
     pub(crate) members: Vec<MemberStatus>,
+    /// The members according to the disk, while a restarted replica waits for them.
+    pub(crate) stored_members: Vec<MemberStatus>,
 }
 
 /// The health issues that mean that this replica has no usable leader.
@@ -84,14 +89,19 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
     let voters = members.iter().filter(|member| member.voter).count();
     let up: Vec<u64> =
         members.iter().filter(|it| it.voter && it.follows()).map(|it| it.id).collect();
-    let leader = metrics.current_leader.filter(|_| !has(&troubles, LEADERLESS));
+    let is_lost =
+        |member: &MemberStatus| !member.reachable && Some(member.id) == metrics.current_leader;
+    let is_led = !members.iter().any(is_lost)
+        && running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
+    // Health issues allow time for an election, which only a quorum can hold.
+    let has_quorum = (is_led || up.len() > voters / 2) && !has(&troubles, LEADERLESS);
+    for member in members.iter_mut().filter(|it| !has_quorum && it.voter && is_lost(it)) {
+        member.role = Role::Follower;
+    }
+    let leader = metrics.current_leader.filter(|_| has_quorum);
     let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.issue.is_critical());
     // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
-    // Health issues allow time for an election, but these voters cannot hold one.
-    let healthy =
-        healthy && (up.len() > voters / 2 || leader.is_none_or(|leader| leader.reachable));
-    let tolerance = running.peer_table.links.failure_tolerance(&up, voters / 2 + 1);
     ClusterStatus {
         replica: running.identity.name.clone(),
         cluster_id: Some(running.identity.cluster),
@@ -103,13 +113,28 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
         log: Some(log),
         healthy,
         voters_wanted: target_voters(running, &metrics) as u64,
-        failure_tolerance: if healthy { tolerance as u64 } else { 0 },
+        failure_tolerance: if healthy { failure_tolerance(running, &up, voters) as u64 } else { 0 },
         waits_for: None,
         waits_at: None,
         fenced: false,
         troubles,
         members,
+        stored_members: Vec::new(),
     }
+}
+
+/// How many of the voters that are `up` may fail. The rest need a quorum with working links, and a
+/// leader with disk space for pushes.
+fn failure_tolerance(running: &Running, up: &[u64], voters: usize) -> usize {
+    let has_space = |id: u64| {
+        if id == running.identity.node {
+            running.disk_space.check().is_ok()
+        } else {
+            !running.peer_table.is_disk_full(id)
+        }
+    };
+    let spare_leaders = up.iter().filter(|id| has_space(**id)).count().saturating_sub(1);
+    running.peer_table.links.failure_tolerance(up, voters / 2 + 1).min(spare_leaders)
 }
 
 /// The status of a replica that is starting or fenced.
@@ -134,7 +159,42 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
         fenced: state.fenced_by().is_some(),
         troubles,
         members: Vec::new(),
+        stored_members: stored_members(state, peers),
     }
+}
+
+/// Sorted by name. Empty for a fenced replica, whose disk may not describe any current cluster.
+fn stored_members(state: &NodeState, peers: &PeerTable) -> Vec<MemberStatus> {
+    let persisted = state.persisted().filter(|_| !matches!(state.phase, Phase::Fenced { .. }));
+    let Some(membership) = persisted.map(|it| &it.membership) else { return Vec::new() };
+    let peers = peers.cluster_peers();
+    let members = membership.nodes().map(|(&id, member)| {
+        let voter = membership.voter_ids().any(|voter| voter == id);
+        let processes = || peers.iter().filter(|peer| peer.node == id);
+        let is_me = id == state.identity.node;
+        let own_fault = is_me.then(|| Fault::from_report(&state.wait_reason())).flatten();
+        let reachable = is_me || processes().next().is_some();
+        let fault = if reachable { Fault::Stopped } else { Fault::Unreachable };
+        MemberStatus {
+            name: member.name.clone(),
+            id,
+            address: member.address.clone(),
+            role: if voter { Role::Follower } else { Role::Learner },
+            voter,
+            reachable,
+            fault: own_fault
+                .or_else(|| processes().all(|peer| peer.incarnation == 0).then_some(fault)),
+            since: None,
+            detail: String::new(),
+            match_index: None,
+            lag: None,
+            applied: None,
+            version: String::new(),
+        }
+    });
+    let mut members: Vec<_> = members.collect();
+    members.sort_by(|a, b| a.name.cmp(&b.name));
+    members
 }
 
 /// The Raft and storage gauges of the self-metrics.
@@ -146,6 +206,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
     let count = |matches: fn(&MemberStatus) -> bool| {
         members.iter().filter(|member| matches(member)).count() as u64
     };
+    let faults = members.iter().filter_map(|it| Some((it.fault?.name(), it.name.clone())));
     StateGauges {
         applied_index: metrics.last_applied.map_or(0, |id| id.index),
         term: metrics.current_term,
@@ -155,6 +216,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
             && !has(troubles, LEADERLESS)
             && !has(troubles, &[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]),
         members: count(|_| true),
+        member_faults: faults.collect(),
         voters: count(|member| member.voter),
         voters_reachable: count(|member| member.voter && member.follows()),
         voters_wanted: target_voters(running, &metrics) as u64,

@@ -49,6 +49,7 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         }),
         troubles: issues.collect(),
         members: status.members.into_iter().map(member).collect(),
+        stored_members: status.stored_members.into_iter().map(member).collect(),
         upgrade: state.replica.upgrade().as_ref().map(upgrade),
         socket: state.options.socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
     }))
@@ -88,6 +89,7 @@ fn member(status: MemberStatus) -> Member {
         role: role.to_owned(),
         voter: status.voter,
         reachable: status.reachable,
+        cause: status.fault.map(|fault| fault.name().to_owned()),
         detail: Some(status.detail).filter(|detail| !detail.is_empty()),
         since: status.since.map(rfc3339),
         match_index: status.match_index,

@@ -12,7 +12,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -46,6 +46,8 @@ pub(crate) struct StateGauges {
     pub(crate) uncommitted: Duration,
     /// Cluster members, including learners.
     pub(crate) members: u64,
+    /// The cause and the name of each member that is not up.
+    pub(crate) member_faults: BTreeSet<(&'static str, String)>,
     /// Voting members.
     pub(crate) voters: u64,
     /// Voters known to be reachable and able to follow a leader, including this replica.

@@ -146,6 +146,8 @@ static TABLE: &[Family] = &[
         .help("Time in seconds to fsync appended Raft log entries."),
     counter("quorumgate_log_lines_dropped_total", |_| int(log::lines_dropped()))
         .help("Log lines dropped because standard error was not being read."),
+    gauge("quorumgate_member_fault", member_faults)
+        .help("1 for each member that does not count as up, with the cause."),
     gauge("quorumgate_oldest_remembered_request_age_seconds", |s| {
         seconds(s.state.oldest_request_age)
     })
@@ -316,6 +318,11 @@ fn job_limits(source: &Source<'_>) -> Vec<Series> {
         (label_pairs(&[("limit", *limit), ("pushed_job", job.as_str())]), used.ratio())
     });
     all.collect()
+}
+
+fn member_faults(source: &Source<'_>) -> Vec<Series> {
+    let faults = source.state.member_faults.iter();
+    faults.map(|(cause, member)| series(&[("cause", cause), ("member", member)], 1)).collect()
 }
 
 fn requests(source: &Source<'_>) -> Vec<Series> {

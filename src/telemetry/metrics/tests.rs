@@ -1,10 +1,9 @@
-use std::collections::BTreeSet;
-
 use super::*;
 use crate::pb::client::{Metric, MetricType};
 
 fn state() -> StateGauges {
     StateGauges {
+        member_faults: [("link", "a".to_owned()), ("disk", "b".to_owned())].into(),
         applied_index: 7,
         term: 2,
         jobs: [("a".to_owned(), JobStats::default())].into(),

@@ -1,7 +1,9 @@
 //! The cluster panel at the top of every page: health, failure tolerance and members.
 
+use std::mem::take;
+
 use super::display::count_with_noun;
-use crate::raft::{ClusterStatus, MemberStatus, Role};
+use crate::raft::{ClusterStatus, Fault, MemberStatus, Role};
 
 #[derive(askama::Template)]
 #[template(path = "page/cluster.html")]
@@ -40,7 +42,7 @@ impl ClusterPanel {
             0 => "One more failure would lose the quorum and stop pushes and scrapes.".to_owned(),
             spare => format!("{spare} of {voters} voters can fail without losing the quorum."),
         };
-        let members = std::mem::take(&mut status.members).into_iter();
+        let members = take(&mut status.members).into_iter().chain(take(&mut status.stored_members));
         let members = members.map(|member| Member::new(member, status.leader.is_some())).collect();
         ClusterPanel { tone, headline, summary, members, status }
     }
@@ -54,12 +56,17 @@ impl Member {
             Role::Leader => "leader",
             Role::Follower => "follower",
         };
-        let (tone, state) = match status.lag {
-            _ if !status.reachable => ("bad", "unreachable".to_owned()),
-            _ if !status.follows() => ("warn", "not replicating".to_owned()),
-            None => ("warn", "lag unknown".to_owned()),
-            Some(0) => ("good", "no lag".to_owned()),
-            Some(lag) => ("good", format!("lag: {}", count_with_noun(lag, "entry", "entries"))),
+        let (tone, state) = match (status.fault, status.lag) {
+            (Some(fault), _) if status.reachable => {
+                ("warn", format!("not replicating ({})", fault.name()))
+            }
+            (Some(Fault::Unreachable), _) => ("bad", "unreachable".to_owned()),
+            (Some(fault), _) => ("bad", format!("unreachable ({})", fault.name())),
+            (None, None) => ("warn", "lag unknown".to_owned()),
+            (None, Some(0)) => ("good", "no lag".to_owned()),
+            (None, Some(lag)) => {
+                ("good", format!("lag: {}", count_with_noun(lag, "entry", "entries")))
+            }
         };
         Member { tone, role, state, status }
     }
