@@ -106,7 +106,65 @@ QuorumgateTooFewVoters:
       quorumgate_cluster_voters_wanted{@a}: 5x20
       quorumgate_is_leader{@a}: 0+0x20
 
+QuorumgateMemberFault:
+  - when: two replicas report a stalled disk, and one a dead member
+    at: 1m
+    series:
+      quorumgate_member_fault{@a,member="g2",cause="disk"}: _ 1
+      quorumgate_member_fault{@b,member="g2",cause="disk"}: _ 1
+      quorumgate_member_fault{@b,member="g3",cause="unreachable"}: 1 1
+    says: "g2 of quorumgate does not count as up. Cause: disk."
+    labels: {job: quorumgate, member: g2, cause: disk}
+  - when: the name of a running replica does not resolve
+    at: 2m
+    series:
+      quorumgate_member_fault{@a,member="g2",cause="dns"}: _ 1 1
+      quorumgate_cluster_members{@a}: 2x3
+      up{@a}: 1x3
+      up{@b}: 1x3
+    says: "g2 of quorumgate does not count as up. Cause: dns."
+    labels: {job: quorumgate, member: g2, cause: dns}
+  - when: a pod was deleted after its last scrape
+    at: 2m
+    series:
+      quorumgate_member_fault{@a,member="g2",cause="dns"}: _ _ 1
+      quorumgate_cluster_members{@a}: 2x3
+      up{@a}: 1x3
+      up{@b}: 1x3
+  - when: a pod is back before its name
+    at: 3m
+    series:
+      quorumgate_member_fault{@a,member="g2",cause="dns"}: _ 1 1 1
+      quorumgate_cluster_members{@a}: 2x3
+      up{@a}: 1x3
+      up{@b}: 1 stale _ 1
+
+QuorumgateLinkDown:
+  - when: it lasts
+    at: 2m
+    series:
+      quorumgate_trouble{@a,reason="link_down",severity="warning"}: 0 1 1
+    says: quorumgate may not survive the loss of its leader.
+    labels: {job: quorumgate}
+  - when: a scrape meets a restart
+    at: 2m
+    series:
+      quorumgate_trouble{@a,reason="link_down",severity="warning"}: 0 0 1
+
 QuorumgateReplicaDown:
+  - when: its disk has stalled, which has its own alert
+    at: 6m
+    series: &stalled
+      up{@a}: 1x20
+      quorumgate_member_fault{@a,member="g2",cause="disk"}: 1x20
+      quorumgate_cluster_voters_reachable{@a}: 4x6 3x13
+      quorumgate_cluster_voters{@a}: 5x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: another one is gone as well
+    at: 15m
+    series: *stalled
+    says: A replica of quorumgate does not answer, or does not follow.
+    labels: {job: quorumgate}
   - when: Prometheus and the leader both miss it
     at: 6m
     series:
@@ -159,6 +217,12 @@ QuorumgateReplicaNotServing:
       quorumgate_has_leader{@a}: 1x6
 
 QuorumgateReplicaLags:
+  - when: its link has stalled, which has its own alert
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
+      quorumgate_member_fault{@a,member="g1",cause="link"}: 1x6
+      quorumgate_has_leader{@b}: 1x6
   - when: it stays behind
     at: 6m
     series:

@@ -111,6 +111,8 @@ class MonitoredCluster:
 def queries(monitored: MonitoredCluster) -> None:
     """under load every query of the dashboards returns data, and so does every selector of the alerts"""
     selectors = {one for rule in ALERTS.values() for one in re.findall(r"\w+{.*?}", rule["expr"])}
+    # A healthy cluster lacks this metric; `one_lost` checks it.
+    selectors = {one for one in selectors if not one.startswith("quorumgate_member_fault")}
 
     def all_have_data() -> None:
         monitored.load()
@@ -154,6 +156,7 @@ def one_lost(monitored: MonitoredCluster) -> None:
     monitored.site.kill("gate-2")
     alerts = LOAD_ALERTS | {"QuorumgateReplicaDown", "QuorumgateQuorumAtRisk"}
     eventually(lambda: monitored.expect(alerts, {"Leader": [1], "Quorum margin": [0], "Who leads": [0, 2, 3]}))
+    assert monitored.values('quorumgate_member_fault{member="gate-2",cause="unreachable"}'), "gate-2 is not named"
 
 
 def two_lost(monitored: MonitoredCluster) -> None:

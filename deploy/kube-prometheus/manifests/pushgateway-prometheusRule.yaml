@@ -62,6 +62,31 @@ spec:
       for: 15m
       labels:
         severity: warning
+    - alert: QuorumgateMemberFault
+      annotations:
+        description: '{{ $labels.member }} of {{ $labels.job }} does not count as up. Cause: {{ $labels.cause }}.'
+        runbook_url: docs/runbooks.md#quorumgatememberfault
+        summary: A running replica cannot replicate.
+      expr: |-
+        max by (namespace, job, member, cause) (
+          quorumgate_member_fault{job="monitoring/pushgateway",cause=~"disk|link|space"}
+          or quorumgate_member_fault{job="monitoring/pushgateway",cause="dns"}
+            and quorumgate_member_fault{job="monitoring/pushgateway",cause="dns"} offset 1m
+            and on (namespace, job)
+              count by (namespace, job) (up{job="monitoring/pushgateway"} == 1 and up{job="monitoring/pushgateway"} offset 1m == 1)
+                >= max by (namespace, job) (quorumgate_cluster_members{job="monitoring/pushgateway"})
+        )
+      labels:
+        severity: warning
+    - alert: QuorumgateLinkDown
+      annotations:
+        description: '{{ $labels.job }} may not survive the loss of its leader.'
+        runbook_url: docs/runbooks.md#quorumgatelinkdown
+        summary: Two followers cannot exchange log entries.
+      expr: max by (namespace, job) (quorumgate_trouble{job="monitoring/pushgateway",reason="link_down"}) == 1
+      for: 1m
+      labels:
+        severity: warning
     - alert: QuorumgateReplicaDown
       annotations:
         description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} does not answer, or does not follow.'
@@ -72,6 +97,8 @@ spec:
         or on (namespace, job) max by (namespace, job) (
           quorumgate_cluster_voters_reachable{job="monitoring/pushgateway"} < quorumgate_cluster_voters{job="monitoring/pushgateway"}
           and quorumgate_is_leader{job="monitoring/pushgateway"} == 1
+          unless quorumgate_cluster_voters{job="monitoring/pushgateway"} - quorumgate_cluster_voters_reachable{job="monitoring/pushgateway"}
+            <= count without (member, cause) (quorumgate_member_fault{job="monitoring/pushgateway",cause=~"disk|link|space"})
         )
         or absent(up{job="monitoring/pushgateway"})
       for: 5m
@@ -95,6 +122,7 @@ spec:
         summary: A replica lags.
       expr: |-
         quorumgate_trouble{job="monitoring/pushgateway",reason="behind"} == 1
+        unless on (namespace, job, instance) quorumgate_member_fault{job="monitoring/pushgateway",cause="link"}
         and on (namespace, job) quorumgate_has_leader{job="monitoring/pushgateway"} == 1
       for: 5m
       labels:

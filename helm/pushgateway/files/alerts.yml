@@ -53,13 +53,44 @@ groups:
           description: '{{ $labels.job }} is {{ $value }} short of its wanted number of voters.'
           runbook_url: docs/runbooks.md#quorumgatetoofewvoters
 
-      # A pod that is gone has no `up` any more, so the leader is asked as well.
+      # The replicas have already waited for several seconds, and report these causes even without a leader.
+      # A restarting pod loses its DNS name too, so `dns` counts only if all replicas have run for a minute.
+      - alert: QuorumgateMemberFault
+        expr: |-
+          max by (namespace, job, member, cause) (
+            quorumgate_member_fault{job="quorumgate",cause=~"disk|link|space"}
+            or quorumgate_member_fault{job="quorumgate",cause="dns"}
+              and quorumgate_member_fault{job="quorumgate",cause="dns"} offset 1m
+              and on (namespace, job)
+                count by (namespace, job) (up{job="quorumgate"} == 1 and up{job="quorumgate"} offset 1m == 1)
+                  >= max by (namespace, job) (quorumgate_cluster_members{job="quorumgate"})
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: A running replica cannot replicate.
+          description: '{{ $labels.member }} of {{ $labels.job }} does not count as up. Cause: {{ $labels.cause }}.'
+          runbook_url: docs/runbooks.md#quorumgatememberfault
+
+      # After a restart, the links of a replica recover one after another.
+      - alert: QuorumgateLinkDown
+        expr: max by (namespace, job) (quorumgate_trouble{job="quorumgate",reason="link_down"}) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Two followers cannot exchange log entries.
+          description: '{{ $labels.job }} may not survive the loss of its leader.'
+          runbook_url: docs/runbooks.md#quorumgatelinkdown
+
+      # A pod that is gone has no `up` any more, so the leader is asked as well, unless QuorumgateMemberFault
+      # names all voters that it misses.
       - alert: QuorumgateReplicaDown
         expr: |-
           up{job="quorumgate"} == 0
           or on (namespace, job) max by (namespace, job) (
             quorumgate_cluster_voters_reachable{job="quorumgate"} < quorumgate_cluster_voters{job="quorumgate"}
             and quorumgate_is_leader{job="quorumgate"} == 1
+            unless quorumgate_cluster_voters{job="quorumgate"} - quorumgate_cluster_voters_reachable{job="quorumgate"}
+              <= count without (member, cause) (quorumgate_member_fault{job="quorumgate",cause=~"disk|link|space"})
           )
           or absent(up{job="quorumgate"})
         for: 5m
@@ -83,6 +114,7 @@ groups:
       - alert: QuorumgateReplicaLags
         expr: |-
           quorumgate_trouble{job="quorumgate",reason="behind"} == 1
+          unless on (namespace, job, instance) quorumgate_member_fault{job="quorumgate",cause="link"}
           and on (namespace, job) quorumgate_has_leader{job="quorumgate"} == 1
         for: 5m
         labels: {severity: warning}
