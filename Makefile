@@ -85,8 +85,9 @@ jepsen-short: test-deps ## break it for four minutes: the most productive faults
 	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like -- short
 
 .PHONY: jepsen
-jepsen: test-deps ## break it with every fault on its own, then by crashes at places in the code: 40 minutes
+jepsen: test-deps ## break it with every fault on its own, then by crashes at places in the code: 55 minutes
 	$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- each
+	$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- partial
 	QUORUMGATE_PLACE=loopback $(CARGO) test --quiet $(RELEASE) --test jepsen-like -- \
 		run --nemesis isolate-leader --workload mix --seconds 20
 	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- \
@@ -104,7 +105,7 @@ jepsen-versions: test-deps ## break it while this version and that of a git REF 
 	done
 
 .PHONY: jepsen-ledger
-jepsen-ledger: test-deps ## break it on purpose: fifteen deliberate bugs, each of which must be noticed (as root)
+jepsen-ledger: test-deps ## break it on purpose: deliberate bugs, each of which must be noticed (as root)
 	scripts/test only $(RELEASE) --features trials --lib --test it trials
 	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- ledger
 

@@ -22,6 +22,10 @@ pub(crate) enum Command {
         seed: Option<u64>,
         seconds: u64,
     },
+    /// Audits every partial failure, with three and five replicas.
+    Partial {
+        seed: Option<u64>,
+    },
     /// Crashes the replicas at each failpoint of cluster bootstrap.
     FirstStarts {
         seed: Option<u64>,
@@ -60,7 +64,8 @@ usage: cargo test [--release] --test jepsen-like -- COMMAND
   list                                  lists nemeses and workloads
   short [--seed N]                      the most productive faults, at most 4 minutes
   run --nemesis NAME [--workload NAME] [--seed N] [--seconds N] [--replicas 3|5]
-  each [--seed N] [--seconds N]         every nemesis on its own
+  each [--seed N] [--seconds N]         every nemesis on its own, except those of `partial`
+  partial [--seed N]                    partial failures of disks, links and DNS
   first-starts [--seed N]               crashes at each bootstrap failpoint; needs `trials`
   soak --hours N [--seed N] [--seconds N]  overlapping faults, one seed after the other
   ledger [--bug NAME]... [--seed N]     injects every known bug; needs the feature `trials`
@@ -69,13 +74,14 @@ usage: cargo test [--release] --test jepsen-like -- COMMAND
 --seconds is the duration of a run's fault phase, at most 180
 without a command: runs the checkers' self-tests";
 
-const COMMANDS: [&str; 11] = [
+const COMMANDS: [&str; 12] = [
     "guard",
     "alter",
     "list",
     "short",
     "run",
     "each",
+    "partial",
     "first-starts",
     "soak",
     "ledger",
@@ -100,6 +106,7 @@ impl Command {
             "list" => Command::List,
             "short" => Command::Short { seed },
             "each" => Command::Each { seed, seconds: options.seconds(20)? },
+            "partial" => Command::Partial { seed },
             "first-starts" => Command::FirstStarts { seed },
             "soak" => {
                 let hours = options.get("hours").and_then(|hours| hours.parse().ok());

@@ -72,7 +72,7 @@ const fn scenario(
 }
 
 /// One scenario for each bug described in `src/instrument/fault_injection.rs`.
-const SCENARIOS: [Scenario; 15] = [
+const SCENARIOS: [Scenario; 17] = [
     scenario("local-read", STALE_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {
         bug: "ack-before-fsync",
@@ -131,6 +131,13 @@ const SCENARIOS: [Scenario; 15] = [
         )
     },
     scenario("silent-signs", &["signs"], Kind::Puts, Faults::Steps(without_a_quorum)),
+    scenario(
+        "heartbeat-waits-for-disk",
+        &["availability"],
+        Kind::Mix,
+        Faults::Plan("partial-slow-sync"),
+    ),
+    scenario("disk-stall-ignored", &["truth"], Kind::Mix, Faults::Plan("partial-hung-sync")),
 ];
 
 fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {

@@ -36,10 +36,18 @@ pub(crate) struct Schedule {
     /// Overrides the number of entries between snapshots.
     #[serde(default)]
     pub(crate) snapshot_entries: Option<u32>,
+    /// Whether each step is audited. The audit then decides when a step starts and ends.
+    #[serde(default)]
+    pub(crate) audited: bool,
+    /// Whether the replicas use mutual TLS even if no fault needs it.
+    #[serde(default)]
+    pub(crate) mutual_tls: bool,
 }
 
 /// The time before the first fault, so that some pushes must survive all faults.
 const CALM_MS: u64 = 2500;
+/// The operations per second and the clients of an audited run; few, because each may wait for 10 s.
+const AUDITED_LOAD: (u32, u32) = (60, 10);
 
 impl Schedule {
     /// Generates the schedule of a plan.
@@ -54,10 +62,16 @@ impl Schedule {
         let name =
             plan.name.bytes().fold(0_u64, |sum, byte| sum.wrapping_mul(131) + u64::from(byte));
         let mut random = Random::new(seed ^ name);
+        // An audited plan has a fixed number of rounds, and needs frequent operations of every kind.
+        let audited = plan.audits > 0;
+        let kind = if audited { Kind::Mix } else { kind };
+        let seconds =
+            if audited { plan.audits * (plan.hold_ms.0 + plan.gap_ms.0) / 1000 } else { seconds };
         let mut steps = Vec::new();
         for lane in 0..plan.lanes {
             let mut at_ms = CALM_MS + u64::from(lane) * random.between(300, 1500);
-            let mut round = usize::try_from(random.next() % 1000).unwrap();
+            let mut round =
+                if audited { 0 } else { usize::try_from(random.next() % 1000).unwrap() };
             while at_ms < seconds * 1000 {
                 let for_ms = random.between(plan.hold_ms.0, plan.hold_ms.1);
                 let fault = (plan.fault)(&mut random, round);
@@ -67,7 +81,8 @@ impl Schedule {
             }
         }
         steps.sort_by_key(|step| step.at_ms);
-        let (operations_per_second, clients) = plans::load_of(kind, replicas);
+        let (operations_per_second, clients) =
+            if audited { AUDITED_LOAD } else { plans::load_of(kind, replicas) };
         let (nemesis, workload) = (plan.name.to_owned(), kind.name().to_owned());
         Schedule {
             nemesis,
@@ -80,6 +95,9 @@ impl Schedule {
             steps,
             bug: None,
             snapshot_entries: None,
+            audited,
+            // With any seed, one of the two cluster sizes uses TLS.
+            mutual_tls: audited && (seed ^ name).is_multiple_of(2) == (replicas > 3),
         }
     }
 
@@ -105,8 +123,9 @@ impl Schedule {
     /// Prints the schedule, one step per line.
     pub(crate) fn print(&self) {
         let Schedule { nemesis, workload, seed, seconds, replicas, .. } = self;
+        let tls = if self.mutual_tls { ", peer TLS" } else { "" };
         print_line(&format!(
-            "--- {nemesis} with {workload}, seed {seed}, {seconds} s, {replicas} replicas"
+            "--- {nemesis} with {workload}, seed {seed}, {seconds} s, {replicas} replicas{tls}"
         ));
         for Step { at_ms, for_ms, fault } in &self.steps {
             let fault = serde_json::to_string(fault).unwrap();

@@ -39,6 +39,7 @@ pub(crate) fn make(command: Command) -> bool {
     match command {
         Command::Short { seed } => short(seed),
         Command::Each { seed, seconds } => each(seed, seconds),
+        Command::Partial { seed } => partial(seed),
         Command::FirstStarts { seed } => first_starts(seed),
         Command::Soak { seed, hours, seconds } => soak(seed, hours, seconds),
         Command::Run(choice) => one(&choice),
@@ -100,7 +101,7 @@ fn each(seed: Option<u64>, seconds: u64) -> bool {
     let kinds: Vec<Kind> = Kind::all().collect();
     // Rotate the workloads, so that each seed pairs them differently with the nemeses.
     let shift = usize::try_from(seed % kinds.len() as u64).unwrap();
-    let pairs = plans::all().into_iter().enumerate();
+    let pairs = plans::all().into_iter().filter(|plan| plan.audits == 0).enumerate();
     let reports: Vec<Report> = pairs
         .map(|(number, plan)| {
             let kind = kinds[(number + shift) % kinds.len()];
@@ -111,6 +112,14 @@ fn each(seed: Option<u64>, seconds: u64) -> bool {
         })
         .collect();
     summary(&reports)
+}
+
+/// One run for each partial failure and cluster size.
+fn partial(seed: Option<u64>) -> bool {
+    let seed = seed_or_fresh(seed);
+    let plans = plans::all().into_iter().filter(|plan| plan.audits > 0);
+    let sizes = |plan| [3, 5].map(|size| run::run(&Schedule::new(plan, Kind::Mix, seed, 0, size)));
+    summary(&plans.flat_map(sizes).collect::<Vec<_>>())
 }
 
 /// One run for each bootstrap failpoint.

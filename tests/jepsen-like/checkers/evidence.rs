@@ -8,7 +8,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::OperatorLog;
+use super::{Audit, OperatorLog};
 use crate::history::sweeps::SweepOp;
 
 /// The checkers' input besides the history. A checker is skipped if the field it needs is empty.
@@ -26,6 +26,9 @@ pub(crate) struct Evidence {
     /// Whether the runner waited for healing.
     pub(crate) heal_tried: bool,
     pub(crate) faults: Vec<Fault>,
+    /// The records of the partial failures.
+    #[serde(default)]
+    pub(crate) audits: Vec<Audit>,
     /// The periods in which a running replica could not reach a majority.
     pub(crate) cut_off: Vec<CutOff>,
     /// Resource usage before the faults and after healing.

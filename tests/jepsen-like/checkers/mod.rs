@@ -5,6 +5,8 @@
 
 mod answers;
 mod at_most_once;
+mod audit;
+mod availability;
 mod case;
 mod counters;
 mod coverage;
@@ -28,10 +30,12 @@ mod same_digest;
 mod search;
 mod signs;
 mod sweeps;
+mod truth;
 mod verdict;
 mod way_out;
 mod zones;
 
+pub(crate) use audit::{Audit, Defect, REACTION_LIMIT, View};
 pub(crate) use coverage::NAME as COVERAGE;
 pub(crate) use evidence::{
     CutOff, Digest, Evidence, Fault, HealthLevel, HealthSample, HealthSignal, LogIndexes,
@@ -53,7 +57,7 @@ enum Checked {
 type Checker = fn(&Case<'_>) -> Finding;
 
 /// All checkers, the most informative first.
-const CHECKERS: [(&str, Checker); 22] = [
+const CHECKERS: [(&str, Checker); 24] = [
     (no_lost_push::NAME, no_lost_push::check),
     (one_truth::NAME, one_truth::check),
     (one_cluster::NAME, one_cluster::check),
@@ -72,6 +76,8 @@ const CHECKERS: [(&str, Checker); 22] = [
     (heals::NAME, heals::check),
     (answers::NAME, answers::check),
     (minority::NAME, minority::check),
+    (availability::NAME, availability::check),
+    (truth::NAME, truth::check),
     (signs::NAME, signs::check),
     (resources::NAME, resources::check),
     (raft_order::NAME, raft_order::check),

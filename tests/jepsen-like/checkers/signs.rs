@@ -78,7 +78,11 @@ impl PushOutcomes {
         };
         let mut pushes: Vec<Observation> = pushes().collect();
         pushes.sort_by_key(|(span, _)| span.from);
-        let working = true_spans(pushes.iter().copied());
+        // Audited runs have the default timeout, with which a push may wait out an outage.
+        let is_prompt =
+            |span: &Span| case.evidence.audits.is_empty() || span.to - span.from <= SECOND;
+        let working =
+            true_spans(pushes.iter().map(|(span, works)| (*span, *works && is_prompt(span))));
         let failing = true_spans(pushes.iter().map(|(span, works)| (*span, !works)));
         PushOutcomes { failing, working }
     }

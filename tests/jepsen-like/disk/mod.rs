@@ -95,16 +95,16 @@ impl Disk {
         self.mounted.as_ref().map_or(Ok(()), disk::Disk::power_on)
     }
 
-    /// Uses up all free space.
-    pub(crate) fn fill(&mut self) -> Result<(), String> {
+    /// Uses up all free space but `left` bytes.
+    pub(crate) fn fill(&mut self, left: u64) -> Result<(), String> {
         // Writing to a frozen disk would block forever.
         self.unfreeze();
-        disk::fill(&self.dir.join(FILLER), 0).map_err(|err| err.to_string())
+        disk::fill(&self.dir.join(FILLER), left).map_err(|err| err.to_string())
     }
 
     /// Fills the disk and keeps it full until `unfill`.
     pub(crate) fn keep_full(&mut self) -> Result<(), String> {
-        self.fill()?;
+        self.fill(0)?;
         self.refills = Some(0);
         Ok(())
     }

@@ -10,11 +10,12 @@ const FULL_BYTES: u64 = 1 << 20;
 
 pub(super) struct Full {
     hit: Targets,
+    left: u64,
 }
 
 impl Full {
-    pub(super) fn new(hit: Targets) -> Full {
-        Full { hit }
+    pub(super) fn new(hit: Targets, left: u64) -> Full {
+        Full { hit, left }
     }
 }
 
@@ -22,9 +23,11 @@ impl Nemesis for Full {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         world.needs_disks().map_err(InjectError::Unsupported)?;
         self.hit.resolve(world)?;
-        world.excuse(self.hit.holder, &self.hit.on);
+        if self.left == 0 {
+            world.excuse(self.hit.holder, &self.hit.on);
+        }
         for number in &self.hit.on {
-            world.replicas[*number].disk.fill()?;
+            world.replicas[*number].disk.fill(self.left)?;
         }
         Ok(Affected::on(self.hit.on.clone()))
     }
@@ -32,7 +35,7 @@ impl Nemesis for Full {
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let free = world.replicas[self.hit.on[0]].disk.free_bytes();
         let text = format!("{free} bytes are free");
-        if free < FULL_BYTES { Ok(text) } else { Err(text) }
+        if free < self.left + self.left / 2 + FULL_BYTES { Ok(text) } else { Err(text) }
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {

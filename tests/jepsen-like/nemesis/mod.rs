@@ -23,8 +23,11 @@ mod transfer;
 mod winner;
 mod wipe;
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
+use crate::checkers::Defect;
 use crate::disk::Disk;
 use crate::disk::damage::{Corruption, Part};
 use crate::failpoints;
@@ -33,7 +36,7 @@ use crate::replica::StepId;
 use crate::world::{Setup, World};
 use operator::OperatorAction;
 use partition::Split;
-use targets::Selector;
+use targets::{Role, Selector};
 
 /// One fault of a schedule.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -51,14 +54,20 @@ pub(crate) enum Fault {
     Reset { aim: Selector },
     /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
     Network { aim: Selector, shape: Shape },
+    /// Peer links drop large packets.
+    Mtu { aim: Selector },
+    /// DNS lookups fail.
+    DnsError { aim: Selector },
+    /// DNS lookups hang.
+    HungDns { aim: Selector },
     /// The wall clock is off.
     Clock { aim: Selector, milliseconds: i64 },
     /// The process is limited to a share of one CPU.
     Cpu { aim: Selector, percent: u32 },
     /// The kernel kills the process if it allocates more than this much additional memory.
     Memory { aim: Selector, mebibytes: u32 },
-    /// The disk has no space left.
-    FullDisk { aim: Selector },
+    /// The disk has only this many bytes left.
+    FullDisk { aim: Selector, left: u64 },
     /// The disk stays full whatever the replica frees, while another replica is down.
     FullForGood { aim: Selector },
     /// A running replica's data directory is deleted; healed by a restart.
@@ -69,6 +78,10 @@ pub(crate) enum Fault {
     SyncError { aim: Selector },
     /// fsync takes longer.
     SlowSync { aim: Selector, milliseconds: u64 },
+    /// fsync hangs.
+    HungSync { aim: Selector },
+    /// Reads of the data directory hang.
+    HungReads { aim: Selector },
     /// The disk is limited to this many writes per second.
     SlowDisk { aim: Selector, writes: u32 },
     /// The disk blocks all writes.
@@ -165,6 +178,7 @@ impl Fault {
     pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
         use targets::Targets;
         let hit = |aim: &Selector| Targets::new(*aim, holder);
+        let preloaded = |aim, mode: &str| Box::new(sync::Survivable::new(hit(aim), mode));
         match self {
             Fault::Kill { aim } => Box::new(kill::Kill::new(hit(aim))),
             Fault::Pause { aim } => Box::new(pause::Pause::new(hit(aim))),
@@ -181,14 +195,19 @@ impl Fault {
             Fault::Memory { aim, mebibytes } => {
                 Box::new(cgroups::Memory::new(hit(aim), *mebibytes))
             }
-            Fault::FullDisk { aim } => Box::new(disks::Full::new(hit(aim))),
+            Fault::FullDisk { aim, left } => Box::new(disks::Full::new(hit(aim), *left)),
             Fault::FullForGood { aim } => Box::new(disks::StaysFull::new(hit(aim))),
             Fault::GoneFolder { aim } => Box::new(delete_dir::DeleteDataDir::new(hit(aim))),
             Fault::ReadError { aim, after } => Box::new(read::Failing::new(hit(aim), *after)),
             Fault::SyncError { aim } => Box::new(sync::Failing::new(hit(aim))),
             Fault::SlowSync { aim, milliseconds } => {
-                Box::new(sync::Slow::new(hit(aim), *milliseconds))
+                preloaded(aim, &format!("slow {milliseconds}"))
             }
+            Fault::HungSync { aim } => preloaded(aim, "hang"),
+            Fault::HungReads { aim } => preloaded(aim, "hang-reads"),
+            Fault::DnsError { aim } => preloaded(aim, "dns-fail"),
+            Fault::HungDns { aim } => preloaded(aim, "dns-hang"),
+            Fault::Mtu { aim } => Box::new(network::Mtu(hit(aim))),
             Fault::SlowDisk { aim, writes } => Box::new(cgroups::SlowDisk::new(hit(aim), *writes)),
             Fault::HungDisk { aim } => Box::new(disks::Hung::new(hit(aim))),
             Fault::PowerCut { aim } => Box::new(power::PowerCut::new(hit(aim))),
@@ -220,14 +239,37 @@ impl Fault {
         }
     }
 
+    /// The kind of partial failure that this is, if it can be audited.
+    pub(crate) fn defect(&self) -> Option<Defect> {
+        Some(match self {
+            Fault::SlowSync { milliseconds, .. } => {
+                Defect::SlowSync(Duration::from_millis(*milliseconds))
+            }
+            Fault::HungSync { .. } | Fault::HungDisk { .. } => Defect::HungSync,
+            Fault::HungReads { .. } => Defect::HungReads,
+            Fault::FullDisk { .. } => Defect::FullDisk,
+            Fault::Mtu { aim } if aim.whom == Role::TwoFollowers => Defect::FollowerLink,
+            Fault::Mtu { .. } => Defect::Links,
+            Fault::DnsError { .. } | Fault::HungDns { .. } => Defect::Dns,
+            _ => return None,
+        })
+    }
+
     /// Adds this fault's prerequisites to the run's setup.
     pub(crate) fn prepare(&self, setup: &mut Setup) {
         match self {
             Fault::Clock { .. } => setup.clock = true,
             Fault::MixedVersions { .. } => setup.founded_by = mixed::find_other().ok(),
             Fault::Rotate => setup.mutual_tls = true,
-            Fault::SyncError { .. } | Fault::SlowSync { .. } | Fault::ReadError { .. } => {
+            Fault::SyncError { .. }
+            | Fault::SlowSync { .. }
+            | Fault::ReadError { .. }
+            | Fault::HungSync { .. }
+            | Fault::HungReads { .. } => {
                 setup.shim = true;
+            }
+            Fault::DnsError { .. } | Fault::HungDns { .. } => {
+                (setup.shim, setup.dns) = (true, true)
             }
             Fault::Add | Fault::Replace { .. } => setup.spares = 1,
             Fault::Operate { .. } => (setup.spares, setup.operated) = (1, true),

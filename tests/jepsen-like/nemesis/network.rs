@@ -1,7 +1,10 @@
-//! Degrades peer links: delay, loss, duplication, reordering, throttling and resets.
+//! Degrades peer links: delay, loss, duplication, reordering, throttling, a wrong MTU and resets.
+
+use std::collections::BTreeSet;
 
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
+use crate::net::Cut;
 use crate::net::shape::Shape;
 use crate::support::tools;
 use crate::world::World;
@@ -43,6 +46,36 @@ impl Nemesis for Degrade {
         for number in &self.hit.on {
             world.unshape(self.hit.holder, *number);
         }
+        Ok(())
+    }
+}
+
+/// Drops large packets on the links between the targets, or on all links of a single target.
+pub(super) struct Mtu(pub(super) Targets);
+
+impl Nemesis for Mtu {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        if let Some(missing) = world.no_namespaces() {
+            return Err(InjectError::Unsupported(missing.to_owned()));
+        }
+        self.0.resolve(world)?;
+        let on = &self.0.on;
+        let others = if on.len() == 1 { (0..world.founders).collect() } else { on.clone() };
+        let links = on.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
+        let cuts: BTreeSet<Cut> = links.map(|(from, to)| Cut::LargePackets { from, to }).collect();
+        world.cut(self.0.holder, cuts.into_iter().collect())?;
+        Ok(Affected::on(on.clone()))
+    }
+
+    fn fired(&mut self, world: &mut World) -> Result<String, String> {
+        match world.blocked(self.0.holder) {
+            0 => Err("no packet was dropped".to_owned()),
+            packets => Ok(format!("{packets} packets dropped")),
+        }
+    }
+
+    fn heal(&mut self, world: &mut World) -> Result<(), String> {
+        world.uncut(self.0.holder);
         Ok(())
     }
 }

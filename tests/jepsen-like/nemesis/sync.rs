@@ -1,4 +1,4 @@
-//! Makes fsync fail, after which the process must exit, or makes it slow.
+//! The faults of the preloaded library. After a failed fsync, the process must exit.
 
 use std::time::Duration;
 
@@ -65,31 +65,32 @@ impl Nemesis for Failing {
     }
 }
 
-pub(super) struct Slow {
+/// A fault that the process must survive; `mode` is one of those in `tests/support/sync.c`.
+pub(super) struct Survivable {
     hit: Targets,
-    milliseconds: u64,
+    mode: String,
 }
 
-impl Slow {
-    pub(super) fn new(hit: Targets, milliseconds: u64) -> Slow {
-        Slow { hit, milliseconds }
+impl Survivable {
+    pub(super) fn new(hit: Targets, mode: &str) -> Survivable {
+        Survivable { hit, mode: mode.to_owned() }
     }
 }
 
-impl Nemesis for Slow {
+impl Nemesis for Survivable {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         world.needs_shim().map_err(InjectError::Unsupported)?;
         self.hit.resolve(world)?;
         for number in &self.hit.on {
-            world.switch(*number).on(&format!("slow {}", self.milliseconds));
+            world.switch(*number).on(&self.mode);
         }
         Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match self.hit.on.iter().map(|number| world.switch(*number).fired().len()).sum::<usize>() {
-            0 => Err("no call was slowed".to_owned()),
-            calls => Ok(format!("{calls} calls took {} ms longer", self.milliseconds)),
+            0 => Err("no call was affected".to_owned()),
+            calls => Ok(format!("{calls} calls affected")),
         }
     }
 

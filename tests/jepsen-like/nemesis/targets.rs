@@ -17,6 +17,7 @@ const LEADER_WAIT: Duration = Duration::from_secs(3);
 pub(crate) enum Role {
     Leader,
     Follower,
+    TwoFollowers,
     Any,
     /// The largest minority.
     Minority,
@@ -44,7 +45,9 @@ impl Selector {
         }
         let founders = world.founders;
         let leader = match self.whom {
-            Role::Leader | Role::Follower | Role::Majority => world.await_leader(LEADER_WAIT),
+            Role::Leader | Role::Follower | Role::TwoFollowers | Role::Majority => {
+                world.await_leader(LEADER_WAIT)
+            }
             Role::Any | Role::Minority | Role::All | Role::Number(_) => None,
         };
         let leader = leader.filter(|number| *number < founders);
@@ -54,6 +57,9 @@ impl Selector {
             Role::Leader => leader.into_iter().collect(),
             Role::Follower => {
                 running.into_iter().filter(|number| Some(*number) != leader).take(1).collect()
+            }
+            Role::TwoFollowers => {
+                running.into_iter().filter(|number| Some(*number) != leader).take(2).collect()
             }
             Role::Any => running.into_iter().take(1).collect(),
             Role::Minority => running.into_iter().take((founders - 1) / 2).collect(),

@@ -34,6 +34,8 @@ pub(crate) fn wants_loopback() -> bool {
 pub(crate) enum Cut {
     /// Traffic from one replica to another.
     Link { from: usize, to: usize },
+    /// Its packets of over 1,400 bytes, without an ICMP error. Needs namespaces.
+    LargePackets { from: usize, to: usize },
     /// Traffic from clients to a replica.
     Clients { to: usize },
 }

@@ -93,6 +93,9 @@ impl Netns {
                 let (from, to) = (self.port(from), self.port(to));
                 format!("links iifname \"{from}\" oifname \"{to}\"")
             }
+            Cut::LargePackets { from, to } => {
+                format!("{} meta length > 1400", self.rule(Cut::Link { from, to }))
+            }
             Cut::Clients { to } => {
                 format!("clients oifname \"{}\" tcp dport {WEB_PORT}", self.port(to))
             }

@@ -33,14 +33,14 @@ pub(super) const ALL: &[Plan] = &[
         name: "full-disk",
         description: "the disk of one replica has no space left",
         hold_ms: (2000, 5000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Any), left: 0 },
         ..DEFAULTS
     },
     Plan {
         name: "full-disk-leader",
         description: "the disk of the leader has no space left",
         hold_ms: (2000, 5000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Leader), left: 0 },
         changes_leader: true,
         ..DEFAULTS
     },
@@ -48,7 +48,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "full-disk-all",
         description: "no disk has any space left",
         hold_ms: (2000, 4000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::All) },
+        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::All), left: 0 },
         stays_available: false,
         ..DEFAULTS
     },

@@ -5,6 +5,7 @@ mod members;
 mod multi_step;
 mod network;
 mod operator;
+mod partial;
 mod processes;
 
 use crate::disk::damage::{Corruption, Part};
@@ -27,6 +28,8 @@ pub(crate) struct Plan {
     pub(crate) gap_ms: (u64, u64),
     /// The number of concurrent fault sequences.
     pub(crate) lanes: u32,
+    /// The number of rounds, if they are audited; otherwise 0.
+    pub(crate) audits: u64,
     /// Generates the fault of a round.
     pub(crate) fault: fn(&mut Random, usize) -> Fault,
     /// Whether the leader must change during the run.
@@ -50,6 +53,7 @@ const DEFAULTS: Plan = Plan {
     hold_ms: (1000, 3000),
     gap_ms: (2000, 4000),
     lanes: 1,
+    audits: 0,
     fault: |random, _| Fault::Kill { aim: aim(random, Role::Any) },
     stays_available: true,
     changes_leader: false,
@@ -104,7 +108,7 @@ fn overlapping() -> Vec<&'static Plan> {
 
 /// All plans.
 pub(crate) fn all() -> Vec<&'static Plan> {
-    let others = [members::ALL, multi_step::ALL, operator::ALL];
+    let others = [members::ALL, multi_step::ALL, operator::ALL, partial::ALL];
     singles().into_iter().chain(others.into_iter().flatten()).collect()
 }
 

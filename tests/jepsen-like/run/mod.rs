@@ -1,7 +1,9 @@
 //! One run: starts the cluster and the workload, injects faults, heals, reads and checks.
 
+mod audit;
 mod nemesis_runner;
 mod report;
+mod settings;
 
 use std::any::Any;
 use std::path::{Path, PathBuf};
@@ -25,10 +27,6 @@ use crate::world::{Service, Setup, World};
 use nemesis_runner::{NemesisReport, NemesisRunner};
 pub(crate) use report::{Report, Result as End};
 
-/// The replicas' request timeout. They add 250 ms of grace; clients wait longer than both together.
-const DEADLINE: Duration = Duration::from_millis(600);
-/// The request timeout for the `large` workload.
-const DEADLINE_LARGE: Duration = Duration::from_secs(4);
 /// How long replicas may take to form their cluster.
 const FORM_LIMIT: Duration = Duration::from_secs(30);
 /// When the runner stops waiting for recovery. The `heals` checker enforces the real limit of 10 s.
@@ -45,8 +43,6 @@ const LONG: u64 = 2_500_000_000;
 const STALL_LIMIT: Duration = Duration::from_secs(30);
 /// How long the replicas get after the operator's last step to join a cluster or report why not.
 const SETTLE: Duration = Duration::from_secs(20);
-/// Entries between snapshots; few, so that logs are compacted often and a returning replica needs one.
-const SNAPSHOT_ENTRIES: u32 = 50;
 
 /// Executes a schedule.
 pub(crate) fn run(schedule: &Schedule) -> Report {
@@ -70,22 +66,6 @@ fn panic_message(panic: &(dyn Any + Send)) -> &str {
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a message")
 }
 
-fn deadline(kind: Kind) -> Duration {
-    if kind == Kind::Large { DEADLINE_LARGE } else { DEADLINE }
-}
-
-fn flags(kind: Kind, snapshot_entries: u32) -> Vec<String> {
-    let deadline = deadline(kind).as_millis();
-    vec![
-        format!("--storage.snapshot-entries={snapshot_entries}"),
-        "--storage.snapshot-bytes=16MiB".to_owned(),
-        "--limits.disk-free-bytes=8MiB".to_owned(),
-        format!("--limits.request-timeout={deadline}ms"),
-        format!("--read.timeout={deadline}ms"),
-        "--cluster.shutdown-delay=300ms".to_owned(),
-    ]
-}
-
 fn run_in(schedule: &Schedule, dir: &Path) -> Result<Report, String> {
     let kind = Kind::from_name(&schedule.workload).ok_or("no such workload")?;
     let logs = dir.join("logs");
@@ -93,7 +73,8 @@ fn run_in(schedule: &Schedule, dir: &Path) -> Result<Report, String> {
     schedule.write(&dir.join("schedule.json")).map_err(|err| err.to_string())?;
     let mut setup = Setup {
         replicas: schedule.replicas,
-        flags: flags(kind, schedule.snapshot_entries.unwrap_or(SNAPSHOT_ENTRIES)),
+        flags: settings::flags(schedule, kind),
+        mutual_tls: schedule.mutual_tls,
         bug: schedule.bug.clone(),
         ..Setup::default()
     };
@@ -174,6 +155,7 @@ impl Trial<'_> {
             seed: self.schedule.seed,
             ops_per_second: self.schedule.operations_per_second,
             clients: self.schedule.clients,
+            timeout: settings::timeouts(self.schedule, self.kind).client,
         };
         let watch = Watch::start(self.world);
         let running = workload::start(&load, &targets, self.world.epoch);
@@ -310,11 +292,12 @@ impl Trial<'_> {
             heal_tried: estate.is_none(),
             due: self.due(&conduct),
             faults: conduct.faults.clone(),
+            audits: conduct.audits.clone(),
             cut_off: conduct.cut_off.clone(),
             resources,
             leader_changes: report.leader_changes,
             snapshots_installed: snapshots_installed(self.world),
-            deadline: nanos(deadline(self.kind)),
+            deadline: nanos(settings::timeouts(self.schedule, self.kind).replica),
             clock_skew: conduct.clock_skew,
             clocks_right_from: nanos(conduct.clocks_right_from),
             sightings: samples.sightings,
@@ -359,6 +342,9 @@ impl Trial<'_> {
         if self.world.operated {
             // The operator may leave no replica serving from the first step on.
             return RequiredCoverage { acknowledged: 1, faults: 1, ..RequiredCoverage::default() };
+        }
+        if self.schedule.audited {
+            return RequiredCoverage { faults: self.schedule.steps.len() as u64, ..calm };
         }
         let Some(plan) = plans::named(&self.schedule.nemesis) else {
             return RequiredCoverage { faults: 1, ..calm };

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::checkers::{CutOff, Fault as Record};
+use super::audit;
+use crate::checkers::{Audit, CutOff, Fault as Record, REACTION_LIMIT};
 use crate::nemesis::{Affected, Fault, InjectError, Nemesis};
 use crate::print_line;
 use crate::schedule::Schedule;
@@ -12,11 +13,16 @@ use crate::world::World;
 
 /// An injection that takes longer than this delays all later steps.
 const INJECTION_SLACK: Duration = Duration::from_millis(500);
+/// How long the cluster may take to recover between two audits.
+const RECOVERY_LIMIT: Duration = Duration::from_secs(30);
+/// The fault-free time before an audit, in which the replicas learn of each other's recovery.
+const AUDIT_PAUSE: Duration = Duration::from_secs(2);
 
 /// The result of running a schedule's faults.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NemesisReport {
     pub(crate) faults: Vec<Record>,
+    pub(crate) audits: Vec<Audit>,
     pub(crate) cut_off: Vec<CutOff>,
     /// The largest clock shift, in nanoseconds.
     pub(crate) clock_skew: u64,
@@ -76,6 +82,10 @@ impl<'a> NemesisRunner<'a> {
 
     pub(super) fn run(mut self, world: &mut World) -> NemesisReport {
         for (number, step) in self.schedule.steps.iter().enumerate() {
+            if self.schedule.audited {
+                self.audit(world, number, &step.fault);
+                continue;
+            }
             let at = self.start + Duration::from_millis(step.at_ms);
             self.wait_until(world, at);
             self.inject(world, number, &step.fault, Duration::from_millis(step.for_ms));
@@ -86,6 +96,28 @@ impl<'a> NemesisRunner<'a> {
             self.wait_until(world, first);
         }
         self.report
+    }
+
+    /// Injects a fault into a healthy cluster, and holds it for as long as its audit takes.
+    fn audit(&mut self, world: &mut World, step: usize, fault: &Fault) {
+        if step > 0 {
+            if let Err(why) = world.await_service(RECOVERY_LIMIT) {
+                return world.report_violation(format!("before {}: {why}", name(fault)));
+            }
+            std::thread::sleep(AUDIT_PAUSE);
+        }
+        self.inject(world, step, fault, REACTION_LIMIT);
+        let Some(active) = self.active.pop() else { return };
+        if let Some(defect) = fault.defect() {
+            let audit = audit::run(world, step, defect, &active.affected.on);
+            if !audit.stopped.is_empty() {
+                let took = world.now().saturating_sub(Duration::from_nanos(audit.to));
+                log(world, &format!("killed {} {took:.1?} ago", audit.stopped.join(" ")));
+            }
+            self.report.audits.push(audit);
+        }
+        self.end(world, active);
+        world.revive(step, &(0..world.founders).collect::<Vec<_>>());
     }
 
     /// Sleeps until `at`, healing faults as they become due.

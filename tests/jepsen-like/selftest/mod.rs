@@ -1,6 +1,7 @@
 //! Self-tests of the checkers: simulated valid histories must pass all of them, and each mutation must
 //! be caught by the checkers listed for it.
 
+mod audits;
 mod counters;
 mod evidence;
 mod faults;
@@ -326,6 +327,7 @@ fn all() -> Vec<Test> {
         test("faults::panics", faults::panics),
         test("faults::refusals", faults::refusals),
         test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
+        test("audits::each_violation_is_caught", audits::each_violation_is_caught),
         test("signs::right", signs::valid),
         test("estate::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)

@@ -9,7 +9,7 @@ use super::{Failed, verdict_of};
 use crate::checkers::{Finding, HealthLevel, HealthSample, HealthSignal};
 use crate::history::{Action, LogPosition, Op, OpError, Outcome};
 
-const SECOND: u64 = 1_000_000_000;
+pub(super) const SECOND: u64 = 1_000_000_000;
 /// A time after the end of any simulated history.
 const BEGIN: u64 = 1_000 * SECOND;
 
@@ -36,7 +36,7 @@ const fn all(board: HealthSignal, light: HealthLevel, reason: &'static str) -> S
     (board, (0, 30), light, reason)
 }
 
-fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
+pub(super) fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
     let stamp = LogPosition { index: at, term: 1, replica: replica.to_owned() };
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(error) };

@@ -22,14 +22,11 @@ pub(crate) use kind::Kind;
 use source::Source;
 pub(crate) use sweepers::ExpiryClients;
 
-/// The client timeout; longer than a replica may take to return a 503.
-const CLIENT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// The client timeout for the `large` workload.
-const CLIENT_TIMEOUT_LARGE: Duration = Duration::from_secs(5);
 /// The highest operation rate of the `large` workload.
 const LARGE_PER_SECOND: u32 = 4;
 /// How long a final read is retried.
 const LAST_READ_MAX: Duration = Duration::from_secs(10);
+const LAST_READ_TIMEOUT: Duration = Duration::from_secs(5);
 const LAST_READ_PAUSE: Duration = Duration::from_millis(100);
 /// The first client and operation id of the final reads.
 const LAST_IDS: u64 = 1 << 60;
@@ -49,13 +46,11 @@ pub(crate) struct Load {
     pub(crate) ops_per_second: u32,
     /// The number of independent sources.
     pub(crate) clients: u32,
+    /// How long a client waits for a response.
+    pub(crate) timeout: Duration,
 }
 
 impl Load {
-    fn timeout(&self) -> Duration {
-        if self.kind == Kind::Large { CLIENT_TIMEOUT_LARGE } else { CLIENT_TIMEOUT }
-    }
-
     /// A copy with the rate and the number of clients clamped to their limits.
     fn bounded(&self) -> Load {
         let max = if self.kind == Kind::Large { LARGE_PER_SECOND } else { u32::MAX };
@@ -85,7 +80,7 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
         targets: targets.to_vec(),
         epoch,
         job: job.clone(),
-        timeout: load.timeout(),
+        timeout: load.timeout,
         stop: AtomicBool::new(false),
         acknowledged: AtomicU64::new(0),
         increments: AtomicU64::new(0),
@@ -96,7 +91,7 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
             std::thread::spawn(move || source.run())
         })
         .collect();
-    let patience = nanos(load.timeout());
+    let patience = nanos(load.timeout);
     let history = History { started: wall_at(epoch), timeout: patience, job, ..History::default() };
     let adders = adders::start(&load, &shared);
     Running { history, shared, sources, adders }
@@ -152,7 +147,7 @@ fn last_read(target: &Target, id: u64, job: &str, epoch: Instant) -> Op {
     loop {
         let called = nanos(epoch.elapsed());
         let result =
-            crate::client::perform(target.web, &Action::Scrape, None, job, CLIENT_TIMEOUT_LARGE);
+            crate::client::perform(target.web, &Action::Scrape, None, job, LAST_READ_TIMEOUT);
         let (outcome, picture) = result;
         if matches!(outcome, Outcome::Ok(_)) || start.elapsed() > LAST_READ_MAX {
             return Op {

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::{CLIENT_TIMEOUT, Target, nanos};
+use super::{Target, nanos};
 use crate::history::sweeps::{SweepAction, SweepOp};
 use crate::support::http;
 
+const CLIENT_TIMEOUT: Duration = Duration::from_millis(1500);
 const CLIENTS: u64 = 3;
 const PAUSE: Duration = Duration::from_millis(60);
 const TTL: Duration = Duration::from_secs(3);

@@ -29,13 +29,20 @@ impl World {
         // A moved replica bypasses the proxies of its old address.
         let (listen, peer) =
             if overrides.moved { (moved(listen), moved(listen)) } else { (listen, peer) };
-        let join: Vec<_> = others.iter().map(|other| self.network.peer(*other)).collect();
+        let join: Vec<_> =
+            others.iter().map(|other| self.peer_address(self.network.peer(*other))).collect();
         let name = overrides.name.as_ref().unwrap_or(&replica.name);
         let expect = overrides.bootstrap_expect.unwrap_or(self.founders);
-        let mut flags = member_flags(name, listen, peer, &join, expect);
+        let mut flags = member_flags(name, listen, self.peer_address(peer), &join, expect);
         flags.extend(self.flags.iter().cloned());
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));
         flags
+    }
+
+    /// The address as peers know it: in runs with DNS faults, a name that resolves to it.
+    fn peer_address(&self, socket: SocketAddr) -> String {
+        let address = socket.to_string();
+        if self.has_dns { address.replace('.', "-").replace(':', ".test:") } else { address }
     }
 }
 

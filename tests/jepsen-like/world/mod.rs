@@ -47,6 +47,8 @@ pub(crate) struct Setup {
     pub(crate) spares: usize,
     pub(crate) clock: bool,
     pub(crate) shim: bool,
+    /// Whether peers have DNS names, which the preloaded library resolves.
+    pub(crate) dns: bool,
     pub(crate) mutual_tls: bool,
     /// Another binary that bootstraps the cluster.
     pub(crate) founded_by: Option<PathBuf>,
@@ -89,6 +91,7 @@ pub(crate) struct World {
     no_namespaces: Option<String>,
     no_disks: Option<String>,
     has_shim: bool,
+    has_dns: bool,
     switches: Vec<FaultSwitch>,
     clock_library: Option<PathBuf>,
     dir: PathBuf,
@@ -136,6 +139,7 @@ impl World {
             no_namespaces,
             no_disks,
             has_shim: shim.is_some(),
+            has_dns: setup.dns && shim.is_some(),
             switches: Vec::new(),
             clock_library,
             dir: folder,

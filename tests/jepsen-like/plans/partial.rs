@@ -1,0 +1,61 @@
+//! Plans with partial failures, each of which is audited: see `run/audit.rs`.
+
+use super::{DEFAULTS, Plan, aim};
+use crate::nemesis::Fault;
+use crate::nemesis::targets::Role;
+
+/// The target of each round.
+const ROLES: [Role; 4] = [Role::Leader, Role::Follower, Role::All, Role::TwoFollowers];
+
+const AUDITED: Plan =
+    Plan { audits: 3, hold_ms: (10_000, 10_000), gap_ms: (1000, 1000), ..DEFAULTS };
+
+pub(super) const ALL: &[Plan] = &[
+    Plan {
+        name: "partial-slow-sync",
+        description: "fsync takes 2 s, and finally 0.5 to 1 s on all replicas",
+        audits: 4,
+        fault: |r, round| match round {
+            3 => Fault::SlowSync { aim: aim(r, Role::All), milliseconds: r.between(500, 1000) },
+            _ => Fault::SlowSync { aim: aim(r, ROLES[round]), milliseconds: 2000 },
+        },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-hung-sync",
+        description: "fsync hangs",
+        fault: |r, round| Fault::HungSync { aim: aim(r, ROLES[round]) },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-hung-reads",
+        description: "reads of the data directory hang",
+        fault: |r, round| Fault::HungReads { aim: aim(r, ROLES[round]) },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-full-disk",
+        description: "less than half of the disk reserve is free",
+        fault: |r, round| Fault::FullDisk { aim: aim(r, ROLES[round]), left: 20 << 20 },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-mtu",
+        description: "links drop large packets, finally only between two followers",
+        audits: 4,
+        fault: |r, round| Fault::Mtu { aim: aim(r, ROLES[round]) },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-dns-error",
+        description: "lookups of the peers' names fail",
+        fault: |r, round| Fault::DnsError { aim: aim(r, ROLES[round]) },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-hung-dns",
+        description: "lookups of the peers' names hang",
+        fault: |r, round| Fault::HungDns { aim: aim(r, ROLES[round]) },
+        ..AUDITED
+    },
+];

@@ -1,0 +1,44 @@
+//! The replicas' flags and the timeouts of a run.
+
+use std::time::Duration;
+
+use crate::schedule::Schedule;
+use crate::workload::Kind;
+
+/// Entries between snapshots; few, so that logs are compacted often and a returning replica needs one.
+const SNAPSHOT_ENTRIES: u32 = 50;
+
+/// The request timeouts of a run.
+pub(super) struct Timeouts {
+    pub(super) replica: Duration,
+    /// Longer than a replica's timeout and its 250 ms of grace together.
+    pub(super) client: Duration,
+}
+
+pub(super) fn timeouts(schedule: &Schedule, kind: Kind) -> Timeouts {
+    let (replica, client) = match kind {
+        _ if schedule.audited => (10_000, 11_000),
+        Kind::Large => (4000, 5000),
+        _ => (600, 1500),
+    };
+    Timeouts { replica: Duration::from_millis(replica), client: Duration::from_millis(client) }
+}
+
+pub(super) fn flags(schedule: &Schedule, kind: Kind) -> Vec<String> {
+    let entries = schedule.snapshot_entries.unwrap_or(SNAPSHOT_ENTRIES);
+    let mut flags = vec![
+        format!("--storage.snapshot-entries={entries}"),
+        "--storage.snapshot-bytes=16MiB".to_owned(),
+    ];
+    // An audit checks what is promised for the default limits and timeouts.
+    if !schedule.audited {
+        let timeout = timeouts(schedule, kind).replica.as_millis();
+        flags.extend([
+            "--limits.disk-free-bytes=8MiB".to_owned(),
+            format!("--limits.request-timeout={timeout}ms"),
+            format!("--read.timeout={timeout}ms"),
+            "--cluster.shutdown-delay=300ms".to_owned(),
+        ]);
+    }
+    flags
+}
