@@ -146,6 +146,7 @@ impl NodeState {
             Phase::Discovering(Reason::Bootstrap(BootstrapBlocker::Count { here, .. })) => {
                 format!("found {} of {} replicas; see /-/ready", here.len(), self.options.expect)
             }
+            Phase::Discovering(Reason::DiskFull) => "its disk is full; see /-/ready".to_owned(),
             Phase::Discovering(_) if self.fenced_by().is_none() => {
                 "it is waiting for its peers; see /-/ready".to_owned()
             }

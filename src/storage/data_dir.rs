@@ -15,7 +15,7 @@ use super::identity::{self, Identity};
 use super::metadata::{self, NodeMetadata};
 use super::peer_indexes::{self, PeerDurableIndexes};
 use super::slots::SlotFile;
-use super::{fsutil, high_water, removal};
+use super::{ballast, fsutil, high_water, removal};
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::os::private;
 
@@ -152,7 +152,7 @@ impl DataDir {
     pub(crate) fn set_aside(&self) -> Result<PathBuf, Error> {
         self.check_movable()?;
         let mut candidates = (1..=SET_ASIDE_MAX).map(|n| self.path.join(format!("set-aside-{n}")));
-        let free = candidates.find(|path| !path.exists());
+        let free = candidates.find(|path| fsutil::has_entries(path).is_ok_and(|is_used| !is_used));
         let target = free.unwrap_or_else(|| self.path.join("set-aside"));
         fsutil::create_dir(&target).map_err(write_error(&target))?;
         let marker = self.path.join(MOVING);
@@ -262,6 +262,17 @@ impl DataDir {
     /// Free space on the directory's file system.
     pub(crate) fn free_bytes(&self) -> Result<u64, Error> {
         fsutil::free_bytes(&self.path).map_err(read_error(&self.path))
+    }
+
+    /// Holds back some space for when the disk is full. A replica also works without it.
+    pub(crate) fn create_ballast(&self) {
+        drop(ballast::create(&self.path));
+        self.refill_ballast();
+    }
+
+    /// Takes back the space that was released on a full disk, if there is enough now.
+    pub(crate) fn refill_ballast(&self) {
+        drop(ballast::refill(&self.path, || fsutil::free_bytes(&self.path)));
     }
 
     /// Returns a path that shows that the directory was in use. An interrupted first start leaves

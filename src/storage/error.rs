@@ -60,6 +60,26 @@ pub(crate) struct Error {
     pub(crate) path: PathBuf,
     /// The underlying cause, on one line.
     pub(crate) detail: String,
+    /// Whether the cause is a lack of disk space.
+    pub(crate) is_disk_full: bool,
+}
+
+pub(super) fn is_disk_full(cause: &io::Error) -> bool {
+    matches!(cause.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// The I/O error in an engine's error or panic message, unless corrupt data can cause it too: by
+/// naming a missing file or an impossible offset, for example.
+pub(super) fn io_cause(message: &str) -> Option<io::Error> {
+    use io::ErrorKind::{
+        AlreadyExists, FileTooLarge, InvalidInput, IsADirectory, NotADirectory, NotFound,
+    };
+    let (_, rest) =
+        message.split_once("(os error ").or_else(|| message.split_once("Os { code: "))?;
+    let cause = io::Error::from_raw_os_error(rest.split([')', ',']).next()?.parse().ok()?);
+    let of_data =
+        [AlreadyExists, FileTooLarge, InvalidInput, IsADirectory, NotADirectory, NotFound];
+    (!of_data.contains(&cause.kind())).then_some(cause)
 }
 
 impl Error {
@@ -73,7 +93,10 @@ impl Error {
     }
 
     pub(crate) fn io(subject: Subject, action: Action, path: &Path, cause: &io::Error) -> Error {
-        Error::new(Kind::Io, subject, action, path, cause)
+        Error {
+            is_disk_full: is_disk_full(cause),
+            ..Error::new(Kind::Io, subject, action, path, cause)
+        }
     }
 
     /// Returns a function that wraps an I/O error, for `map_err`.
@@ -92,7 +115,8 @@ impl Error {
         path: &Path,
         detail: impl fmt::Display,
     ) -> Error {
-        Error { kind, subject, action, path: path.to_path_buf(), detail: one_line(detail) }
+        let (path, detail) = (path.to_path_buf(), one_line(detail));
+        Error { kind, subject, action, path, detail, is_disk_full: false }
     }
 
     /// Whether the process must exit, because written data may not be on disk: a sync failed, or the

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use super::ballast;
 use crate::os::private;
 
 #[cfg(not(test))]
@@ -100,9 +101,11 @@ fn create_dir_with(dir: &Path, create: fn(&Path) -> io::Result<()>) -> io::Resul
 /// Writes a file so that after a crash there is either the old content or the new, never a mix.
 pub(crate) fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
-    let mut file = private::create_file(&temporary)?;
-    before_write(&temporary, 0, content.len(), || Ok(Vec::new()))?;
-    file.write_all(content)?;
+    let file = ballast::retry(path, || {
+        let mut file = private::create_file(&temporary)?;
+        before_write(&temporary, 0, content.len(), || Ok(Vec::new()))?;
+        file.write_all(content).map(|()| file)
+    })?;
     sync_with(&temporary, || file.sync_all())?;
     drop(file);
     rename(&temporary, path)?;
@@ -147,20 +150,18 @@ pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
     Ok(meta.dev() != fs::metadata(parent.unwrap_or_else(|| Path::new(".")))?.dev())
 }
 
-/// Truncates all files under `path`. Unlike removal, this also frees the space of open files.
-pub(super) fn truncate_files(path: &Path) -> io::Result<()> {
+/// Calls `visit` for each file under `path`. Skips those that are removed concurrently.
+pub(super) fn for_each_file(path: &Path, visit: fn(&Path) -> io::Result<()>) -> io::Result<()> {
     let Some(entries) = if_found(fs::read_dir(path))? else { return Ok(()) };
     for entry in entries {
         let entry = entry?;
-        let emptied = match entry.file_type()? {
-            kind if kind.is_dir() => truncate_files(&entry.path()),
-            kind if kind.is_file() => {
-                File::options().write(true).open(entry.path()).and_then(|file| file.set_len(0))
+        if_found(match entry.file_type()? {
+            kind if kind.is_dir() && entry.file_name() != "lost+found" => {
+                for_each_file(&entry.path(), visit)
             }
+            kind if kind.is_file() => visit(&entry.path()),
             _ => Ok(()),
-        };
-        // A file that was removed concurrently needs no truncation.
-        if_found(emptied)?;
+        })?;
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::error::{Action, Error, Subject};
+use super::error::{Action, Error, Subject, is_disk_full};
 use super::hard_state::HardState;
 use super::slots::SlotFile;
 
@@ -101,14 +101,7 @@ impl HighWater {
     pub(super) fn probe(&self) -> io::Result<()> {
         let slots = &self.shared.slots;
         match slots.touch() {
-            Err(e)
-                if matches!(
-                    e.kind(),
-                    io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-                ) =>
-            {
-                Ok(())
-            }
+            Err(e) if is_disk_full(&e) => Ok(()),
             touched => touched.and_then(|()| slots.sync()),
         }
         .map_err(|e| io::Error::new(e.kind(), slots.error(Action::Sync, &e).to_string()))

@@ -4,6 +4,7 @@
 //! | in the data directory | content | written | durable | if corrupt |
 //! |---|---|---|---|---|
 //! | `LOCK` | process lock | at start | not needed | recreated |
+//! | `BALLAST` | space for the log and metadata on a full disk | while there is space | not needed | recreated |
 //! | `IDENTITY` | cluster id, node id, name, format version | at first start | before serving | startup fails |
 //! | `raft-log/` | entries, vote, purge marker (raft-engine) | each batch | before each acknowledgement | no voting, or repaired from newer verified state |
 //! | `high-water` | how far the Raft log was durable | each batch | 100 ms later | no voting |
@@ -13,6 +14,7 @@
 //! | `state.damaged-N` | the last quarantined state database, for inspection | rarely | – | – |
 //! | `set-aside-N/` | the replica's data from before a reset | at a reset | at once | for inspection only |
 //! | `WITNESS` | log indexes known to be durable on peers | every few seconds | at once | treated as empty |
+//! | `ADDRESSES` | last known IP addresses of the members | on change | not needed | ignored |
 //! | `NOTES` | node metadata: cluster lineage, fence, incarnation | at start and on change | at once | treated as empty |
 //! | `MOVING` | marker: a move to `set-aside-N/` is in progress | at a reset | before the first move | – |
 //! | `new-content/` | staged replacement for the replica's data, marked as ours by `UNFINISHED` | by offline commands | before the first move | recreated |
@@ -22,7 +24,7 @@
 //! - An acknowledged write survives a process crash and a power loss.
 //! - Reads return what was written. Lost, stale or altered data is always reported, as an [`Error`] or
 //!   in [`Recovered`].
-//! - A failed read is retried before the data counts as corrupt, and never causes a truncation.
+//! - An I/O error never counts as corruption, and never causes a truncation or a quarantine.
 //! - One fsync covers all waiting writes. A failed fsync is never retried.
 //! - Nothing here is async. Blocking functions are documented as such and belong on a blocking thread.
 //!
@@ -30,9 +32,10 @@
 //! notified. [`is_panic_tolerated`] exempts the few panics that become errors instead. Without the
 //! hook, the panic fails the current and every later operation.
 //!
-//! This module never interprets an entry, reads the clock, retries a failed write, or deletes the only
-//! copy of acknowledged data.
+//! This module never interprets an entry, reads the clock, or deletes the only copy of acknowledged data.
 
+mod addresses;
+mod ballast;
 mod codec;
 mod data_dir;
 mod error;
@@ -61,6 +64,7 @@ pub(crate) mod testing;
 
 use std::time::Duration;
 
+pub(crate) use ballast::BALLAST_BYTES;
 pub(crate) use data_dir::{DataDir, is_replica_file};
 pub(crate) use error::{Error, Kind};
 pub(crate) use identity::{Identity, NO_CLUSTER};

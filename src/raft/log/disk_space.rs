@@ -9,11 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::group::{Change, Mutation};
 use crate::raft::error::Unavailable;
 use crate::raft::runtime::log_throttle::LogThrottle;
+use crate::storage::BALLAST_BYTES;
 
 /// The value of `free` before the first sample.
 const UNKNOWN: u64 = u64::MAX;
-/// Free space that entries always leave for votes and metadata.
-const FREE_BYTES_MIN: u64 = 256 << 10;
 
 /// The free disk space, shared by the task that samples it and the writers that reserve it.
 #[derive(Debug)]
@@ -80,7 +79,8 @@ impl DiskSpace {
     }
 
     /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes. If the quorum
-    /// needs this replica, entries may use the rest of the reserve: the leader then appends no pushes.
+    /// needs this replica, entries may use the rest of the reserve and the ballast: the leader then
+    /// appends no pushes.
     pub(in crate::raft) fn accepts_replicated(
         &self,
         bytes: u64,
@@ -89,7 +89,7 @@ impl DiskSpace {
         const BLOCKED: &str = "cannot follow the leader";
         let result = self.check_replicated(bytes).or_else(|full| {
             if is_needed() {
-                self.check_free(FREE_BYTES_MIN.saturating_add(bytes))
+                self.check_free(bytes.saturating_sub(BALLAST_BYTES / 2))
             } else {
                 Err(full)
             }

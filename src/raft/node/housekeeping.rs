@@ -28,6 +28,8 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// How many snapshot intervals of extra log are retained for lagging members. A member that installs
 /// a snapshot needs the entries that follow it.
 const RETAINED_INTERVALS_MAX: u64 = 16;
+/// Free space that a snapshot needs beyond the size of the state.
+const SNAPSHOT_MARGIN_BYTES: u64 = 1 << 20;
 
 /// A snapshot is taken when either threshold is reached.
 #[derive(Debug, Clone, Copy)]
@@ -90,8 +92,9 @@ impl Housekeeper {
             let result = async {
                 let has_space = state.snapshot_if_due(&self).await?;
                 let needs_space = self.needs_space();
-                if needs_space {
-                    self.free_space().await?;
+                let is_oversized = self.snapshots.is_oversized(self.machine.view().state_bytes());
+                if needs_space || is_oversized && self.snapshot_fits() {
+                    self.free_space(is_oversized).await?;
                 }
                 self.purge(&mut retention, has_space && !needs_space).await
             };
@@ -117,20 +120,25 @@ impl Housekeeper {
         }
     }
 
-    /// Whether the log has (nearly) filled the disk and snapshots would free much of it. They may use
-    /// half of the disk reserve, because otherwise pushes would be rejected forever.
+    /// Whether a snapshot that frees space fits. It may use the disk reserve, because otherwise pushes
+    /// would be rejected forever.
+    fn snapshot_fits(&self) -> bool {
+        self.disk_space.free() >= Some(self.machine.view().state_bytes() + SNAPSHOT_MARGIN_BYTES)
+    }
+
+    /// Whether the log has (nearly) filled the disk and snapshots would free much of it.
     fn needs_space(&self) -> bool {
         let (reserve, state) = (self.disk_space.reserve(), self.machine.view().state_bytes());
         let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
-        let can_help = (reserve / 2).saturating_add(state)..short;
         let log = || blocking::in_place(|| self.log.stats()).map_or(0, |log| log.bytes_on_disk);
-        self.disk_space.free().is_some_and(|free| can_help.contains(&free))
+        self.disk_space.free().is_some_and(|free| free < short)
+            && self.snapshot_fits()
             && self.log.reclaim_error().is_none()
             && log() > LOG_FILE_BYTES.saturating_add(state)
     }
 
     /// Takes one step towards two snapshots at the end of the log, so that all of it can be purged.
-    async fn free_space(&self) -> Result<(), Fatal> {
+    async fn free_space(&self, is_oversized: bool) -> Result<(), Fatal> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (newest, older) = (index(metrics.snapshot), self.snapshots.second_newest_index());
         if index(metrics.purged) < older || self.snapshots.is_postponed() {
@@ -141,7 +149,7 @@ impl Housekeeper {
         }
         let is_idle =
             metrics.current_leader == Some(metrics.id) && metrics.last_log_index == newest;
-        if is_idle && newest > older.map(|older| older + 1) {
+        if is_idle && (is_oversized || newest > older.map(|older| older + 1)) {
             // Another snapshot needs another entry, and no push is coming, so write an empty batch.
             let view = self.machine.view();
             let format = view.newest_format().unwrap_or(BatchFormat::V1);

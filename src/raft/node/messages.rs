@@ -5,6 +5,7 @@
 use std::fmt;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
+use crate::raft::fault::Fault;
 use crate::raft::peers::info::Mismatch;
 use crate::raft::peers::round::{Cause, SilentAddress};
 use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
@@ -77,6 +78,11 @@ impl NodeState {
                 members to --cluster.join to join it, or use another address"
                     .to_owned()
             }
+            Reason::DiskFull => format!(
+                "{}: free some space on the volume of {}; the replica then starts by itself",
+                Fault::Space.text(),
+                self.path.display()
+            ),
             Reason::Untrusted(why, blocker) => self.untrusted(why, blocker),
             Reason::Contradicted(peer) => {
                 format!("{peer} follows a leader with a conflicting log: {START_MEMBERS}")

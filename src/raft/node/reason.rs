@@ -30,6 +30,8 @@ pub(in crate::raft) enum Reason {
     /// A cluster of an older version has called, which does not report the member that it expects.
     AnonymousCaller,
 
+    /// The disk has no space for the writes of a start.
+    DiskFull,
     /// The disk cannot be used, and the replica cannot rejoin yet.
     Untrusted(Distrust, RejoinBlocker),
     /// The named peer follows a leader whose log conflicts with this replica's.

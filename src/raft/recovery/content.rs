@@ -12,7 +12,7 @@ use crate::raft::state::snapshots;
 use crate::raft::state::writer::LAST_APPLIED_KEY;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{
-    self, CorruptEntries, DataDir, Identity, LostTail, NewestSnapshot, OpenOutcome,
+    self, CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
     Options as LogOptions, RaftLog, Snapshots as SnapshotDir, StateDb,
 };
 
@@ -50,7 +50,7 @@ impl DiskContent {
         log_options: LogOptions,
     ) -> Result<DiskContent, Error> {
         let snapshots = SnapshotDir::open(&data_dir.snapshots())?;
-        let NewestSnapshot { file: newest, skipped: unusable } = snapshots.newest()?;
+        let NewestSnapshot { file: newest, skipped: mut unusable } = snapshots.newest()?;
         for err in &unusable {
             tracing::warn!(err = %err, "skipping an unusable snapshot; trying the other data on this disk");
         }
@@ -67,9 +67,16 @@ impl DiskContent {
         }
 
         let hash_key = identity.cluster;
-        let (db, loaded) =
-            if without_state { (None, None) } else { load_state(data_dir, hash_key)? };
         let purged = log.purged_marker().map(|bytes| decode_purged(&bytes)).transpose()?;
+        let is_log_intact = report.corruption.is_none() && report.lost_tail.is_none();
+        let is_db_needed = !is_log_intact || newest.as_ref().map(|file| file.index) < purged;
+        if is_db_needed {
+            StateDb::forget_interrupted_open(data_dir)?;
+        }
+        let (db, loaded) = match (!without_state).then(|| load_state(data_dir, hash_key)) {
+            Some(Err(err)) if err.is_disk_full() && !is_db_needed => (None, None),
+            loaded => loaded.transpose()?.unwrap_or_default(),
+        };
         let needed = purged.max(newest.as_ref().map(|file| file.index));
         let (checkpoint, db) = match (loaded, &newest) {
             (Some(checkpoint), _) if checkpoint.last_applied.index() >= needed => (checkpoint, db),
@@ -81,7 +88,14 @@ impl DiskContent {
                 (Checkpoint { store, last_applied: LastApplied::default() }, db)
             }
         };
-        if checkpoint.last_applied.index() < purged {
+        let is_too_old = checkpoint.last_applied.index() < purged;
+        // A snapshot that could not be read may hold what is missing.
+        if (is_too_old || repair_point(&report, &checkpoint, data_dir.path()).is_err())
+            && let Some(at) = unusable.iter().position(|err| err.kind == Kind::Io)
+        {
+            return Err(unusable.swap_remove(at).into());
+        }
+        if is_too_old {
             return Err(checkpoint_too_old(data_dir.path(), &checkpoint, purged));
         }
         Ok(DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable })

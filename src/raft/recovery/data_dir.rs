@@ -34,7 +34,11 @@ fn read_or_create_identity(data_dir: &DataDir, name: &str) -> Result<Identity, E
         return Ok(identity);
     }
     let identity = new_identity(name);
-    data_dir.initialise(&identity)?;
+    match data_dir.initialise(&identity) {
+        // Start-up stores it once there is space.
+        Err(err) if err.is_disk_full => return Ok(identity),
+        result => result?,
+    }
     tracing::info!(
         path = %data_dir.path().display(),
         node = %NodeId(identity.node),

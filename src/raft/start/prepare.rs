@@ -29,7 +29,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 impl Replica {
     /// Locks the data directory. Returns the replica, which can already serve peers, and a future
     /// that recovers the state and starts Raft. A standalone replica is ready when that future
-    /// completes; a cluster member starts in the background and may have to wait for peers.
+    /// completes, unless it must wait for disk space; a cluster member starts in the background and
+    /// may have to wait for peers.
     pub(crate) async fn prepare(
         options: Options,
     ) -> Result<(Replica, impl Future<Output = Result<(), Error>>), Error> {
@@ -69,8 +70,35 @@ impl Replica {
 }
 
 async fn start_standalone(starting: Starting) -> Result<(), Error> {
-    let Starting { replica, data_dir, .. } = &starting;
-    let mut identity = replica.state().identity.clone();
+    let replica = starting.replica.clone();
+    match start_only_voter(&starting).await {
+        Ok(false) => wait_until_ready(&replica).await,
+        Err(err) if !err.is_disk_full() => Err(err),
+        started => {
+            let is_running = started.is_ok();
+            replica.supervise(supervise_standalone(starting, started));
+            if is_running { wait_until_ready(&replica).await } else { Ok(()) }
+        }
+    }
+}
+
+/// Repeats a start until the disk has space, then probes the learners, if there are any.
+async fn supervise_standalone(starting: Starting, mut started: Result<bool, Error>) -> Error {
+    loop {
+        match started {
+            Ok(true) => return Monitor::new(&starting).run().await,
+            Ok(false) => return std::future::pending().await,
+            Err(err) if err.is_disk_full() => starting.wait_for_space(&err).await,
+            Err(err) => return err,
+        }
+        started = start_only_voter(&starting).await;
+    }
+}
+
+/// Starts Raft without a peer port. Returns whether the cluster has learners.
+async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
+    let Starting { replica, data_dir, .. } = starting;
+    let mut identity = starting.stored_identity()?;
     if identity.cluster == NO_CLUSTER {
         identity.cluster = new_cluster_id();
         replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
@@ -85,11 +113,7 @@ async fn start_standalone(starting: Starting) -> Result<(), Error> {
     let form = || FirstAction::Form([(identity.node, me)].into());
     let first = if initialized { FirstAction::LeadAlone } else { form() };
     starting.start_raft(recovered, first, true).await?;
-    if persisted.membership.nodes().count() > 1 {
-        // The only voter of a cluster still probes its learners.
-        replica.supervise(Monitor::new(&starting).run());
-    }
-    wait_until_ready(replica).await
+    Ok(persisted.membership.nodes().count() > 1)
 }
 
 /// Formats the count and the names of the voters.

@@ -2,23 +2,31 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
 use crate::raft::error::Error;
 use crate::raft::node::engine::raft_error;
+use crate::raft::node::reason::Reason;
 use crate::raft::node::running::{self, Running};
 use crate::raft::node::state::{Disk, Phase, Watchdog};
 use crate::raft::recovery::data_dir;
 use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::Replica;
-use crate::raft::runtime::blocking::spawn_blocking;
+use crate::raft::runtime::blocking::{in_place, spawn_blocking};
 use crate::raft::transport::Route;
 use crate::raft::types::Member;
-use crate::storage::{DataDir, Identity, NodeMetadata, PeerDurableIndexes};
+use crate::storage::{DataDir, Identity, NO_CLUSTER, NodeMetadata};
 
 use super::failure;
+
+/// The phase of a replica whose start has failed for lack of disk space.
+pub(super) const DISK_FULL: Phase = Phase::Discovering(Reason::DiskFull);
+/// How often such a replica checks for more space, and after how many checks it retries anyway.
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const SPACE_CHECKS_MAX: u32 = 20;
 
 /// What Raft does first after it starts.
 pub(super) enum FirstAction {
@@ -38,6 +46,38 @@ pub(super) struct Starting {
 }
 
 impl Starting {
+    /// Reports a full disk, and waits until another attempt to start may succeed.
+    pub(super) async fn wait_for_space(&self, err: &Error) {
+        let free = || in_place(|| self.data_dir.free_bytes().ok());
+        let before = free();
+        self.replica.change_state(|state| state.phase = DISK_FULL);
+        tracing::error!(err = %err, "disk full; the replica starts by itself once there is space");
+        for _ in 0..SPACE_CHECKS_MAX {
+            tokio::time::sleep(SPACE_CHECK_INTERVAL).await;
+            if free() > before {
+                break;
+            }
+        }
+    }
+
+    /// The identity on disk. Completes a first start or a reset that a full disk has interrupted.
+    pub(super) fn stored_identity(&self) -> Result<Identity, Error> {
+        let (state, dir) = (self.replica.state(), &self.data_dir);
+        let is_new = state.identity.cluster == NO_CLUSTER;
+        if !is_new && state.phase != DISK_FULL {
+            return Ok(state.identity.clone());
+        }
+        let stored = in_place(|| dir.identity())?;
+        let identity = match &stored {
+            Some(stored) => stored.clone(),
+            None if is_new => state.identity.clone(),
+            None => data_dir::new_identity(&state.identity.name),
+        };
+        let store = || if stored.is_some() { Ok(()) } else { dir.initialise(&identity) };
+        self.replica.replace_identity(identity.clone(), store)?;
+        Ok(identity)
+    }
+
     /// Reads the state from the disk.
     pub(super) async fn recover(&self, identity: &Identity) -> Result<Recovered, Error> {
         #[cfg(test)]
@@ -83,10 +123,7 @@ impl Starting {
         let Identity { cluster, node: from, .. } = state.identity;
         let (incarnation, process) = (state.incarnation(), state.process);
         let route = Route { cluster, from, to: 0, incarnation, process };
-        let known = self.data_dir.peer_durable_indexes().unwrap_or_else(|err| {
-            tracing::warn!(err = %err, "cannot read the stored indexes of the peers; starting without them");
-            PeerDurableIndexes::new()
-        });
+        let known = self.data_dir.peer_durable_indexes()?;
         let table = Arc::clone(replica.peer_table());
         table.reset_members(&known);
         let task = tokio::spawn(async move {

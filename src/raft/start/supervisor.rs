@@ -24,7 +24,7 @@ use crate::storage::{Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
 use super::join;
 use super::monitor::Monitor;
 use super::rules::{Action, check_recovery, decide};
-use super::starting::{FirstAction, Starting, close};
+use super::starting::{DISK_FULL, FirstAction, Starting, close};
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
 pub(super) struct Supervisor {
@@ -44,10 +44,30 @@ impl Supervisor {
     /// Runs until a fatal error, and returns it.
     pub(super) async fn run(mut self) -> Error {
         loop {
-            if let Err(err) = self.step().await {
+            let result = match self.step().await {
+                Err(err) if err.is_disk_full() => self.wait_for_space(&err).await,
+                result => result,
+            };
+            if let Err(err) = result {
                 return err;
             }
         }
+    }
+
+    /// Closes the disk and waits. The next step reads it again, as after a restart.
+    async fn wait_for_space(&mut self, err: &Error) -> Result<(), Error> {
+        let known = blocking::in_place(|| self.starting.data_dir.peer_durable_indexes())?;
+        if self.starting.replica.running().is_ok() {
+            self.stop().await?;
+        }
+        self.starting
+            .replica
+            .change_state(|state| (state.disk, state.phase) = (Disk::Unread(known), DISK_FULL));
+        if let Some(recovered) = self.recovered.take() {
+            close(recovered).await?;
+        }
+        self.starting.wait_for_space(err).await;
+        Ok(())
     }
 
     async fn step(&mut self) -> Result<(), Error> {
@@ -153,7 +173,7 @@ impl Supervisor {
 
     /// Reads the disk, and records whether it is empty, intact or corrupt.
     async fn load(&mut self) -> Result<(), Error> {
-        let (starting, identity) = (&self.starting, self.starting.replica.state().identity.clone());
+        let (starting, identity) = (&self.starting, self.starting.stored_identity()?);
         let disk = match identity.cluster {
             NO_CLUSTER => Disk::Empty,
             _ => match starting.recover(&identity).await {
@@ -165,13 +185,15 @@ impl Supervisor {
                 // The replica had found a cluster, but has none of its log yet.
                 Ok(empty) if !empty.is_initialized() => close(empty).await.map(|()| Disk::Empty)?,
                 Ok(recovered) => {
-                    let persisted = blocking::in_place(|| starting.read_member_state(&recovered))?;
-                    self.recovered = Some(recovered);
+                    let recovered = self.recovered.insert(recovered);
+                    let persisted = blocking::in_place(|| starting.read_member_state(recovered))?;
                     Disk::Intact(Arc::new(persisted))
                 }
             },
         };
-        starting.replica.change_state(|state| (state.disk, state.since) = (disk, Instant::now()));
+        starting.replica.change_state(|state| {
+            (state.disk, state.phase, state.since) = (disk, Phase::Loading, Instant::now());
+        });
         Ok(())
     }
 
@@ -235,11 +257,11 @@ impl Supervisor {
 
     async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {
         let state = self.starting.replica.state();
+        self.record_start(state.lineage(), round)?;
         let Some((recovered, persisted)) = self.recovered.take().zip(state.persisted()) else {
             let why = "cannot start Raft: the log is not loaded; restart the replica";
             return Err(Error::Untrusted(why.to_owned()));
         };
-        self.record_start(state.lineage(), round)?;
         let is_alone = persisted.is_only_voter(state.identity.node);
         let first = if is_alone { FirstAction::LeadAlone } else { FirstAction::Follow };
         self.start(recovered, first, persisted.was_member).await

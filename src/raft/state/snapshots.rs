@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,10 +30,15 @@ pub(in crate::raft) struct Snapshots {
     intact: Mutex<Vec<SnapshotData>>,
     /// After a failed write: no snapshot is attempted before this time.
     retry_at: Mutex<Option<Instant>>,
+    /// By how much the last written file exceeded its state, which excludes the remembered requests.
+    overhead: AtomicU64,
 }
 
 /// Pause after a failed write.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
+
+/// Excess size of a snapshot that is not worth an early replacement.
+const SLACK_BYTES: u64 = 8 << 20;
 
 /// How many intact snapshots are kept.
 const KEPT: usize = 2;
@@ -50,7 +56,13 @@ impl Snapshots {
         newest: Option<SnapshotFile>,
     ) -> Snapshots {
         let intact = newest.into_iter().map(Arc::new).collect();
-        Snapshots { directory, cluster, intact: Mutex::new(intact), retry_at: Mutex::default() }
+        Snapshots {
+            directory,
+            cluster,
+            intact: Mutex::new(intact),
+            retry_at: Mutex::default(),
+            overhead: 0.into(),
+        }
     }
 
     pub(in crate::raft) fn newest(&self) -> Option<SnapshotData> {
@@ -60,6 +72,12 @@ impl Snapshots {
     /// The index of the second newest intact snapshot, up to which the log may be compacted.
     pub(in crate::raft) fn second_newest_index(&self) -> Option<u64> {
         self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
+    }
+
+    /// Whether deletions have left a snapshot much larger than a new one would be.
+    pub(in crate::raft) fn is_oversized(&self, state_bytes: u64) -> bool {
+        let limit = 2 * state_bytes + self.overhead.load(Ordering::Relaxed) + SLACK_BYTES;
+        self.intact.lock().iter().any(|file| file.bytes > limit)
     }
 
     /// Writes a durable snapshot of `view`, which ends with `last_applied`.
@@ -76,6 +94,7 @@ impl Snapshots {
             writer.write_item(&item.encode()).map_err(io::Error::other)?;
         }
         let file = Arc::new(writer.finish().map_err(io::Error::other)?);
+        self.overhead.store(file.bytes.saturating_sub(view.state_bytes()), Ordering::Relaxed);
         self.adopt(Arc::clone(&file));
         Ok(file)
     }

@@ -35,8 +35,9 @@ const PIECE_BYTES: usize = 1 << 20;
 const REBUILD_SPACE_FACTOR: u64 = 2;
 /// Pause before a failed database is rebuilt.
 const RECREATE_PAUSE: Duration = Duration::from_secs(10);
-/// The multiple of its data size that sled may use on disk before it cleans up.
+/// The database is rebuilt once it exceeds this multiple of the state, plus [`SLACK_BYTES`].
 const WRITE_AMPLIFICATION: u64 = 3;
+const SLACK_BYTES: u64 = 32 << 20;
 /// With more items than this to remove at once, the database is rewritten instead: that takes no memory for
 /// their keys.
 const REMOVED_ITEMS_MAX: u64 = 100_000;
@@ -71,6 +72,7 @@ impl StateWriter {
         machine: Arc<Machine>,
         disk_free_min: u64,
     ) -> std::io::Result<StateWriter> {
+        data_dir.create_ballast();
         let (commands, incoming) = sync_channel(COMMANDS_MAX);
         let up = Arc::new(AtomicBool::new(db.is_some()));
         let written_index = machine.last_applied().index();
@@ -79,6 +81,8 @@ impl StateWriter {
             data_dir,
             machine,
             written_index,
+            measured_index: None,
+            overhead: 0,
             disk_free_min,
             lacks_space: false,
             retry_at: Instant::now(),
@@ -138,6 +142,10 @@ struct Thread {
     machine: Arc<Machine>,
     /// The log index that the database has reached.
     written_index: Option<u64>,
+    /// The value of `written_index` when the database's size was last checked.
+    measured_index: Option<u64>,
+    /// By how much the last rebuild exceeded twice the state. Another one would not free that.
+    overhead: u64,
     /// Free disk space that is reserved for the log.
     disk_free_min: u64,
     /// Whether the lack of disk space has been logged.
@@ -159,6 +167,10 @@ impl Thread {
             self.write();
             interval =
                 (start.elapsed() * INTERVAL_PER_WRITE_TIME).clamp(INTERVAL_MIN, INTERVAL_MAX);
+            if !matches!(command, Ok(WriterCommand::Stop) | Err(RecvTimeoutError::Disconnected)) {
+                self.data_dir.refill_ballast();
+                self.compact();
+            }
             match command {
                 Ok(WriterCommand::Checkpoint(done)) => {
                     self.flush();
@@ -198,6 +210,20 @@ impl Thread {
         };
         if let Err(err) = written {
             self.handle_failure(&err);
+        }
+    }
+
+    /// Rebuilds a database that is mostly garbage. sled keeps the space of deleted items, and leaks
+    /// the blob files that it had not deleted yet when it was closed.
+    fn compact(&mut self) {
+        if std::mem::replace(&mut self.measured_index, self.written_index) == self.written_index {
+            return;
+        }
+        let limit =
+            self.machine.view().state_bytes() * WRITE_AMPLIFICATION + SLACK_BYTES + self.overhead;
+        if self.db.as_ref().is_some_and(|db| db.bytes_on_disk() > limit) {
+            (self.db, self.retry_at) = (None, Instant::now());
+            self.recreate();
         }
     }
 
@@ -242,7 +268,7 @@ impl Thread {
         }
         if !self.has_space(self.machine.view().state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
             self.retry_at = Instant::now() + RECREATE_PAUSE;
-            return;
+            return self.up.store(false, Ordering::Relaxed);
         }
         let mut db = match StateDb::recreate(&self.data_dir) {
             Ok(db) => db,
@@ -251,6 +277,7 @@ impl Thread {
         let (view, last_applied) = self.machine.restart_changes();
         match write_all(&mut db, &view, &last_applied) {
             Ok(()) => {
+                self.overhead = db.bytes_on_disk().saturating_sub(2 * view.state_bytes());
                 self.db = Some(db);
                 self.written_index = last_applied.index();
                 self.up.store(true, Ordering::Relaxed);
@@ -349,6 +376,8 @@ mod tests {
             data_dir,
             machine: Arc::clone(&machine),
             written_index: None,
+            measured_index: None,
+            overhead: 0,
             disk_free_min: u64::MAX,
             lacks_space: false,
             retry_at: Instant::now(),

@@ -22,7 +22,7 @@ use protobuf::well_known_types::BytesValue;
 use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
 
 use super::super::codec::FieldReader;
-use super::super::error::{Action, Error, Kind, Subject};
+use super::super::error::{Action, Error, Kind, Subject, io_cause};
 use super::super::fsutil;
 use super::super::hard_state::HardState;
 use super::super::panics::{self, Scope};
@@ -149,6 +149,9 @@ impl LogEngine {
             enable_log_recycle: false,
             ..Config::default()
         };
+        // This also fails if a file's metadata is unreadable. raft-engine would skip that file.
+        let rewritten =
+            rewrite_bytes(dir).map_err(Error::wrap(Subject::RaftLog, Action::Read, dir))?;
         let files = Arc::new(LogFileSystem::default());
         let engine = match panics::catch(Scope::RaftEngine, || {
             Engine::open_with_file_system(config, Arc::clone(&files))
@@ -162,11 +165,13 @@ impl LogEngine {
                 return Err(Error::io(Subject::RaftLog, Action::Open, dir, &e));
             }
             Ok(Err(e)) => return corrupt(&e),
+            // raft-engine panics if it cannot start a thread, or if `fsync` or `fdatasync` fails.
+            Err(panic) if io_cause(&panic).is_some() || panic.contains("sync\"") => {
+                return Err(Error::new(Kind::Io, Subject::RaftLog, Action::Open, dir, panic));
+            }
             Err(panic) => return corrupt(&panic),
         };
         fsutil::sync_dir(dir).map_err(Error::wrap(Subject::RaftLog, Action::Sync, dir))?;
-        let rewritten =
-            rewrite_bytes(dir).map_err(Error::wrap(Subject::RaftLog, Action::Read, dir))?;
         let rewrite_end = match engine.last_index(REGION) {
             _ if rewritten < REWRITE_BYTES_MIN => 0,
             last => last.unwrap_or(0).saturating_add(1),
@@ -290,8 +295,9 @@ fn rewrite_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
+        let len = entry.metadata()?.len();
         if entry.path().extension().is_some_and(|extension| extension == REWRITE_EXTENSION) {
-            bytes += entry.metadata()?.len();
+            bytes += len;
         }
     }
     Ok(bytes)

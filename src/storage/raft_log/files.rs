@@ -6,13 +6,14 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 
-use super::super::error::Error;
-use super::super::{fsutil, removal};
+use super::super::error::{Error, is_disk_full};
+use super::super::{ballast, fsutil, removal};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::os::private;
 
@@ -21,6 +22,8 @@ type InnerWriter = <DefaultFileSystem as FileSystem>::Writer;
 
 /// Extension of the files that raft-engine appends entries to.
 const APPEND_EXTENSION: &str = "raftlog";
+/// How often a write is repeated on a full disk.
+const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A [`FileSystem`] that tracks which files of the log are in use.
 #[derive(Default)]
@@ -33,6 +36,29 @@ pub(super) struct LogFileSystem {
     stale: Mutex<VecDeque<PathBuf>>,
     /// The number of completed syncs, shared with the files.
     syncs: Arc<AtomicU64>,
+    pub(super) space: SpaceWait,
+}
+
+/// Whether a write waits for disk space once the ballast is used up, or fails.
+#[derive(Clone, Default)]
+pub(super) struct SpaceWait(Arc<AtomicBool>);
+
+impl SpaceWait {
+    pub(super) fn set(&self, waits: bool) {
+        self.0.store(waits, Ordering::Relaxed);
+    }
+
+    /// Runs a repeatable write to the log file at `path`.
+    fn run<T>(&self, path: &Path, mut write: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        loop {
+            match ballast::retry(path.parent().unwrap_or(path), &mut write) {
+                Err(e) if is_disk_full(&e) && self.0.load(Ordering::Relaxed) => {
+                    std::thread::sleep(SPACE_RETRY_INTERVAL);
+                }
+                result => return result,
+            }
+        }
+    }
 }
 
 /// An open file of the log.
@@ -53,6 +79,7 @@ pub(super) struct LogFileReader {
 
 pub(super) struct LogFileWriter {
     inner: InnerWriter,
+    space: SpaceWait,
     file: Arc<LogFile>,
     position: u64,
 }
@@ -127,7 +154,7 @@ impl FileSystem for LogFileSystem {
     fn create<P: AsRef<Path>>(&self, path: P) -> io::Result<LogFile> {
         let path = path.as_ref();
         // raft-engine would make the file readable by all users.
-        private::file_options(path).open(path)?;
+        self.space.run(path, || private::file_options(path).open(path))?;
         self.track(DefaultFileSystem.create(path)?, path)
     }
 
@@ -156,7 +183,7 @@ impl FileSystem for LogFileSystem {
 
     fn new_writer(&self, file: Arc<LogFile>) -> io::Result<LogFileWriter> {
         let inner = DefaultFileSystem.new_writer(Arc::clone(&file.inner))?;
-        Ok(LogFileWriter { inner, file, position: 0 })
+        Ok(LogFileWriter { inner, space: self.space.clone(), file, position: 0 })
     }
 }
 
@@ -221,7 +248,8 @@ impl Seek for LogFileReader {
 impl Write for LogFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         fsutil::before_write(&self.file.path, self.position, bytes.len(), || Ok(Vec::new()))?;
-        let written = self.inner.write(bytes)?;
+        // A failed write does not advance the position.
+        let written = self.space.run(&self.file.path, || self.inner.write(bytes))?;
         self.position += written as u64;
         Ok(written)
     }

@@ -13,6 +13,8 @@
 //!
 //! The high-water mark is a copy of the log's metadata in a separate file; it reveals a lost tail.
 //!
+//! On a full disk, a write uses the ballast, and then waits for space until the log is closed.
+//!
 //! After a failed write or sync, every later operation returns the same error. The data of a failed
 //! fsync may or may not be on disk, and a retry could falsely report success.
 
@@ -270,7 +272,9 @@ impl RaftLog {
         self.shared.not_full.notify_all();
         // Stop the reader first, so that the writer holds the last reference and closes the engine.
         let reader = self.reader.lock().take();
-        drop(reader);
+        if let Some(reader) = reader {
+            reader.stop_waiting_for_space();
+        }
         let writer = self.writer.lock().take();
         if let Some(writer) = writer {
             drop(writer.join());

@@ -89,6 +89,7 @@ impl RaftLog {
             // Delete purged files that a killed process left behind.
             reclaimer.trigger();
         }
+        writer.engine.files.space.set(true);
         writer.reclaimer = Some(reclaimer);
         let thread =
             std::thread::Builder::new().name("raft-log".into()).spawn(move || writer.run());

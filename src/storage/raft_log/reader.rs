@@ -24,7 +24,7 @@ pub(super) struct Reader {
 enum Request {
     Probe(SyncSender<bool>),
     Read { range: Range<u64>, bytes_max: usize, reply: SyncSender<Result<Vec<Record>, Error>> },
-    Verify { range: Range<u64>, reply: SyncSender<Option<CorruptEntries>> },
+    Verify { range: Range<u64>, reply: SyncSender<Result<Option<CorruptEntries>, Error>> },
 }
 
 impl Reader {
@@ -43,9 +43,9 @@ impl Reader {
         self.call(|reply| Request::Read { range, bytes_max, reply })?
     }
 
-    /// Verifies every entry in `range`, and returns the span of those that are unreadable.
+    /// Verifies every entry in `range`, and returns the span of those that are corrupt.
     pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
-        self.call(|reply| Request::Verify { range, reply })
+        self.call(|reply| Request::Verify { range, reply })?
     }
 
     /// Fails if a file of the log was removed, moved or replaced.
@@ -61,6 +61,11 @@ impl Reader {
     /// How many syncs of the log's files have completed.
     pub(super) fn syncs(&self) -> u64 {
         self.engine.files.syncs()
+    }
+
+    /// Makes writes fail on a full disk, so that the writer can exit.
+    pub(super) fn stop_waiting_for_space(&self) {
+        self.engine.files.space.set(false);
     }
 
     fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
@@ -88,14 +93,8 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     let mut records = Vec::new();
     let mut bytes = 0;
     for index in range {
-        let record = match engine.read(index) {
-            Err(ReadFailure { is_transient: true, .. }) => {
-                std::thread::sleep(READ_RETRY_DELAY);
-                engine.read(index)
-            }
-            read => read,
-        };
-        let record = record.map_err(|why| engine.read_error(index, &why))?;
+        let record =
+            read_with_retry(engine, index).map_err(|why| engine.read_error(index, &why))?;
         bytes += record.bytes.len();
         if bytes > bytes_max && !records.is_empty() {
             break;
@@ -105,26 +104,27 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     Ok(records)
 }
 
-/// Like `find_corruption`, but retries once after an I/O error.
-fn verify(engine: &LogEngine, range: Range<u64>) -> Option<CorruptEntries> {
-    let (corruption, is_transient) = find_corruption(engine, range.clone())?;
-    if !is_transient {
-        return Some(corruption);
+fn read_with_retry(engine: &LogEngine, index: u64) -> Result<Record, ReadFailure> {
+    match engine.read(index) {
+        Err(ReadFailure { is_transient: true, .. }) => {
+            std::thread::sleep(READ_RETRY_DELAY);
+            engine.read(index)
+        }
+        read => read,
     }
-    std::thread::sleep(READ_RETRY_DELAY);
-    find_corruption(engine, range).map(|(corruption, _)| corruption)
 }
 
-/// Returns the span of unreadable entries, and whether any failed with an I/O error.
-fn find_corruption(engine: &LogEngine, range: Range<u64>) -> Option<(CorruptEntries, bool)> {
-    let mut found: Option<(CorruptEntries, bool)> = None;
+fn verify(engine: &LogEngine, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
+    let mut found = None;
     for index in range {
-        if let Err(ReadFailure { detail, is_transient }) = engine.read(index) {
-            let first = CorruptEntries { first: index, last: index, detail };
-            let (corruption, any_transient) = found.get_or_insert((first, false));
-            corruption.last = index;
-            *any_transient |= is_transient;
+        match read_with_retry(engine, index) {
+            Ok(_) => {}
+            Err(why) if why.is_transient => return Err(engine.read_error(index, &why)),
+            Err(ReadFailure { detail, .. }) => {
+                found.get_or_insert(CorruptEntries { first: index, last: index, detail }).last =
+                    index;
+            }
         }
     }
-    found
+    Ok(found)
 }

@@ -13,6 +13,9 @@ use super::super::panics::{self, Scope};
 use super::super::slots::SlotFile;
 use crate::os::private;
 
+/// Free space below which sled is not opened. It writes when it opens, and may hang if that fails.
+const OPEN_FREE_BYTES_MIN: u64 = 2 << 20;
+
 /// The paths of the state database, and the file operations that sled does not provide.
 #[derive(Debug, Clone)]
 pub(super) struct Files {
@@ -39,10 +42,29 @@ impl Files {
         Error::new(Kind::Io, Subject::State, action, &self.state, detail)
     }
 
+    pub(super) fn io(&self, action: Action) -> impl Fn(io::Error) -> Error + Copy {
+        Error::wrap(Subject::State, action, &self.state)
+    }
+
+    pub(super) fn check_space(&self) -> Result<(), Error> {
+        if fsutil::free_bytes(&self.parent).is_ok_and(|free| free < OPEN_FREE_BYTES_MIN) {
+            return Err(self.io(Action::Open)(rustix::io::Errno::NOSPC.into()));
+        }
+        Ok(())
+    }
+
+    /// Reads every file. sled takes a read error for the end of its log, and erases what follows.
+    pub(super) fn read_all(&self) -> io::Result<()> {
+        fsutil::for_each_file(&self.state, |path| {
+            fsutil::before_read(path)?;
+            io::copy(&mut File::open(path)?, &mut io::sink()).map(drop)
+        })
+    }
+
     /// Whether neither the directory nor the flush mark exists.
     pub(super) fn is_new(&self) -> Result<bool, Error> {
         let exists = fs::exists(&self.state).and_then(|state| Ok(state || fs::exists(&self.mark)?));
-        Ok(!exists.map_err(|e| self.error(Action::Open, &e.to_string()))?)
+        Ok(!exists.map_err(self.io(Action::Open))?)
     }
 
     pub(super) fn create_mark(&self) -> Result<(), Error> {
@@ -60,22 +82,26 @@ impl Files {
         self.opening.exists()
     }
 
+    pub(super) fn clear_open_marker(&self) -> Result<(), Error> {
+        if_found(fs::remove_file(&self.opening)).map(drop).map_err(self.io(Action::Open))
+    }
+
     /// Runs `work`, which opens sled and may panic, abort or hang. A panic is returned as the inner
     /// error; after an abort or hang, the next start finds the marker file.
     pub(super) fn guard_open<T>(
         &self,
         work: impl FnOnce() -> T,
     ) -> Result<Result<T, String>, Error> {
-        let io = |e: io::Error| self.error(Action::Open, &e.to_string());
+        let io = self.io(Action::Open);
         private::create_file(&self.opening).map_err(io)?;
         let result = panics::catch(Scope::Sled, work);
-        fs::remove_file(&self.opening).map_err(io)?;
+        self.clear_open_marker()?;
         Ok(result)
     }
 
     /// Moves the database to `state.damaged-N` for inspection, and deletes older such directories.
     pub(super) fn quarantine(&self) -> Result<(), Error> {
-        let io = |e: io::Error| self.error(Action::Write, &e.to_string());
+        let io = self.io(Action::Write);
         let older = self.list_quarantined().map_err(io)?;
         let number = older.iter().map(|(number, _)| *number).max().unwrap_or(0) + 1;
         let target = self.state.with_extension(format!("damaged-{number}"));
@@ -92,11 +118,15 @@ impl Files {
 
     /// Deletes the database.
     pub(super) fn remove(&self) -> Result<(), Error> {
-        let io = |e: io::Error| self.error(Action::Write, &e.to_string());
+        let io = self.io(Action::Write);
         // Truncate first: a failed database is never closed, so its open files would keep their space.
-        fsutil::truncate_files(&self.state).map_err(io)?;
+        fsutil::for_each_file(&self.state, |path| {
+            File::options().write(true).open(path)?.set_len(0)
+        })
+        .map_err(io)?;
         if_found(fs::remove_dir_all(&self.state)).map_err(io)?;
-        fsutil::sync_dir(&self.parent).map_err(io)
+        fsutil::sync_dir(&self.parent).map_err(io)?;
+        if_found(fs::remove_file(&self.mark)).map(drop).map_err(io)
     }
 
     fn list_quarantined(&self) -> io::Result<Vec<(u64, PathBuf)>> {
@@ -119,7 +149,7 @@ impl Files {
             fsutil::sync_dir(&self.state)?;
             fsutil::sync_dir(&self.parent)
         };
-        sync().map_err(|e| self.error(Action::Sync, &e.to_string()))
+        sync().map_err(self.io(Action::Sync))
     }
 
     /// Syncs sled's files, which its own flush does not.

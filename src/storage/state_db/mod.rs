@@ -9,7 +9,8 @@
 //!
 //! ```text
 //! open ──► matches the totals, not older than the last flush ──► Loaded: every item
-//!   └────► error, panic, hang or kill during the last open ──► quarantine ──► Rebuild: empty
+//!   ├────► I/O error ──► Err: the files stay
+//!   └────► mismatch, panic, hang or kill during the last open ──► quarantine ──► Rebuild: empty
 //! ```
 //!
 //! All calls block. Writes have a timeout, because sled's flush waits forever if one of its threads
@@ -27,7 +28,8 @@ use std::time::Duration;
 use self::checksums::Checksums;
 use self::files::Files;
 use super::DataDir;
-use super::error::{Action, Error, Kind, Subject};
+use super::error::{Action, Error, Kind, Subject, io_cause};
+use super::fsutil;
 use super::panics::{self, Scope};
 use super::slots::SlotFile;
 use crate::instrument::fault_injection::{self, Bug};
@@ -44,6 +46,11 @@ const CACHE_BYTES: u64 = 2 << 20;
 /// Size of a file segment and of a log buffer in sled. Used buffers are freed only 64 at a time, so
 /// this bounds their memory. Larger values go to separate blob files.
 const SEGMENT_BYTES: usize = 128 << 10;
+
+/// Bytes written between two calls of [`release_blobs`].
+const RELEASE_INTERVAL_BYTES: usize = 4 << 20;
+/// Size of a padding value: small enough for sled to store it in a segment.
+const PADDING_BYTES: usize = SEGMENT_BYTES / 8;
 
 /// Garbage collection rounds after a write. A round frees at most a few hundred objects, and a change
 /// leaves about five. A round with nothing to free takes under 1 µs.
@@ -85,13 +92,15 @@ pub(crate) struct StateDb {
     checksums: Checksums,
     /// Number of changes since the last [`StateDb::collect_garbage`].
     garbage: usize,
+    /// Bytes written since the last [`release_blobs`].
+    unreleased: usize,
     failed: Option<String>,
     timeout: Duration,
 }
 
 impl StateDb {
     /// Opens the database and verifies every item. Any corruption yields [`OpenOutcome::Rebuild`]; an
-    /// error means that no database can be created here.
+    /// I/O error is returned, and leaves the database in place.
     pub(crate) fn open(data_dir: &DataDir) -> Result<OpenOutcome, Error> {
         let files = Files::new(data_dir);
         let reason = match load(&files) {
@@ -101,6 +110,16 @@ impl StateDb {
         };
         files.quarantine()?;
         Ok(OpenOutcome::Rebuild { db: StateDb::create_empty(&files)?, reason })
+    }
+
+    /// Makes the next [`StateDb::open`] read the database even if a process died while opening it.
+    pub(crate) fn forget_interrupted_open(data_dir: &DataDir) -> Result<(), Error> {
+        Files::new(data_dir).clear_open_marker()
+    }
+
+    /// The disk usage, including garbage; 0 if it is unknown.
+    pub(crate) fn bytes_on_disk(&self) -> u64 {
+        fsutil::bytes_on_disk(self.files.dir()).unwrap_or(0)
     }
 
     /// Replaces a stale or failed database with an empty one.
@@ -123,7 +142,16 @@ impl StateDb {
 
     fn new(db: sled::Db, files: &Files, mark: SlotFile, checksums: Checksums) -> StateDb {
         let (files, timeout) = (files.clone(), OPERATION_TIMEOUT);
-        StateDb { db: Some(db), files, mark, checksums, garbage: 0, failed: None, timeout }
+        StateDb {
+            db: Some(db),
+            files,
+            mark,
+            checksums,
+            garbage: 0,
+            unreleased: 0,
+            failed: None,
+            timeout,
+        }
     }
 
     /// Applies the changes atomically. They are durable only after [`StateDb::flush`].
@@ -134,6 +162,7 @@ impl StateDb {
             match value {
                 Some(value) => {
                     let (key, stored) = self.checksums.put(&key, &value);
+                    self.unreleased += stored.len();
                     batch.insert(key, stored);
                 }
                 None => batch.remove(self.checksums.remove(&key)),
@@ -141,8 +170,13 @@ impl StateDb {
         }
         let (key, stored) = self.checksums.finish_write();
         batch.insert(key, stored);
+        let is_release_due = self.unreleased >= RELEASE_INTERVAL_BYTES;
+        self.unreleased %= RELEASE_INTERVAL_BYTES;
         self.run(Action::Write, move |db| {
             db.apply_batch(batch).map_err(|e| e.to_string())?;
+            if is_release_due {
+                release_blobs(db).map_err(|e| e.to_string())?;
+            }
             // Passes sled's log buffers to the kernel; until then they exist only in this process.
             db.flush().map_err(|e| e.to_string())?;
             free_garbage(count);
@@ -227,8 +261,19 @@ enum Unusable {
     Inaccessible(Error),
 }
 
-/// Runs `read` in `guard_open`. A panic or an interrupted open counts as corruption.
+impl Unusable {
+    /// Classifies an error or a panic message.
+    fn of(files: &Files, failure: &impl ToString) -> Unusable {
+        let text = failure.to_string();
+        let error = io_cause(&text).map(files.io(Action::Open));
+        error.map_or(Unusable::Corrupt(text), Unusable::Inaccessible)
+    }
+}
+
+/// Runs `read` in `guard_open`. An interrupted open counts as corruption.
 fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
+    files.check_space().map_err(Unusable::Inaccessible)?;
+    files.read_all().map_err(|e| Unusable::of(files, &e))?;
     if files.is_new().map_err(Unusable::Inaccessible)? {
         files.create_mark().map_err(Unusable::Inaccessible)?;
     } else if files.last_open_failed() {
@@ -236,14 +281,14 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
         return Err(Unusable::Corrupt(reason.to_owned()));
     }
     let loaded = files.guard_open(|| read(files)).map_err(Unusable::Inaccessible)?;
-    loaded.unwrap_or_else(|panic| Err(Unusable::Corrupt(panic)))
+    loaded.unwrap_or_else(|panic| Err(Unusable::of(files, &panic)))
 }
 
 /// Opens sled, then reads and verifies every item.
 fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     let corrupt = Unusable::Corrupt;
-    let (mark, flushed) = files.open_mark().map_err(|e| corrupt(e.to_string()))?;
-    if !files.dir().is_dir() && flushed > 0 {
+    let (mark, flushed) = files.open_mark().map_err(|e| Unusable::of(files, &e))?;
+    if flushed > 0 && !std::fs::exists(files.dir()).map_err(|e| Unusable::of(files, &e))? {
         return Err(corrupt("its directory is missing".to_owned()));
     }
     let db = open_sled(files)?;
@@ -252,7 +297,7 @@ fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     let mut checksums = Checksums::default();
     let mut items = Vec::new();
     for item in db.iter() {
-        let (key, stored) = item.map_err(|e| corrupt(e.to_string()))?;
+        let (key, stored) = item.map_err(|e| Unusable::of(files, &e))?;
         items.extend(checksums.load(&key, &stored).map_err(corrupt)?);
     }
     checksums.verify(flushed).map_err(corrupt)?;
@@ -275,7 +320,7 @@ fn open_empty(files: &Files) -> Result<StateDb, Error> {
 fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
     // sled creates its files with the default mode, so their directory must protect them.
     if !files.dir().is_dir() {
-        private::create_dir(files.dir()).map_err(|e| Unusable::Corrupt(e.to_string()))?;
+        private::create_dir(files.dir()).map_err(|e| Unusable::of(files, &e))?;
     }
     let config = sled::Config::new()
         .path(files.dir())
@@ -290,12 +335,21 @@ fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
             Err(e) if e.to_string().contains("could not acquire lock") => {
                 std::thread::sleep(LOCK_PAUSE);
             }
-            Err(e) => return Err(Unusable::Corrupt(e.to_string())),
+            Err(e) => return Err(Unusable::of(files, &e)),
         }
     }
     let detail = "its lock is already held";
     let error = Error::new(Kind::InUse, Subject::State, Action::Open, files.dir(), detail);
     Err(Unusable::Inaccessible(error))
+}
+
+/// Makes sled delete replaced blob files, which it does only when a segment is full. A blob takes a
+/// few bytes of a segment, so this fills two with padding, in a tree that no version reads.
+fn release_blobs(db: &sled::Db) -> sled::Result<()> {
+    let tree = db.open_tree("padding")?;
+    // sled skips a write that does not change the value.
+    let mut fills = (0..=u8::MAX).take(2 * SEGMENT_BYTES / PADDING_BYTES);
+    fills.try_for_each(|fill| tree.insert([0], vec![fill; PADDING_BYTES]).map(drop))
 }
 
 /// Frees old page versions after a write of `changes` changes. sled frees them only during later

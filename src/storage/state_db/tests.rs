@@ -233,6 +233,16 @@ fn a_failed_database_does_not_keep_its_space() {
 }
 
 #[test]
+fn replaced_large_values_are_deleted() {
+    let dir = temp_dir();
+    let (mut db, _) = loaded(dir.path());
+    for round in 0..40 {
+        db.write(vec![(b"k".to_vec(), Some(vec![round; 1 << 20]))]).unwrap();
+    }
+    assert!(db.bytes_on_disk() < 24 << 20, "{}", db.bytes_on_disk());
+}
+
+#[test]
 fn held_lock_is_not_corruption() {
     let dir = temp_dir();
     let (_db, _) = loaded(dir.path());

@@ -18,7 +18,8 @@ pub(crate) struct Disk {
     image_dir: ImageDir,
 }
 
-struct ImageDir(TempDir);
+/// A temporary directory, optionally with a tmpfs in it.
+pub(super) struct ImageDir(TempDir);
 
 impl Disk {
     /// Creates a file system of `mebibytes`. Prints why and returns `None` if mounting is not allowed.
@@ -30,12 +31,8 @@ impl Disk {
     /// Creates a thin-provisioned file system with only `real` MiB of backing store. Once
     /// [`Disk::backing`] is full, writes fail although the file system reports free space.
     pub(crate) fn thin(mebibytes: u64, real: u64) -> Option<Disk> {
-        let image_dir = ImageDir::new();
-        let (backing, size) = (image_dir.backing(), format!("size={real}m"));
-        std::fs::create_dir(&backing).unwrap();
-        let mounted =
-            run("mount", &["-t", "tmpfs", "-o", &size, "tmpfs", &backing.display().to_string()]);
-        mounted.map_err(|why| print_uncaptured(&why)).ok()?;
+        let image_dir = ImageDir::with_tmpfs(real)?;
+        let backing = image_dir.backing();
         let disk = Disk::mount(&backing.join("image"), image_dir, mebibytes)?;
         // Cycle through the journal once, so that all its blocks are allocated.
         for _ in 0..JOURNAL_BLOCKS {
@@ -70,7 +67,17 @@ impl ImageDir {
         ImageDir(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
     }
 
-    fn backing(&self) -> PathBuf {
+    /// Mounts a tmpfs at [`ImageDir::backing`]. Unlike ext4, it keeps no blocks back for root.
+    pub(super) fn with_tmpfs(mebibytes: u64) -> Option<ImageDir> {
+        let image_dir = ImageDir::new();
+        let (backing, size) = (image_dir.backing(), format!("size={mebibytes}m"));
+        std::fs::create_dir(&backing).unwrap();
+        let mounted =
+            run("mount", &["-t", "tmpfs", "-o", &size, "tmpfs", &backing.display().to_string()]);
+        mounted.map_err(|why| print_uncaptured(&why)).ok().map(|_| image_dir)
+    }
+
+    pub(super) fn backing(&self) -> PathBuf {
         self.0.path().join("backing")
     }
 }

@@ -11,8 +11,10 @@ mod kill;
 mod kill_in_recover;
 mod load;
 mod missing_data_dir;
+mod no_space;
 mod power_cut;
 mod read_error;
+mod size;
 mod stop_in_recovery;
 mod sync_error;
 

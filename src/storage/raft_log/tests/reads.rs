@@ -45,6 +45,10 @@ fn read_error_at_startup_truncates_nothing() {
         failures += 1;
     }
     assert!(failures > 8, "{failures}");
+    // Later reads verify the entries. An error that outlasts the retry is no corruption either.
+    failing::fail_reads(&log_dir, failures + 8, u64::MAX);
+    assert_eq!(open_with(dir.path(), small()).unwrap_err().kind, Kind::Io);
+    failing::clear_faults(&log_dir);
     assert_intact(dir.path());
 }
 

@@ -133,7 +133,7 @@ fn failed_deletion_is_reported_and_retried() {
 
 #[test]
 #[ignore = "needs root"]
-fn a_full_disk_fails_writes_and_loses_nothing() {
+fn a_full_disk_delays_writes_and_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let mount = std::process::Command::new("mount")
         .args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"])
@@ -141,7 +141,7 @@ fn a_full_disk_fails_writes_and_loses_nothing() {
         .output();
     if !mount.is_ok_and(|output| output.status.success()) {
         // The output of `eprintln!` is hidden when a test passes.
-        let line = b"SKIPPED a_full_disk_fails_writes_and_loses_nothing: cannot mount a tmpfs\n";
+        let line = b"SKIPPED a_full_disk_delays_writes_and_loses_nothing: cannot mount a tmpfs\n";
         return io::Write::write_all(&mut io::stderr(), line).unwrap();
     }
     let result = std::panic::catch_unwind(|| fill_the_disk(dir.path()));
@@ -155,22 +155,26 @@ fn fill_the_disk(dir: &Path) {
     init_data_dir(&path);
     std::fs::write(dir.join("filler"), vec![0; 300 << 10]).unwrap();
     let log = open(&path);
-    let mut acknowledged = 0;
-    let error = loop {
+    let mut appended = 0;
+    let mut append_until_blocked = || loop {
         let (done, receiver) = callback();
-        log.append(vec![record(acknowledged, 5000)], done);
-        match receiver.recv().unwrap() {
-            Ok(()) => acknowledged += 1,
-            Err(error) => break error,
+        log.append(vec![record(appended, 5000)], done);
+        appended += 1;
+        match receiver.recv_timeout(std::time::Duration::from_millis(300)) {
+            Ok(result) => result.unwrap(),
+            Err(_) if log.free_bytes().unwrap() == 0 => break receiver,
+            Err(_) => {}
         }
     };
-    assert!(acknowledged > 50 && error.to_string().contains("space"), "{error}");
-    // The log stays failed after space is freed: it must be reopened to learn what is on disk.
-    std::fs::remove_file(dir.join("filler")).unwrap();
-    let (done, receiver) = callback();
-    log.save_vote(Bytes::from_static(b"v"), done);
-    assert!(receiver.recv().unwrap().is_err());
+    let blocked = append_until_blocked();
+    let filler = std::fs::File::options().write(true).open(dir.join("filler")).unwrap();
+    filler.set_len(200 << 10).unwrap();
+    blocked.recv().unwrap().unwrap();
+    drop(append_until_blocked());
+    // Closing the log fails the write that waits.
+    let acknowledged = log.durable_index().unwrap() + 1;
     log.close();
+    filler.set_len(0).unwrap();
     let log = open(&path);
     assert!(log.last_index().unwrap() + 1 >= acknowledged);
     let next = log.last_index().unwrap() + 1;
