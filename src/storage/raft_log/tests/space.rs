@@ -160,7 +160,7 @@ fn fill_the_disk(dir: &Path) {
         let (done, receiver) = callback();
         log.append(vec![record(appended, 5000)], done);
         appended += 1;
-        match receiver.recv_timeout(std::time::Duration::from_millis(300)) {
+        match receiver.recv_timeout(Duration::from_millis(300)) {
             Ok(result) => result.unwrap(),
             Err(_) if log.free_bytes().unwrap() == 0 => break receiver,
             Err(_) => {}
