@@ -46,8 +46,9 @@ pub(crate) struct Schedule {
 
 /// The time before the first fault, so that some pushes must survive all faults.
 const CALM_MS: u64 = 2500;
-/// The operations per second and the clients of an audited run; few, because each may wait for 10 s.
-const AUDITED_LOAD: (u32, u32) = (60, 10);
+/// The operations per second and replica of an audited run; few, because each may wait for 10 s.
+const AUDITED_RATE: u32 = 10;
+const AUDITED_CLIENTS: u32 = 10;
 
 impl Schedule {
     /// Generates the schedule of a plan.
@@ -81,8 +82,11 @@ impl Schedule {
             }
         }
         steps.sort_by_key(|step| step.at_ms);
-        let (operations_per_second, clients) =
-            if audited { AUDITED_LOAD } else { plans::load_of(kind, replicas) };
+        let (operations_per_second, clients) = if audited {
+            (AUDITED_RATE * u32::try_from(replicas).unwrap(), AUDITED_CLIENTS)
+        } else {
+            plans::load_of(kind, replicas)
+        };
         let (nemesis, workload) = (plan.name.to_owned(), kind.name().to_owned());
         Schedule {
             nemesis,

@@ -66,6 +66,7 @@ pub(crate) struct Audit {
 pub(crate) struct View {
     /// The response of `/-/ready`, unless it succeeded.
     pub(crate) unready: Option<String>,
+    /// The member with that role in `ctl status`, even if it has no quorum.
     pub(crate) leader: String,
     /// The failure tolerance in `ctl status`; `None` if that printed no status.
     pub(crate) tolerance: Option<usize>,

@@ -41,7 +41,7 @@ fn wrong_view(audit: &Audit, at: &str, view: &View) -> Option<String> {
             }
         }
     }
-    if audit.defect.cause().is_some() && view.alerts.is_empty() {
+    if !audit.defect.keeps_tolerance() && view.alerts.is_empty() {
         return Some(format!("{at} reports no health condition to alert on"));
     }
     // Tools that never approve anything must not pass.

@@ -113,9 +113,10 @@ fn view(web: SocketAddr, rollout: &str) -> View {
     let status: Value = serde_json::from_slice(&status).unwrap_or_default();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let members = status["members"].as_array().into_iter().flatten();
+    let leader = members.clone().find(|it| it["role"] == "leader");
     View {
         unready,
-        leader: text(&status["leader"]).unwrap_or_default(),
+        leader: leader.and_then(|it| text(&it["name"])).unwrap_or_default(),
         tolerance: status["failure_tolerance"].as_u64().and_then(|it| it.try_into().ok()),
         status: members.filter_map(|it| text(&it["name"]).zip(text(&it["cause"]))).collect(),
         metric: metrics.lines().filter_map(member_fault).collect(),
