@@ -10,7 +10,9 @@ use std::time::Duration;
 use futures_util::future::{Either, ready};
 use futures_util::{Stream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{AppendEntriesResponse, StreamAppendError, VoteRequest, VoteResponse};
+use openraft::raft::{
+    AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
+};
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, timeout};
 
@@ -40,7 +42,11 @@ pub(super) async fn vote(
             .is_some_and(|it| Some(it) >= running.votes.newest());
     if is_pre_vote {
         let is_open = !has_leader && !running.votes.is_election_pending();
-        let is_granted = is_open && request.last_log_id >= last_log && request.vote >= metrics.vote;
+        let is_granted = is_open
+            && request.last_log_id >= last_log
+            && request.vote >= metrics.vote
+            && (running.disk.latency().is_zero()
+                || running.election_timer.try_support(request.vote.leader_id.node_id));
         return Ok(VoteResponse::new(metrics.vote, last_log, is_granted));
     }
     running.election_timer.on_other_candidate();
@@ -53,6 +59,19 @@ pub(super) async fn vote(
     // This flag only makes openraft skip its own lease, which is much longer: see `node::engine`.
     let response = running.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await;
     response.map_err(|err| CallError::Failed(err.to_string()))
+}
+
+/// Lets a successor that has the leader's last entry campaign before that is durable. Its vote is
+/// written after the entry, often with the same fsync.
+pub(super) fn without_flush_wait(
+    running: &Running,
+    request: TransferLeaderRequest<TypeConfig>,
+) -> TransferLeaderRequest<TypeConfig> {
+    let last_log = running.raft.data_metrics().borrow_watched().last_log;
+    if request.last_log_id() > last_log.as_ref() {
+        return request;
+    }
+    TransferLeaderRequest::new(*request.from_leader(), *request.to_node_id(), None)
 }
 
 /// Responds to a leader's heartbeats and entries, in order. The first rejection ends the stream.

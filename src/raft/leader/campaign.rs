@@ -13,6 +13,7 @@ use crate::raft::log::votes::Votes;
 use crate::raft::peers::network::Network;
 use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
+use crate::raft::timings::MONITOR_INTERVAL;
 use crate::raft::types::Metrics;
 
 /// How many turns a replica that would be a bad leader leaves to the others.
@@ -51,7 +52,7 @@ impl Campaign {
                 self.timer.reset();
             } else if self.votes.is_election_pending() {
                 self.timer.on_other_candidate();
-            } else if self.timer.on_election_due() > TURNS_SKIPPED || self.could_lead(&metrics) {
+            } else if self.takes_turn(&metrics) {
                 // A transfer to no node only ends openraft's own lease: see `node::engine`.
                 let end_lease = TransferLeaderRequest::new(metrics.vote, 0, None);
                 let _accepted = self.raft.handle_transfer_leader(end_lease).await.ok()?;
@@ -59,6 +60,13 @@ impl Campaign {
                 self.raft.trigger().elect(true).await.ok()?;
             }
         }
+    }
+
+    /// Whether to start the election that is due. A slow disk leaves the first turn to faster ones.
+    fn takes_turn(&self, metrics: &Metrics) -> bool {
+        let is_slow = !self.disk.latency().is_zero();
+        let skipped = if self.could_lead(metrics) { u32::from(is_slow) } else { TURNS_SKIPPED };
+        self.timer.on_election_due() > skipped && (!is_slow || self.timer.try_support(metrics.id))
     }
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
@@ -74,11 +82,15 @@ impl Campaign {
         let mut previous = None;
         while let Some(vote) = self.votes.next_pending(previous).await {
             previous = Some(vote);
-            if vote.leader_id.node_id != self.network.me
-                || vote.committed
-                || self.disk.latency().is_zero()
-            {
+            if vote.leader_id.node_id != self.network.me || vote.committed {
                 continue;
+            }
+            if self.disk.latency().is_zero() {
+                // The disk may have only just become slow.
+                tokio::time::sleep(MONITOR_INTERVAL).await;
+                if !self.votes.is_pending(vote) {
+                    continue;
+                }
             }
             let last_log = self.raft.data_metrics().borrow_watched().last_log;
             let members = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);

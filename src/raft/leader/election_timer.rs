@@ -33,11 +33,14 @@ struct TimerState {
     attempts: u32,
     /// The newest leader that has called, and when; `None` once it has begun a transfer.
     leader: Option<(Vote, Option<Instant>)>,
+    /// The candidate that has this replica's pre-vote, and since when.
+    supported: Option<(u64, Instant)>,
 }
 
 impl ElectionTimer {
     pub(in crate::raft) fn new(timeout: Duration) -> ElectionTimer {
-        let state = TimerState { until: Instant::now(), attempts: 0, leader: None };
+        let state =
+            TimerState { until: Instant::now(), attempts: 0, leader: None, supported: None };
         ElectionTimer { timeout, state: Arc::new(Mutex::new(state)) }
     }
 
@@ -55,6 +58,7 @@ impl ElectionTimer {
                 until: now + self.timeout,
                 attempts: 0,
                 leader: Some((leader, Some(now))),
+                supported: None,
             };
         }
     }
@@ -63,6 +67,19 @@ impl ElectionTimer {
     pub(in crate::raft) fn leader_within(&self, time: Duration) -> Option<Vote> {
         let (leader, at) = self.state.lock().leader?;
         (at?.elapsed() < time).then_some(leader)
+    }
+
+    /// The newest leader that has ever called.
+    pub(super) fn newest_leader(&self) -> Option<Vote> {
+        self.state.lock().leader.map(|(leader, _)| leader)
+    }
+
+    /// Gives the pre-vote to `candidate`, unless another has just got it. For slow disks, where
+    /// repeating a pre-vote is much faster than saving the votes for two candidates.
+    pub(in crate::raft) fn try_support(&self, candidate: u64) -> bool {
+        let supported = &mut self.state.lock().supported;
+        supported.take_if(|(_, since)| since.elapsed() >= self.timeout / 4);
+        supported.get_or_insert((candidate, Instant::now())).0 == candidate
     }
 
     /// Restarts the pause, because another candidate may win.

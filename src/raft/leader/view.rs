@@ -51,9 +51,9 @@ impl LeaderView {
     pub(in crate::raft) fn metrics(&self) -> Metrics {
         // Clone, because a borrow of the watch channel must not be held across an await.
         let mut metrics = self.raft.metrics().borrow_watched().clone();
-        let newer = self.timer.leader_within(Duration::MAX).map(|vote| vote.leader_id);
+        let newer = self.timer.newest_leader().map(|vote| vote.leader_id);
         if let Some(newer) = newer.filter(|it| it.term > metrics.current_term) {
-            metrics.current_leader = Some(newer.node_id);
+            (metrics.current_leader, metrics.current_term) = (Some(newer.node_id), newer.term);
         }
         metrics
     }

@@ -41,6 +41,11 @@ impl Votes {
         !matches!(*self.write.borrow(), Write::Done(until) if until <= Instant::now())
     }
 
+    /// Whether this vote is being written.
+    pub(in crate::raft) fn is_pending(&self, vote: Vote) -> bool {
+        *self.write.borrow() == Write::Pending(vote)
+    }
+
     /// Waits until a vote above `previous` is being written, and returns it.
     pub(in crate::raft) async fn next_pending(&self, previous: Option<Vote>) -> Option<Vote> {
         let is_next = |it: &Write| matches!(*it, Write::Pending(vote) if Some(vote) > previous);

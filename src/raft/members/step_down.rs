@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::task::AbortHandle;
 
-use crate::raft::fault::Fault;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::timings::MONITOR_INTERVAL;
@@ -15,7 +14,7 @@ use super::transfer::{Cause, LeaderTransfer};
 
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);
-/// How much later the other voters may report a disk stall that began on all of them together.
+/// How much later the other voters may report a stall that began on all of them together.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Spawns the task that watches the leader's disk and links.
@@ -33,7 +32,7 @@ async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
         ticks.tick().await;
         let fault = transfer.leader_fault();
         waited = if fault.is_some() { waited + MONITOR_INTERVAL } else { Duration::ZERO };
-        let due = fault.filter(|fault| *fault == Fault::Link || waited > REPORT_DELAY);
+        let due = fault.filter(|_| waited > REPORT_DELAY);
         let (successor, cause) = if let Some(fault) = due {
             let Some(successor) = transfer.successor_with_quorum() else { continue };
             tracing::warn!(cause = fault.text(), "cannot lead; transferring leadership");

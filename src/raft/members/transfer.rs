@@ -221,13 +221,13 @@ impl LeaderTransfer {
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
         self.raft.trigger().transfer_leader(to).await.map_err(|err| Retryable(err.to_string()))?;
-        let deadline = Instant::now() + TRANSFER_TIMEOUT + 3 * self.disk.latency();
+        let start = Instant::now();
         loop {
             let leader = self.metrics().current_leader;
             if leader.is_some_and(|id| id != self.me) {
                 return Ok(());
             }
-            if Instant::now() >= deadline {
+            if start.elapsed() >= TRANSFER_TIMEOUT + 3 * self.disk.latency() {
                 return Err(Retryable(format!("{name} did not become the leader in time")));
             }
             let _elapsed = timeout(POLL_INTERVAL, self.leader.wait_for_change(leader)).await;

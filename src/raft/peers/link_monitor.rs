@@ -26,7 +26,8 @@ use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::store::Raft;
 use crate::raft::timings::{
-    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
+    DISK_TIMEOUT, LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT,
+    MONITOR_INTERVAL,
 };
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::Metrics;
@@ -79,6 +80,9 @@ impl Link {
         if let Some(failure) = &mut self.failure {
             failure.duration += MONITOR_INTERVAL;
         }
+        // A new leader's first entry waits for the member to save its vote.
+        let is_new = matched(metrics, id).is_none_or(|it| it.leader_id.term < metrics.current_term);
+        let timeout = if is_new { timeout + DISK_TIMEOUT } else { timeout };
         let has = |index| matched(metrics, id).is_some_and(|it| it.index >= index);
         if let Some(done) = self.awaited.take_if(|entry| has(entry.index)) {
             self.was_late = done.waited > done.timeout;
