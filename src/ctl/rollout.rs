@@ -126,7 +126,13 @@ async fn shows_outage(Survey { best, others, silent }: &Survey<'_>, named: usize
 /// pod. A timeout proves nothing, because this tool may be on the wrong side of a partition.
 async fn is_vacant(authority: &str) -> bool {
     let probe = async {
-        let Ok(addresses) = lookup_host(authority).await else { return true };
+        let addresses = match lookup_host(authority).await {
+            Ok(addresses) => addresses,
+            // A DNS outage proves nothing either. Only the text tells it apart: glibc's, or musl's.
+            Err(err) => {
+                return !["Temporary", "Try again"].iter().any(|it| err.to_string().contains(it));
+            }
+        };
         let result = TcpStream::connect(&*addresses.collect::<Vec<_>>()).await;
         result.is_err_and(|err| err.kind() == ErrorKind::ConnectionRefused)
     };

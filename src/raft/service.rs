@@ -173,6 +173,7 @@ impl Service {
         running
             .election_timer
             .on_leader_transfer(*decoded.from_leader(), 3 * running.disk.latency());
+        let decoded = follower::without_flush_wait(&running, decoded);
         let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
         Ok(convert::transfer_reply_to_pb(&response))
     }

@@ -39,9 +39,9 @@ pub(super) const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between the checks of a working link.
 pub(super) const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout of one link check.
-pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(1200);
+pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(950);
 /// A link is down once no check has passed for this long after one has failed.
-pub(super) const LINK_TIMEOUT: Duration = Duration::from_millis(2500);
+pub(super) const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A member lags once it takes this long to acknowledge an entry.
 pub(super) const LAG_TIMEOUT: Duration = Duration::from_secs(6);
 

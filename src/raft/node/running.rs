@@ -323,7 +323,7 @@ impl Running {
     pub(in crate::raft) fn follow_error(&self) -> Option<String> {
         let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
         let full = self.disk_space.check_replicated(0).err().map(|_| Fault::Space);
-        stopped.or_else(|| Some(self.disk.fault().or(full)?.text().to_owned()))
+        stopped.or_else(|| Some(full.or_else(|| self.disk.fault())?.text().to_owned()))
     }
 
     /// Whether this replica is a voter, and so many others are known to be down that a quorum needs it.

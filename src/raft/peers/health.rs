@@ -94,6 +94,12 @@ impl PeerTable {
         faults().count() > spare && faults().filter(|it| *it != Fault::Space).count() <= spare
     }
 
+    /// Whether so many followers have full disks that the other voters are no quorum, even if all are up.
+    pub(in crate::raft) fn is_majority_full(&self, membership: &Membership) -> bool {
+        let others = membership.voter_ids().filter(|id| self.fault(*id) != Some(Fault::Space));
+        others.count() <= membership.voter_ids().count() / 2
+    }
+
     /// Whether a member has responded to a probe that was sent at `since` or later.
     pub(in crate::raft) fn has_responded_since(&self, node: u64, since: Instant) -> bool {
         let entries = self.lock();

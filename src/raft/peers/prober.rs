@@ -77,8 +77,16 @@ impl Prober {
         join: Vec<String>,
     ) -> Prober {
         let (learned, responders, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
-        let resolver = transport.resolver();
-        Prober { transport, resolver, table, join, learned, responders, resolved, resolving: None }
+        Prober {
+            resolver: transport.resolver(),
+            transport,
+            table,
+            join,
+            learned,
+            responders,
+            resolved,
+            resolving: None,
+        }
     }
 
     /// Adds to later rounds the addresses that a cluster's replicas advertise or have for members.

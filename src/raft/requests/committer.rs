@@ -218,7 +218,7 @@ impl Committer {
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
         let fitting: Vec<_> = reserved.map(|(w, _)| w).collect();
         let written = if fitting.is_empty() {
-            Attempt::decided(Vec::new())
+            Attempt::retry(0, false, NO_QUORUM)
         } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
             Box::pin(self.write_with_imports(header, &fitting, deadline)).await
         } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
@@ -229,6 +229,10 @@ impl Committer {
         let mut results = written.results.into_iter();
         let result_for = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
+            // A voter that has space is down, and may return in time.
+            Err(_) if is_full && !self.time.peer_table.is_majority_full(members.membership()) => {
+                Some(MutationResult::Retry { proposed: false })
+            }
             Err(full) => Some(MutationResult::Decided(Err(full))),
         };
         let results = reservations.into_iter().filter_map(result_for).collect();

@@ -31,7 +31,7 @@ const GRACE: Duration = Duration::from_millis(250);
 const BATCH_SPACING: Duration = Duration::from_millis(10);
 /// How many small batches may be in flight in place of a full one. On slow disks, a change would
 /// otherwise wait for a whole commit before its own begins.
-const SHARES_PER_BATCH: usize = 8;
+const SHARES_PER_BATCH: usize = 64;
 /// With this many concurrent clients, a batch briefly waits for those of the previous one to return.
 /// Otherwise they would take turns in small batches.
 const GATHER_MIN: usize = 8;
@@ -425,7 +425,7 @@ mod tests {
             );
         }
         submit(20).await;
-        tokio::time::sleep(100 * BATCH_SPACING).await;
+        tokio::time::sleep(1000 * BATCH_SPACING).await;
         assert!(proposals.try_recv().is_err(), "the in-flight limit was exceeded");
         gate.add_permits(1);
         assert_eq!(proposals.recv().await, Some(20));

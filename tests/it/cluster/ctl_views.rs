@@ -30,17 +30,17 @@ fn a_replica_without_a_leader_speaks_only_for_itself() {
         let (_, text) = ctl(&cluster, "status", &[cluster.follower(), leader]);
         text.contains(&format!("reported by {leader}")).then_some(leader)
     });
-    let lost: Vec<_> = THREE.iter().filter(|name| **name != last).collect();
+    let others: Vec<_> = THREE.iter().filter(|name| **name != last).collect();
 
     // Paused replicas look like the other side of a partition.
-    for name in &lost {
+    for name in &others {
         cluster.server(name).signal("STOP");
     }
     let (code, text) = until(&cluster, "status", &[last], "voters 3 (1 up)");
     assert!(code == 3 && text.contains("healthy no") && text.contains("CAUSE"), "{text}");
-    assert_eq!(cluster.member(last, lost[0], "cause"), "unreachable");
+    assert_eq!(cluster.member(last, others[0], "cause"), "unreachable");
     let series =
-        format!("quorumgate_member_fault{{cause=\"unreachable\",member=\"{}\"}} 1", lost[0]);
+        format!("quorumgate_member_fault{{cause=\"unreachable\",member=\"{}\"}} 1", others[0]);
     assert!(cluster.server(last).get("/-/metrics").contains(&series));
     for at in [&[last], THREE] {
         assert_eq!(until(&cluster, CHECK, at, "may have a quorum").0, 1);

@@ -123,29 +123,25 @@ fn a_voter_with_a_full_disk_does_not_count() {
 
     let third = others(full).into_iter().find(|name| *name != leader).unwrap();
     cluster.kill(third);
+    wait_for_issue(&cluster, leader, "no_quorum", "critical");
     let rejected = cluster.send(leader, "PUT", "/metrics/job/c", "a 1\n");
     assert_eq!(rejected.status, 503, "{}", rejected.text());
-    wait_for_issue(&cluster, leader, "no_quorum", "critical");
     wait_for_issue(&cluster, full, "no_quorum", "critical");
     cluster.server(leader).wait_for_log("reason=no_quorum");
     assert_eq!(ctl_status(&cluster, leader, &[]).0, Some(3));
-    let waits: f64 = metric(&cluster, leader, "quorumgate_uncommitted_seconds").parse().unwrap();
-    assert!(waits > 0.0, "a push is uncommitted");
+    eventually(WAIT_TIMEOUT, "a delete, for which the full disk uses its reserve", || {
+        (cluster.send(leader, "DELETE", "/metrics/job/b", "").status == 202).then_some(())
+    });
     // The leader stays ready: scrapes still work, and no other replica accepts pushes either.
     assert_eq!(cluster.send(leader, "GET", "/metrics", "").status, 200);
     assert_eq!(cluster.ready(leader).status, 200);
 
-    // After a restart, the leader commits nothing in its term, so it cannot serve reads.
     cluster.kill(leader);
     cluster.start(leader);
-    eventually(WAIT_TIMEOUT, "the replica to lead again", || {
-        (metric(&cluster, leader, "quorumgate_is_leader ") == "1").then_some(())
+    eventually(WAIT_TIMEOUT, "a scrape in the next term", || {
+        (cluster.send(leader, "GET", "/metrics", "").status == 200).then_some(())
     });
     wait_for_issue(&cluster, leader, "no_quorum", "critical");
-    assert_eq!(cluster.send(leader, "GET", "/metrics", "").status, 503);
-    let ready = cluster.ready(leader);
-    assert_eq!(ready.status, 503);
-    assert!(ready.text().contains("leader: failed: no quorum: 1 of 3"), "{}", ready.text());
 }
 
 #[test]

@@ -157,13 +157,13 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         )),
         DiskState::FullEverywhere => findings.push(Finding::new(
             HealthIssue::NoRoom,
-            if following(inputs) > voters(inputs).count() / 2 {
-                "no voter has enough free disk space for pushes".to_owned()
-            } else {
+            if (1..=voters(inputs).count() / 2).contains(&following(inputs)) {
                 format!(
                     "too few voters have free disk space for pushes: {}",
                     describe_voters(inputs)
                 )
+            } else {
+                "no voter has enough free disk space for pushes".to_owned()
             },
             "free disk space, or delete groups: deletes and scrapes still work",
         )),
