@@ -124,6 +124,8 @@ impl DiskMonitor {
         loop {
             ticks.tick().await;
             let log = Arc::clone(log);
+            #[cfg(test)]
+            crate::raft::tests::sim::until_readable(&log).await;
             if blocking::spawn_blocking(move || log.probe_read()).await.unwrap_or(false) {
                 self.0.lock().read = Duration::ZERO;
             }
@@ -135,6 +137,11 @@ async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
     let (mut ticks, mut is_unknown) = (ticks.every(MONITOR_INTERVAL), false);
     loop {
         ticks.tick().await;
+        #[cfg(test)]
+        if let Some(free) = crate::raft::tests::sim::free_bytes(log) {
+            space.set_free(free);
+            continue;
+        }
         let log = Arc::clone(log);
         let free = blocking::spawn_blocking(move || log.free_bytes()).await.flatten();
         match (std::mem::replace(&mut is_unknown, free.is_err()), &free) {

@@ -76,6 +76,14 @@ impl LogStore {
         Arc::clone(&self.tail)
     }
 
+    /// Waits while reading the entry at `index` would hang on a simulated disk.
+    #[cfg(test)]
+    async fn until_readable(&self, index: u64) {
+        if self.log.is_cold(index) && self.tail.read(index, index + 1, usize::MAX).is_none() {
+            crate::raft::tests::sim::until_readable(&self.log).await;
+        }
+    }
+
     /// The entries in `start..end` that exist, up to about `bytes_max`. The log may return them in several
     /// pieces; stopping after the first would skip committed entries.
     fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
@@ -177,6 +185,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
             if rest.is_empty() {
                 return Ok(None);
             }
+            #[cfg(test)]
+            log.until_readable(rest.start).await;
             let entries = log.read(rest.start, rest.end, READ_BYTES_MAX)?;
             let Some(last) = entries.last() else {
                 if log.log.last_index() < Some(rest.start) {
@@ -195,6 +205,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
     /// The entries to send to a peer. Empty if `start` was compacted since a failed call: openraft would
     /// send the rest as if it followed `start - 1`.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        #[cfg(test)]
+        self.until_readable(start).await;
         let entries = self.read(start, end, READ_BYTES_MAX)?;
         let follows = entries.first().is_some_and(|first| first.log_id.index == start);
         Ok(if follows { entries } else { Vec::new() })

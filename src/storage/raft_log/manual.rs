@@ -1,5 +1,8 @@
 //! Runs the log writer step by step without a thread, for the simulator and its virtual time.
 
+use std::path::Path;
+
+use super::RaftLog;
 use super::state::Queued;
 use super::writer::{CloseGuard, Writer};
 
@@ -20,6 +23,19 @@ pub(crate) struct ManualWriter {
 
 /// Operations that were dequeued to be written as one batch.
 pub(crate) struct PendingBatch(Vec<Queued>);
+
+impl RaftLog {
+    /// Whether the log's files are below this directory.
+    pub(crate) fn is_below(&self, dir: &Path) -> bool {
+        self.dir.starts_with(dir)
+    }
+
+    /// Whether reading this entry needs the disk.
+    pub(crate) fn is_cold(&self, index: u64) -> bool {
+        let live = self.shared.live.lock();
+        (live.first..live.cold_end()).contains(&index)
+    }
+}
 
 impl ManualWriter {
     pub(super) fn new(writer: Writer) -> ManualWriter {

@@ -1,19 +1,67 @@
-//! Simulated disk latency: a task that stands in for the log's writer thread.
+//! Simulated disk latency and faults, and a task that stands in for the log's writer thread.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::random::Random;
-use crate::storage::{ManualHooks, ManualWriter, power};
+use crate::storage::{ManualHooks, ManualWriter, RaftLog, power};
 
 /// How long the high-water mark lags behind the log.
 const MARK_LAG: Duration = Duration::from_millis(100);
+/// How often a hung operation checks whether the disk works again.
+const HUNG_PAUSE: Duration = Duration::from_millis(50);
+/// The free space of a disk that is not full.
+const FREE_BYTES: u64 = 1 << 40;
+
+thread_local! {
+    /// The drivers of the processes on this thread; empty outside the simulator.
+    static DRIVERS: RefCell<Vec<LogDriver>> = const { RefCell::new(Vec::new()) };
+}
+
+fn driver_of(log: &RaftLog) -> Option<LogDriver> {
+    DRIVERS.with_borrow(|all| all.iter().rfind(|it| log.is_below(&it.process.disk)).cloned())
+}
+
+/// Forgets the processes of a run that has ended.
+pub(super) fn end() {
+    DRIVERS.take();
+}
+
+/// Waits while the reads of a log's disk hang.
+pub(in crate::raft) async fn until_readable(log: &RaftLog) {
+    if let Some(LogDriver { process, device, .. }) = driver_of(log) {
+        device.hang(DiskFault::HungReads, &process).await;
+    }
+}
+
+/// The free space of a log's disk; `None` outside the simulator.
+pub(in crate::raft) fn free_bytes(log: &RaftLog) -> Option<u64> {
+    match driver_of(log)?.device.fault() {
+        Some(DiskFault::Full { free }) => Some(free),
+        _ => Some(FREE_BYTES),
+    }
+}
+
+/// A partial failure of a disk. It affects only the log, and outlasts a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DiskFault {
+    /// Every sync takes this long, and covers all waiting operations.
+    SlowSync(Duration),
+    HungSync,
+    HungReads,
+    /// The disk reports this many free bytes. Writes still succeed.
+    Full {
+        free: u64,
+    },
+}
 
 /// One run of a replica's process, from start to crash.
 #[derive(Clone)]
@@ -37,15 +85,31 @@ impl Process {
     }
 }
 
-/// The fsync latency of a simulated disk.
-pub(super) struct DiskLatency {
+/// The fsync latency and the fault of a simulated disk.
+pub(super) struct Device {
     random: Arc<Random>,
     stall_micros: AtomicU64,
+    fault: Mutex<Option<DiskFault>>,
 }
 
-impl DiskLatency {
-    pub(super) fn new(random: Arc<Random>) -> DiskLatency {
-        DiskLatency { random, stall_micros: AtomicU64::new(0) }
+impl Device {
+    pub(super) fn new(random: Arc<Random>) -> Device {
+        Device { random, stall_micros: AtomicU64::new(0), fault: Mutex::default() }
+    }
+
+    pub(super) fn set_fault(&self, fault: Option<DiskFault>) {
+        *self.fault.lock() = fault;
+    }
+
+    fn fault(&self) -> Option<DiskFault> {
+        *self.fault.lock()
+    }
+
+    /// Waits while the disk has this fault.
+    async fn hang(&self, fault: DiskFault, process: &Process) {
+        while self.fault() == Some(fault) && process.is_alive() {
+            tokio::time::sleep(HUNG_PAUSE).await;
+        }
     }
 
     /// Adds `time` to every sync from now on.
@@ -55,11 +119,15 @@ impl DiskLatency {
 
     /// The size limit of the next batch. Half of the batches hold one operation, as with large bodies.
     fn batch_bytes(&self) -> usize {
-        if self.random.permille(500) { 1 } else { usize::MAX }
+        let is_slow = matches!(self.fault(), Some(DiskFault::SlowSync(_)));
+        if !is_slow && self.random.permille(500) { 1 } else { usize::MAX }
     }
 
     fn sync_time(&self) -> Duration {
-        let stall = Duration::from_micros(self.stall_micros.load(Ordering::Relaxed));
+        let stall = match self.fault() {
+            Some(DiskFault::SlowSync(time)) => time,
+            _ => Duration::from_micros(self.stall_micros.load(Ordering::Relaxed)),
+        };
         stall + self.random.micros(100, 4000)
     }
 }
@@ -68,14 +136,16 @@ impl DiskLatency {
 #[derive(Clone)]
 pub(crate) struct LogDriver {
     process: Process,
-    latency: Arc<DiskLatency>,
+    device: Arc<Device>,
     /// The number of open logs.
     open: Arc<AtomicU64>,
 }
 
 impl LogDriver {
-    pub(super) fn new(process: Process, latency: Arc<DiskLatency>) -> LogDriver {
-        LogDriver { process, latency, open: Arc::default() }
+    pub(super) fn new(process: Process, device: Arc<Device>) -> LogDriver {
+        let driver = LogDriver { process, device, open: Arc::default() };
+        DRIVERS.with_borrow_mut(|all| all.push(driver.clone()));
+        driver
     }
 
     /// Waits until the log can be reopened; the equivalent of joining the writer thread.
@@ -93,7 +163,7 @@ impl LogDriver {
             on_open: Box::new(move |by_hand| {
                 driver.open.fetch_add(1, Ordering::Relaxed);
                 tokio::spawn(async move {
-                    run_writer(by_hand, woken, driver.process, driver.latency).await;
+                    run_writer(by_hand, woken, driver.process, driver.device).await;
                     driver.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }),
@@ -111,7 +181,7 @@ async fn run_writer(
     mut log: ManualWriter,
     woken: Arc<Notify>,
     process: Process,
-    latency: Arc<DiskLatency>,
+    device: Arc<Device>,
 ) {
     let mut mark_due: Option<Instant> = None;
     while process.is_alive() {
@@ -119,8 +189,9 @@ async fn run_writer(
             log.sync_mark();
             mark_due = None;
         }
-        if let Some(batch) = log.take(latency.batch_bytes()) {
-            tokio::time::sleep(latency.sync_time()).await;
+        if let Some(batch) = log.take(device.batch_bytes()) {
+            tokio::time::sleep(device.sync_time()).await;
+            device.hang(DiskFault::HungSync, &process).await;
             if !process.is_alive() || !log.write_batch(batch) {
                 return;
             }

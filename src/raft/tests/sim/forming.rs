@@ -27,7 +27,7 @@ fn bootstrap_recovers_from_a_power_cut() {
 }
 
 async fn cut_at(world: World, slow: usize, at: Duration) -> Result<(), Vec<String>> {
-    world.nodes()[slow].latency.stall(STALL);
+    world.nodes()[slow].device.stall(STALL);
     (0..NODES).for_each(|index| world.start(index));
     tokio::time::sleep(at).await;
     world.crash(slow, CrashKind::LosesAll);

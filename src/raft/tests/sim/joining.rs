@@ -35,7 +35,7 @@ async fn lost_at(world: World, at: Duration) -> Result<(), Vec<String>> {
     world.wipe(JOINER);
     tokio::time::sleep(DOWNTIME).await;
     let voters = || (0..NODES).filter(|index| *index != JOINER);
-    voters().for_each(|index| world.nodes()[index].latency.stall(STALL));
+    voters().for_each(|index| world.nodes()[index].device.stall(STALL));
     world.start(JOINER);
     tokio::time::sleep(at).await;
     voters().for_each(|index| world.crash(index, CrashKind::LosesAll));

@@ -1,4 +1,4 @@
-//! The deterministic simulator: three replicas on one thread, in virtual time, under random faults.
+//! The deterministic simulator: a cluster on one thread, in virtual time, under random faults.
 //!
 //! Each replica runs the real code, from the data directory to its responses: startup, bootstrap,
 //! openraft, log, high-water mark, snapshots, proposer, reader, membership and the peer service.
@@ -13,6 +13,7 @@ mod clients;
 mod clocks;
 mod counters;
 mod disk;
+mod dns;
 mod far;
 mod forming;
 mod joining;
@@ -20,11 +21,14 @@ mod monitor;
 mod nemesis;
 mod net;
 mod operator;
+mod partial;
+mod promises;
 pub(in crate::raft) mod random;
 mod removing;
 mod run_log;
 mod runtime;
 mod slow;
+mod tcp;
 mod totals;
 #[cfg(feature = "trials")]
 mod trials;
@@ -38,12 +42,14 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clients::{Client, History};
-pub(in crate::raft) use disk::LogDriver;
+pub(in crate::raft) use disk::{LogDriver, free_bytes, until_readable};
 use run_log::{RunLog, log_event};
 pub(crate) use runtime::Runtime;
 use world::{NODES, World};
 
+use crate::raft::fault::Fault;
 use crate::raft::replica::Replica;
+use crate::telemetry::HealthIssue;
 
 /// The number of seeds to run by default.
 const SEEDS: u64 = 60;
@@ -52,6 +58,8 @@ const REPEATED_SEEDS: u64 = 10;
 const CLIENTS: u64 = 3;
 /// The range of durations of the fault phase, in milliseconds.
 const FAULT_PHASE_MS: (u64, u64) = (1000, 3500);
+/// The same for one run in 20, which lasts until the replicas act on stalled disks and links.
+const LONG_FAULT_PHASE_MS: (u64, u64) = (8000, 11000);
 /// How long a new cluster may take to form.
 const FORMING: Duration = Duration::from_secs(20);
 /// How long the cluster may take to recover after the last fault.
@@ -120,6 +128,7 @@ where
     });
     drop(runtime);
     random::end();
+    disk::end();
     (result, run_log.lines().replace(&dir, ""))
 }
 
@@ -128,6 +137,9 @@ async fn random_faults(world: World) -> Result<RunStats, Vec<String>> {
     let (record, history) = (monitor::Shared::default(), History::default());
     let monitoring =
         tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), monitor::INTERVAL));
+    if world.random.permille(500) {
+        world.use_names();
+    }
     let early = world.random.permille(200);
     for index in 0..NODES {
         world.start(index);
@@ -139,18 +151,29 @@ async fn random_faults(world: World) -> Result<RunStats, Vec<String>> {
         .map(|number| tokio::spawn(Client::new(world.clone(), history.clone(), number).run()))
         .collect();
     let nemesis = tokio::spawn(nemesis::Nemesis::new(world.clone()).run());
-    tokio::time::sleep(world.random.millis(FAULT_PHASE_MS.0, FAULT_PHASE_MS.1)).await;
+    let (from, to) = if world.random.permille(50) { LONG_FAULT_PHASE_MS } else { FAULT_PHASE_MS };
+    tokio::time::sleep(world.random.millis(from, to)).await;
     world.end();
     for task in clients.into_iter().chain([nemesis]) {
         task.await.unwrap();
     }
-    let healed_after = heal(&world, &history).await;
-    monitor::check(&world, &record);
+    let result = heal_and_check(&world, &record, &history).await;
     monitoring.abort();
+    result
+}
+
+/// Ends all faults, and checks the recovery and the history.
+async fn heal_and_check(
+    world: &World,
+    record: &monitor::Shared,
+    history: &History,
+) -> Result<RunStats, Vec<String>> {
+    let healed_after = heal(world, history).await;
+    monitor::check(world, record);
     let record = record.lock();
     let operations = history.operations();
     if !world.has_violations() {
-        let totals = counters::check(&history, false).err();
+        let totals = counters::check(history, false).err();
         for violation in totals.into_iter().chain(verdict::check_history(&record, &operations)) {
             world.add_violation(violation);
         }
@@ -175,14 +198,20 @@ async fn random_faults(world: World) -> Result<RunStats, Vec<String>> {
 async fn heal(world: &World, history: &History) -> Duration {
     log_event("no more faults");
     let start = tokio::time::Instant::now();
+    // Replicas stay ready on full disks, so readiness does not show that they have noticed free space.
+    let has_room = |(replica, _): (Replica, _)| {
+        let status = replica.status();
+        status.members.iter().all(|member| member.fault != Some(Fault::Space))
+            && status.troubles.iter().all(|finding| finding.issue != HealthIssue::NoRoom)
+    };
     until(world, HEALING, "to recover", || {
         world.clear_faults();
-        is_healthy(world)
+        is_healthy(world) && (0..world.size).filter_map(|index| world.replica(index)).all(has_room)
     })
     .await;
     let mut client = Client::new(world.clone(), history.clone(), CLIENTS + 1);
     let timeout = Duration::from_secs(10);
-    for index in 0..NODES {
+    for index in 0..world.size {
         if world.has_violations() {
             break;
         }
@@ -203,20 +232,20 @@ async fn heal(world: &World, history: &History) -> Duration {
         world.nodes().iter().map(|it| it.clock.load(Ordering::Relaxed)).collect();
     clocks.sort_unstable();
     let has_swept = |(replica, _): (Replica, _)| {
-        replica
-            .running()
-            .is_ok_and(|it| it.machine.next_deadline().is_none_or(|at| at.0 > clocks[NODES / 2]))
+        replica.running().is_ok_and(|it| {
+            it.machine.next_deadline().is_none_or(|at| at.0 > clocks[world.size / 2])
+        })
     };
-    let all_have = || (0..NODES).filter_map(|index| world.replica(index)).all(has_swept);
+    let all_have = || (0..world.size).filter_map(|index| world.replica(index)).all(has_swept);
     until(world, HEALING, "to act on the deadlines that most clocks have passed", all_have).await;
     healed_after
 }
 
 /// Whether all replicas run, are ready, and know each other as the voters.
 fn is_healthy(world: &World) -> bool {
-    let replicas: Vec<_> = (0..NODES).filter_map(|index| world.replica(index)).collect();
+    let replicas: Vec<_> = (0..world.size).filter_map(|index| world.replica(index)).collect();
     let nodes: BTreeSet<u64> = replicas.iter().map(|(r, _)| r.state().identity.node).collect();
-    nodes.len() == NODES
+    nodes.len() == world.size
         && replicas.iter().all(|(replica, _)| {
             let members = replica.status().members;
             let voters = members.iter().filter(|member| member.voter).map(|member| member.id);
@@ -316,16 +345,22 @@ fn try_seeds(run: fn(u64) -> Result<RunStats, Failure>, default_count: u64) {
 #[test]
 fn a_seed_repeats() {
     for seed in 0..REPEATED_SEEDS {
-        let (first, second) = std::thread::scope(|scope| {
-            let other = scope.spawn(|| with_log(seed, random_faults));
-            (with_log(seed, random_faults), other.join().unwrap())
-        });
-        let ((figures, story), (other_figures, other_story)) = (&first, &second);
-        let first_difference =
-            std::iter::zip(story.lines(), other_story.lines()).find(|(a, b)| a != b);
-        assert!(
-            first == second,
-            "seed {seed} does not repeat: {first_difference:?}\n{story}{figures:?}\n---\n{other_story}{other_figures:?}"
-        );
+        assert_repeats(seed, random_faults);
     }
+}
+
+fn assert_repeats<F>(seed: u64, scenario: impl Fn(World) -> F + Sync)
+where
+    F: Future<Output = Result<RunStats, Vec<String>>>,
+{
+    let (first, second) = std::thread::scope(|scope| {
+        let other = scope.spawn(|| with_log(seed, &scenario));
+        (with_log(seed, &scenario), other.join().unwrap())
+    });
+    let ((figures, story), (other_figures, other_story)) = (&first, &second);
+    let first_difference = std::iter::zip(story.lines(), other_story.lines()).find(|(a, b)| a != b);
+    assert!(
+        first == second,
+        "seed {seed} does not repeat: {first_difference:?}\n{story}{figures:?}\n---\n{other_story}{other_figures:?}"
+    );
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::net::Promise;
+use super::promises::Promise;
 use super::world::World;
 use crate::raft::node::running::Running;
 use crate::raft::types::{Metrics, convert};
@@ -59,6 +59,9 @@ pub(super) fn check(world: &World, record: &Shared) {
     if world.is_tampered() {
         return;
     }
+    if let Some(violation) = world.net.promises.take_violation() {
+        world.add_violation(violation);
+    }
     for index in 0..world.count() {
         let Some((replica, _)) = world.replica(index) else { continue };
         let Ok(running) = replica.running() else { continue };
@@ -87,7 +90,7 @@ fn check_start(world: &World, index: usize, running: &Running) {
     let node = running.identity.node;
     let vote = running.log.vote().map(|bytes| convert::decode_vote(&bytes).unwrap());
     let vote = vote.map_or((0, 0), |vote| (vote.leader_id.term, vote.leader_id.node_id));
-    if let Some(promised) = world.net.promised(node).filter(|promised| *promised > vote) {
+    if let Some(promised) = world.net.promises.highest(node).filter(|promised| *promised > vote) {
         world.add_violation(format!("node {node} granted the vote {promised:?}, but has {vote:?}"));
     }
     let (name, known_as) = {

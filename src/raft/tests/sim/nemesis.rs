@@ -1,8 +1,10 @@
-//! Injects random faults: partitions, crashes, clock jumps, slow and corrupt disks.
+//! Injects random faults: partitions, stalled links, crashes, clock jumps, failing and corrupt disks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::disk::DiskFault;
+use super::dns::DnsFault;
 use super::net::{Closed, NetConditions, between};
 use super::run_log::log_event;
 use super::world::{NODES, World, address};
@@ -54,7 +56,7 @@ impl Nemesis {
     }
 
     fn inject_fault(&mut self) {
-        match self.world.random.below(20) {
+        match self.world.random.below(24) {
             0..=3 => self.close_links(),
             4..=6 => self.world.net.heal(),
             7..=9 => self.crash_one(),
@@ -74,6 +76,9 @@ impl Nemesis {
             16 => self.slow_disk(),
             17 => self.transfer_leadership(),
             18 => self.restart_at_once(),
+            19 | 20 => self.fail_disks(),
+            21 => self.stall_links(),
+            22 => self.fail_dns(),
             _ => {
                 if self.may_corrupt {
                     self.may_corrupt = !self.corrupt_disk();
@@ -141,7 +146,7 @@ impl Nemesis {
         let index = self.pick_replica();
         let (pace, name) = {
             let nodes = self.world.nodes();
-            (std::sync::Arc::clone(&nodes[index].latency), nodes[index].name)
+            (std::sync::Arc::clone(&nodes[index].device), nodes[index].name)
         };
         let (time, until) =
             (self.world.random.millis(20, 900), self.world.random.millis(100, 2000));
@@ -151,6 +156,46 @@ impl Nemesis {
             tokio::time::sleep(until).await;
             pace.stall(Duration::ZERO);
         });
+    }
+
+    /// Gives one disk or all disks a fault, or repairs them.
+    fn fail_disks(&self) {
+        let random = &self.world.random;
+        let fault = match random.below(7) {
+            0 | 1 => Some(DiskFault::SlowSync(random.millis(300, 2000))),
+            2 => Some(DiskFault::HungSync),
+            3 => Some(DiskFault::HungReads),
+            4 => Some(DiskFault::Full { free: random.below(5) * (20 << 20) }),
+            _ => None,
+        };
+        let one = self.pick_replica();
+        let disks = if fault.is_none() || random.permille(300) { 0..NODES } else { one..one + 1 };
+        for node in &self.world.nodes()[disks] {
+            log_event(format!("the fault of the disk of {} is {fault:?}", node.name));
+            node.device.set_fault(fault);
+        }
+    }
+
+    /// Sets or removes a limit on some links. It is low, because the clients' pushes are small.
+    fn stall_links(&self) {
+        let random = &self.world.random;
+        let mtu = random.permille(700).then(|| 150 + random.index(1000));
+        let all: BTreeSet<String> = (0..NODES).map(address).collect();
+        for link in between(&all, &all) {
+            if mtu.is_none() || random.permille(400) {
+                log_event(format!("the MTU of {link:?} is {mtu:?}"));
+                self.world.net.set_mtu(link, mtu);
+            }
+        }
+    }
+
+    fn fail_dns(&self) {
+        let random = &self.world.random;
+        let fault = [None, Some(DnsFault::Fails), Some(DnsFault::Hangs)][random.index(3)];
+        for node in self.world.nodes().iter().filter(|_| random.permille(700)) {
+            log_event(format!("the DNS fault of {} is {fault:?}", node.name));
+            node.dns.set_fault(fault);
+        }
     }
 
     fn transfer_leadership(&self) {

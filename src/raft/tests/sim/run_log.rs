@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -11,6 +11,9 @@ use tracing_subscriber::filter::{FilterFn, filter_fn};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt as _;
+
+/// With `SIM_OPENRAFT=1`, the log includes openraft's decisions.
+static HAS_ENGINE: LazyLock<bool> = LazyLock::new(|| std::env::var_os("SIM_OPENRAFT").is_some());
 
 /// Logs an event of the simulator.
 pub(super) fn log_event(what: impl fmt::Display) {
@@ -25,7 +28,12 @@ impl RunLog {
     /// Captures this thread's log lines until the guard is dropped.
     pub(super) fn capture(&self) -> DefaultGuard {
         let ours: FilterFn = filter_fn(|metadata| {
-            metadata.target().starts_with("quorumgate") && *metadata.level() <= tracing::Level::INFO
+            let is_engine = *HAS_ENGINE
+                && metadata.is_event()
+                && metadata.target().starts_with("openraft::engine");
+            is_engine
+                || metadata.target().starts_with("quorumgate")
+                    && *metadata.level() <= tracing::Level::INFO
         });
         let (lines, start) = (self.clone(), Instant::now());
         let layer = tracing_subscriber::fmt::layer()

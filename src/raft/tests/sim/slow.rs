@@ -31,7 +31,7 @@ async fn slow_disks(world: World) -> Result<(), Vec<String>> {
     let all_report = |wanted: &[HealthIssue]| {
         (0..NODES).all(|index| world.replica(index).unwrap().0.gauges().health_issues == wanted)
     };
-    (0..NODES).for_each(|index| world.nodes()[index].latency.stall(STALL));
+    (0..NODES).for_each(|index| world.nodes()[index].device.stall(STALL));
     until(&world, REPORTED_WITHIN, "to report slow commits", || all_report(&[HealthIssue::Slow]))
         .await;
     world.clear_faults();

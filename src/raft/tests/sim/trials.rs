@@ -4,11 +4,14 @@ use std::process::Command;
 
 use crate::instrument::fault_injection::Bug;
 
-const TEST: &str = "raft::tests::sim::invariants_hold_under_random_faults";
+const SAFETY_TEST: &str = "raft::tests::sim::invariants_hold_under_random_faults";
+const HEALTH_TEST: &str =
+    "raft::tests::sim::partial::availability_and_truth_hold_under_partial_faults";
 /// A bug that survives this many schedules counts as undetected.
 const SCHEDULES_MAX: u64 = 3000;
 
-const BUGS: &[Bug] = &[
+const HEALTH_BUGS: &[Bug] = &[Bug::HeartbeatWaitsForDisk, Bug::DiskStallIgnored];
+const SAFETY_BUGS: &[Bug] = &[
     Bug::LocalRead,
     Bug::AckBeforeFsync,
     Bug::BareSledFlush,
@@ -26,9 +29,10 @@ const BUGS: &[Bug] = &[
 #[expect(clippy::print_stderr, reason = "how fast each was noticed is the result")]
 fn each_deliberate_bug_is_noticed() {
     let mut unnoticed = Vec::new();
-    for bug in BUGS {
+    for bug in SAFETY_BUGS.iter().chain(HEALTH_BUGS) {
+        let test = if HEALTH_BUGS.contains(bug) { HEALTH_TEST } else { SAFETY_TEST };
         let run = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", TEST, "--nocapture"])
+            .args(["--exact", test, "--nocapture"])
             .env("QUORUMGATE_BUG", bug.name())
             .env("SIM_SEEDS", SCHEDULES_MAX.to_string())
             .env("RUST_BACKTRACE", "0")

@@ -93,7 +93,7 @@ impl<T> Sender<T> {
         other
     }
 
-    fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
+    pub(crate) fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let is_modified = {
             let (version, value) = &mut *self.0.value.write();
             let is_modified = modify(value);

@@ -9,8 +9,9 @@ use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::disk::{DiskLatency, LogDriver, Process};
-use super::net::{NetConditions, SimNet};
+use super::disk::{Device, LogDriver, Process};
+use super::dns::{Dns, to_name};
+use super::net::SimNet;
 use super::random::Random;
 use super::run_log::log_event;
 use crate::group::{JobLimit, JobQuota};
@@ -49,7 +50,8 @@ pub(super) struct Node {
     pub(super) process: Process,
     pub(super) starts: u64,
     pub(super) clock: Arc<AtomicI64>,
-    pub(super) latency: Arc<DiskLatency>,
+    pub(super) device: Arc<Device>,
+    pub(super) dns: Dns,
     pub(super) disk: PathBuf,
     /// Whether its disk was wiped or corrupted, which permits the process to fail.
     pub(super) is_corrupt: bool,
@@ -78,8 +80,9 @@ impl Node {
             process: Process::new(disk.clone()),
             starts: 0,
             clock: Arc::new(AtomicI64::new(START_NANOS)),
-            latency: Arc::new(DiskLatency::new(Arc::clone(random))),
+            device: Arc::new(Device::new(Arc::clone(random))),
             disk,
+            dns: Dns::default(),
             is_corrupt: false,
             down_since: None,
             committed_id: None,
@@ -92,6 +95,9 @@ impl Node {
 pub(super) struct World {
     pub(super) random: Arc<Random>,
     pub(super) net: SimNet,
+    /// The number of replicas that form the cluster.
+    pub(super) size: usize,
+    timing: Timing,
     inner: Arc<Inner>,
 }
 
@@ -119,17 +125,10 @@ impl World {
         let random = Arc::new(Random::new(seed));
         let net = SimNet::new(Arc::clone(&random));
         let base = testing::temp_dir();
-        let names = ["a", "b", "c"].into_iter().enumerate();
-        let nodes: Vec<Node> = names
-            .map(|(index, name)| {
-                let disk = base.path().join(format!("{name}-0"));
-                Node::new(name, address(index), disk, &random)
-            })
-            .collect();
         let inner = Inner {
             base,
             started_at: Instant::now(),
-            nodes: Mutex::new(nodes),
+            nodes: Mutex::default(),
             violations: Mutex::default(),
             order: AtomicU64::new(0),
             over: AtomicBool::new(false),
@@ -138,7 +137,28 @@ impl World {
             metrics: Metrics::new(),
             snapshot_entries: 10 + random.below(60),
         };
-        World { random, net, inner: Arc::new(inner) }
+        let timing =
+            Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(400) };
+        World { random, net, size: 0, timing, inner: Arc::new(inner) }.with_cluster(NODES, timing)
+    }
+
+    /// Replaces the replicas, before any has started.
+    pub(super) fn with_cluster(self, size: usize, timing: Timing) -> World {
+        let nodes = ["a", "b", "c", "d", "e"][..size].iter().enumerate().map(|(index, name)| {
+            let disk = self.dir().join(format!("{name}-0"));
+            let node = Node::new(name, address(index), disk, &self.random);
+            Node { join: (0..size).map(address).collect(), expect: size, ..node }
+        });
+        *self.nodes() = nodes.collect();
+        World { size, timing, ..self }
+    }
+
+    /// Gives the replicas DNS names instead of IP addresses, before any has started.
+    pub(super) fn use_names(&self) {
+        for node in self.nodes().iter_mut() {
+            node.address = to_name(&node.address);
+            node.join = node.join.iter().map(|address| to_name(address)).collect();
+        }
     }
 
     pub(super) fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
@@ -217,7 +237,7 @@ impl World {
             rejoin: true,
             label: node.label.to_owned(),
         };
-        let by_hand = LogDriver::new(node.process.clone(), Arc::clone(&node.latency));
+        let by_hand = LogDriver::new(node.process.clone(), Arc::clone(&node.device));
         let storage = data_dir::Options {
             path: node.disk.clone(),
             name: node.name.to_owned(),
@@ -225,16 +245,13 @@ impl World {
             log_driver: Some(by_hand),
         };
         let run = running::Options {
-            transport: self.net.at(&node.address, &node.process),
-            timing: Timing {
-                heartbeat: Duration::from_millis(100),
-                election: Duration::from_millis(400),
-            },
+            transport: self.net.at(&node.address, &node.process, node.dns.resolver()),
+            timing: self.timing,
             voters: VoterPolicy { expect: node.expect, replace_after: None },
             clean_up: None,
             snapshots: Policy { entries: self.inner.snapshot_entries, bytes: u64::MAX },
             downgrade_window: Duration::from_secs(2),
-            limits: Limits { disk_free_bytes: 0, ..Limits::default() },
+            limits: Limits::default(),
             // Never reached, but entries carry it.
             job_limits: Some(Arc::new(|_: &str| {
                 let limit = JobLimit { max: 1 << 20, rule: None };
@@ -352,13 +369,14 @@ impl World {
 
     /// Ends all faults and starts the stopped replicas.
     pub(super) fn clear_faults(&self) {
-        self.net.heal();
-        self.net.set_conditions(NetConditions::default());
+        self.net.clear_faults();
         for index in 0..self.count() {
             let down = {
                 let node = &self.nodes()[index];
                 power::disarm(&node.disk);
-                node.latency.stall(Duration::ZERO);
+                node.device.stall(Duration::ZERO);
+                node.device.set_fault(None);
+                node.dns.set_fault(None);
                 node.down_since.is_some()
             };
             if down {

@@ -1,9 +1,6 @@
-//! A simulated network that delays, drops, duplicates, reorders and holds back peer messages.
-//!
-//! Calls can be reordered. As over TCP, the messages of one stream cannot, and a lost message ends
-//! its stream. A duplicate of an append can arrive later on a new stream.
+//! The calls of the peer protocol over the simulated network.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,156 +8,50 @@ use futures_util::{FutureExt, Stream, StreamExt, stream};
 use parking_lot::Mutex;
 use prost::Message;
 
-use super::disk::Process;
-use super::random::Random;
+use super::super::disk::Process;
+use super::super::dns::to_socket;
+use super::super::tcp::{Connection, Direction};
+use super::SimNet;
 use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
+use crate::raft::resolver::Resolver;
 use crate::raft::service::Service;
 use crate::raft::transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 
-/// How often a held message checks whether its link has reopened.
-const HELD_PAUSE: Duration = Duration::from_millis(25);
-
-/// What happens to messages on a closed link.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Closed {
-    /// They are lost.
-    Cut,
-    /// They are delivered when the link reopens.
-    Held,
-}
-
-/// Network fault rates, in permille, and latency.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct NetConditions {
-    pub(super) lost: u64,
-    pub(super) repeated: u64,
-    /// Messages that take much longer than others.
-    pub(super) late: u64,
-    pub(super) corrupted: u64,
-    /// The range of extra latency for every message, in milliseconds.
-    pub(super) latency_ms: Option<(u64, u64)>,
-}
-
-/// A vote as (term, node id), which is also its sort order.
-pub(super) type Promise = (u64, u64);
-
-#[derive(Clone)]
-pub(super) struct SimNet {
-    random: Arc<Random>,
-    inner: Arc<Mutex<Inner>>,
-}
-
-#[derive(Default)]
-struct Inner {
-    services: BTreeMap<String, (Service, Process)>,
-    closed: BTreeMap<(String, String), Closed>,
-    conditions: NetConditions,
-    /// The highest vote that each node has granted or acknowledged to a peer.
-    promised: BTreeMap<u64, Promise>,
-    calls: u64,
-}
-
 impl SimNet {
-    pub(super) fn new(random: Arc<Random>) -> SimNet {
-        SimNet { random, inner: Arc::default() }
-    }
-
-    pub(super) fn at(&self, address: &str, process: &Process) -> Arc<dyn Transport> {
+    pub(in super::super) fn at(
+        &self,
+        address: &str,
+        process: &Process,
+        resolver: Resolver,
+    ) -> Arc<dyn Transport> {
         Arc::new(Endpoint {
             net: self.clone(),
-            address: address.to_owned(),
+            address: to_socket(address),
+            resolver,
             process: process.clone(),
         })
-    }
-
-    pub(super) fn serve(&self, address: &str, service: Service, process: &Process) {
-        self.inner.lock().services.insert(address.to_owned(), (service, process.clone()));
-    }
-
-    pub(super) fn leave(&self, address: &str) {
-        self.inner.lock().services.remove(address);
-    }
-
-    pub(super) fn close(&self, from: &str, to: &str, how: Closed) {
-        self.inner.lock().closed.insert((from.to_owned(), to.to_owned()), how);
-    }
-
-    pub(super) fn heal(&self) {
-        self.inner.lock().closed.clear();
-    }
-
-    pub(super) fn duplicates_messages(&self) -> bool {
-        self.inner.lock().conditions.repeated > 0
-    }
-
-    pub(super) fn set_conditions(&self, weather: NetConditions) {
-        self.inner.lock().conditions = weather;
-    }
-
-    pub(super) fn calls(&self) -> u64 {
-        self.inner.lock().calls
-    }
-
-    /// The highest vote that the node has granted or acknowledged to a peer.
-    pub(super) fn promised(&self, node: u64) -> Option<Promise> {
-        self.inner.lock().promised.get(&node).copied()
-    }
-
-    fn promise(&self, node: u64, vote: Option<&v1::Vote>) {
-        let Some(vote) = vote else { return };
-        let promise = (vote.term, vote.node_id);
-        let mut inner = self.inner.lock();
-        let known = inner.promised.entry(node).or_default();
-        *known = promise.max(*known);
-    }
-
-    /// Whether all links are open.
-    pub(super) fn is_open(&self) -> bool {
-        self.inner.lock().closed.is_empty()
-    }
-
-    fn closed(&self, from: &str, to: &str) -> Option<Closed> {
-        self.inner.lock().closed.get(&(from.to_owned(), to.to_owned())).copied()
-    }
-
-    /// A random extra latency for one message, if one is configured.
-    fn extra_latency(&self) -> Duration {
-        let far = self.inner.lock().conditions.latency_ms;
-        far.map_or(Duration::ZERO, |(from, to)| self.random.millis(from, to))
-    }
-
-    /// Delays one message, and fails if it is lost.
-    async fn pass(&self, from: &str, to: &str) -> Result<(), CallError> {
-        let weather = self.inner.lock().conditions;
-        let late = self.random.permille(weather.late);
-        let delay = if late { self.random.millis(10, 400) } else { self.random.micros(50, 3000) };
-        tokio::time::sleep(delay + self.extra_latency()).await;
-        if self.random.permille(weather.lost) {
-            return Err(CallError::Lost("message lost".to_owned()));
-        }
-        loop {
-            match self.closed(from, to) {
-                None => return Ok(()),
-                Some(Closed::Cut) => return Err(CallError::Lost("the link is cut".to_owned())),
-                Some(Closed::Held) => tokio::time::sleep(HELD_PAUSE).await,
-            }
-        }
     }
 }
 
 struct Endpoint {
     net: SimNet,
     address: String,
+    resolver: Resolver,
     process: Process,
 }
 
 impl Transport for Endpoint {
+    fn resolver(&self) -> Resolver {
+        self.resolver.clone()
+    }
+
     fn connect(&self, address: &str, _lane: Lane) -> Arc<dyn Peer> {
-        let (net, from, to) = (self.net.clone(), self.address.clone(), address.to_owned());
-        Arc::new(Link { net, from, to, process: self.process.clone() })
+        let (net, from, to) = (self.net.clone(), self.address.clone(), to_socket(address));
+        let tcp = Connection::new(address, self.resolver.clone());
+        Arc::new(Link { net, from, to, process: self.process.clone(), tcp })
     }
 }
 
@@ -171,6 +62,7 @@ struct Link {
     to: String,
     /// The sender's process.
     process: Process,
+    tcp: Connection,
 }
 
 fn round_trip<T: Message + Default>(message: &T) -> T {
@@ -182,6 +74,24 @@ fn unreachable() -> CallError {
 }
 
 impl Link {
+    fn for_new_call(&self) -> Link {
+        Link { tcp: self.tcp.for_new_call(), ..self.clone() }
+    }
+
+    async fn dial(&self) -> Result<(), CallError> {
+        self.tcp.dial(|| self.target().ok().map(|(_, process)| process)).await
+    }
+
+    /// Delays one message of this size, and fails if it is lost.
+    async fn pass(&self, direction: Direction, bytes: usize) -> Result<(), CallError> {
+        let link = match direction {
+            Direction::Request => (self.from.clone(), self.to.clone()),
+            Direction::Response => (self.to.clone(), self.from.clone()),
+        };
+        self.tcp.send(direction, bytes, || self.net.inner.lock().mtu.get(&link).copied()).await?;
+        self.net.pass(&link.0, &link.1).await
+    }
+
     fn target(&self) -> Result<(Service, Process), CallError> {
         let target = self.net.inner.lock().services.get(&self.to).cloned();
         target.filter(|(_, process)| process.is_alive()).ok_or_else(unreachable)
@@ -196,7 +106,11 @@ impl Link {
     }
 
     /// Delivers a request and its response, unless the target crashes in between.
-    async fn deliver<A, F>(self, handler: impl FnOnce(Service) -> F) -> Result<A, CallError>
+    async fn deliver<A, F>(
+        self,
+        bytes: usize,
+        handler: impl FnOnce(Service) -> F,
+    ) -> Result<A, CallError>
     where
         A: Message + Default,
         F: Future<Output = Result<A, CallError>>,
@@ -204,13 +118,14 @@ impl Link {
         if !self.process.is_alive() {
             return Err(unreachable());
         }
-        self.net.pass(&self.from, &self.to).await?;
+        self.dial().await?;
+        self.pass(Direction::Request, bytes).await?;
         let (service, process) = self.target()?;
         let response = handler(service).await;
         if !process.is_alive() {
             return Err(CallError::Lost("the peer crashed".to_owned()));
         }
-        self.net.pass(&self.to, &self.from).await?;
+        self.pass(Direction::Response, response.as_ref().map_or(0, A::encoded_len)).await?;
         response.map(|response| round_trip(&response))
     }
 
@@ -228,17 +143,19 @@ impl Link {
         H: Fn(Service, Route, Q) -> F + Clone + Send + 'static,
     {
         self.net.inner.lock().calls += 1;
-        let route = call.route;
+        let (route, bytes) = (call.route, request.encoded_len());
         if repeatable && let Some(after) = self.repeats() {
-            let (link, request, handler) = (self.clone(), round_trip(request), handler.clone());
+            let (link, request, handler) =
+                (self.for_new_call(), round_trip(request), handler.clone());
             tokio::spawn(async move {
                 tokio::time::sleep(after).await;
-                drop(link.deliver(move |service| handler(service, route, request)).await);
+                drop(link.deliver(bytes, move |service| handler(service, route, request)).await);
             });
         }
-        let (link, request) = (self.clone(), round_trip(request));
+        let (link, request) = (self.for_new_call(), round_trip(request));
         // Spawned, so that the target keeps handling the request after the caller times out.
-        let task = tokio::spawn(link.deliver(move |service| handler(service, route, request)));
+        let task =
+            tokio::spawn(link.deliver(bytes, move |service| handler(service, route, request)));
         async move {
             match tokio::time::timeout(call.timeout, task).await {
                 Ok(result) => result.unwrap_or_else(|_| Err(unreachable())),
@@ -261,7 +178,7 @@ impl Link {
                 if !link.process.is_alive() {
                     return Err(unreachable());
                 }
-                link.net.pass(&link.from, &link.to).await?;
+                link.pass(Direction::Request, message.encoded_len()).await?;
                 let spoiled = link.net.inner.lock().conditions.corrupted;
                 if may_corrupt && link.net.random.permille(spoiled) {
                     let mut bytes = message.encode_to_vec();
@@ -278,7 +195,7 @@ impl Link {
 
     fn repeat_append(&self, route: Route, request: &v1::AppendRequest) {
         let Some(after) = self.repeats() else { return };
-        let (link, request) = (self.clone(), round_trip(request));
+        let (link, request) = (self.for_new_call(), round_trip(request));
         tokio::spawn(async move {
             tokio::time::sleep(after).await;
             if let Ok((service, _)) = link.target()
@@ -327,7 +244,7 @@ impl Peer for Link {
                     let response = service.vote(route, request).await?;
                     // A vote counts as granted only if the voter is still alive to respond.
                     if response.granted && !pre_vote && link.target().is_ok() {
-                        link.net.promise(route.to, vote.as_ref());
+                        link.net.promises.record(route.to, vote.unwrap());
                     }
                     Ok(response)
                 }
@@ -340,7 +257,7 @@ impl Peer for Link {
         call: Call,
         requests: RequestStream<v1::AppendRequest>,
     ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
-        let link = self.clone();
+        let link = self.for_new_call();
         let timeout = call.timeout;
         let opening = async move {
             // As in HTTP/2, opening a stream takes a round trip, but requests are sent without waiting.
@@ -348,27 +265,28 @@ impl Peer for Link {
                 tokio::time::sleep(timeout).await;
                 return Err(CallError::Timeout);
             }
+            link.dial().await?;
             let (service, process) = link.target()?;
             link.net.inner.lock().calls += 1;
             let (repeats, route) = (link.clone(), call.route);
-            let vote = Arc::new(Mutex::new(None));
-            let last_vote = Arc::clone(&vote);
+            let votes = Arc::new(Mutex::new(VecDeque::new()));
+            let sent = Arc::clone(&votes);
             let requests = requests.inspect(move |request: &v1::AppendRequest| {
-                *last_vote.lock() = request.vote;
+                sent.lock()
+                    .push_back((request.vote.unwrap(), repeats.net.promises.highest(route.to)));
                 repeats.repeat_append(route, request);
             });
             let responses = service.append(call.route, link.transmit(requests.boxed(), false))?;
             let responses = responses.then(move |response| {
-                let (link, process, vote) = (link.clone(), process.clone(), Arc::clone(&vote));
+                let (link, process, vote) =
+                    (link.clone(), process.clone(), votes.lock().pop_front());
                 async move {
                     let response = response?;
                     if !process.is_alive() {
                         return Err(CallError::Lost("the peer crashed".to_owned()));
                     }
-                    if let Some(v1::append_response::Result::Matched(_)) = response.result {
-                        link.net.promise(route.to, vote.lock().as_ref());
-                    }
-                    link.net.pass(&link.to, &link.from).await?;
+                    link.net.promises.check_append(route.to, vote.unwrap(), &response);
+                    link.pass(Direction::Response, response.encoded_len()).await?;
                     Ok(round_trip(&response))
                 }
             });
@@ -382,15 +300,16 @@ impl Peer for Link {
         call: Call,
         chunks: RequestStream<v1::SnapshotChunk>,
     ) -> ResponseFuture<v1::InstallSnapshotResponse> {
-        let link = self.clone();
+        let link = self.for_new_call();
         let sent = async move {
+            link.dial().await?;
             let (service, process) = link.target()?;
             let chunks = link.transmit(chunks, true);
             let response = service.install_snapshot(call.route, chunks).await?;
             if !process.is_alive() {
                 return Err(CallError::Lost("the peer crashed".to_owned()));
             }
-            link.net.pass(&link.to, &link.from).await?;
+            link.pass(Direction::Response, response.encoded_len()).await?;
             Ok(round_trip(&response))
         };
         let timeout = call.timeout;
@@ -439,10 +358,4 @@ impl Peer for Link {
             service.change_members(route, request).await
         })
     }
-}
-
-/// All links (from, to) from one set of addresses to another.
-pub(super) fn between(some: &BTreeSet<String>, others: &BTreeSet<String>) -> Vec<(String, String)> {
-    let pairs = some.iter().flat_map(|a| others.iter().map(move |b| (a.clone(), b.clone())));
-    pairs.filter(|(a, b)| a != b).collect()
 }
