@@ -92,8 +92,9 @@ impl Recovered {
             return Ok(Recovered { identity, machine, log, meter, snapshots, writer, data_dir });
         }
         let (dir, reserve) = (Arc::clone(&data_dir), options.disk_free_min);
-        let writer = StateWriter::start(db, dir, Arc::clone(&machine), reserve)
-            .map_err(|source| Error::Thread { source })?;
+        let writer =
+            StateWriter::start(db, dir, Arc::clone(&machine), Arc::clone(&snapshots), reserve)
+                .map_err(|source| Error::Thread { source })?;
         Ok(Recovered { identity, machine, log: Arc::new(log), meter, snapshots, writer, data_dir })
     }
 

@@ -74,6 +74,14 @@ impl Snapshots {
         self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
     }
 
+    /// Reads the snapshots again, until one is intact. Without any, the log has not been compacted.
+    pub(super) fn verify_any(&self) -> Result<(), storage::Error> {
+        let files = self.intact.lock().clone();
+        let verify = |file: &SnapshotData| SnapshotFile::verify(&file.path).map(drop);
+        let Some((newest, older)) = files.split_last() else { return Ok(()) };
+        verify(newest).or_else(|err| older.first().map_or(Err(err), verify))
+    }
+
     /// Whether deletions have left a snapshot much larger than a new one would be.
     pub(in crate::raft) fn is_oversized(&self, state_bytes: u64) -> bool {
         let limit = 2 * state_bytes + self.overhead.load(Ordering::Relaxed) + SLACK_BYTES;

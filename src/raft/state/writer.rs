@@ -19,6 +19,7 @@ use crate::storage::{self, DataDir, StateDb};
 
 use super::last_applied::LastApplied;
 use super::machine::{Changes, Machine};
+use super::snapshots::Snapshots;
 
 /// How long changes are collected before they are written: at least, and at most.
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
@@ -70,6 +71,7 @@ impl StateWriter {
         db: Option<StateDb>,
         data_dir: Arc<DataDir>,
         machine: Arc<Machine>,
+        snapshots: Arc<Snapshots>,
         disk_free_min: u64,
     ) -> std::io::Result<StateWriter> {
         data_dir.create_ballast();
@@ -80,6 +82,7 @@ impl StateWriter {
             db,
             data_dir,
             machine,
+            snapshots,
             written_index,
             measured_index: None,
             overhead: 0,
@@ -140,6 +143,7 @@ struct Thread {
     db: Option<StateDb>,
     data_dir: Arc<DataDir>,
     machine: Arc<Machine>,
+    snapshots: Arc<Snapshots>,
     /// The log index that the database has reached.
     written_index: Option<u64>,
     /// The value of `written_index` when the database's size was last checked.
@@ -251,11 +255,19 @@ impl Thread {
     fn remove(&mut self) {
         self.db = None;
         // A database that failed on a full disk must free the space for its successor.
-        if let Err(err) = StateDb::discard(&self.data_dir) {
+        if let Err(err) = self.discard() {
             tracing::warn!(err = %err, "cannot remove the failed state database; retrying");
         }
         self.retry_at = Instant::now() + RECREATE_PAUSE;
         self.up.store(false, Ordering::Relaxed);
+    }
+
+    /// Deletes the database's files, unless the snapshots have become corrupt and cannot replace them.
+    fn discard(&self) -> Result<(), storage::Error> {
+        if self.data_dir.state().exists() {
+            self.snapshots.verify_any()?;
+        }
+        StateDb::discard(&self.data_dir)
     }
 
     fn recreate(&mut self) {
@@ -263,7 +275,7 @@ impl Thread {
             return;
         }
         // Free the old database's space first.
-        if let Err(err) = StateDb::discard(&self.data_dir) {
+        if let Err(err) = self.discard() {
             return self.handle_failure(&err);
         }
         if !self.has_space(self.machine.view().state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
@@ -371,7 +383,9 @@ mod tests {
             let payload = EntryPayload::Normal(Command::from(batch.encode()));
             machine.apply(&Entry { log_id, payload }).unwrap();
         };
+        let directory = storage::Snapshots::open(&data_dir.snapshots()).unwrap();
         let mut thread = Thread {
+            snapshots: Arc::new(Snapshots::new(directory, [7; 16], None)),
             db: Some(StateDb::recreate(&data_dir).unwrap()),
             data_dir,
             machine: Arc::clone(&machine),
@@ -395,6 +409,14 @@ mod tests {
         (thread.disk_free_min, thread.retry_at) = (0, Instant::now());
         thread.write();
         assert!(thread.db.is_some() && thread.up.load(Ordering::Relaxed) && !thread.lacks_space);
+
+        let (view, last_applied) = machine.view_at();
+        std::fs::write(&thread.snapshots.write(&view, &last_applied).unwrap().path, "corrupt")
+            .unwrap();
+        thread.disk_free_min = u64::MAX;
+        apply(5);
+        thread.write();
+        assert!(thread.db.is_none() && dir.path().join("state").exists(), "it is the only copy");
     }
 
     #[test]
