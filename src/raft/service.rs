@@ -19,6 +19,7 @@ use super::members::error::{self, MembershipError};
 use super::members::request::MembershipRequest;
 use super::node::running::Running;
 use super::peers::info::{labels_differ, sample_from_pb};
+use super::peers::links::View;
 use super::peers::snapshot_transfer;
 use super::replica::Replica;
 use super::requests::{attempt, reader::ReadIndex};
@@ -130,7 +131,10 @@ impl Service {
                 Some((id, Fault::try_from(*request.faults.get(&id)?).unwrap_or_default()))
             };
             let faults = members.nodes().filter_map(|(id, _)| fault(*id)).collect();
-            running.peer_table.links.record(route.from, faults);
+            running
+                .peer_table
+                .links
+                .record(route.from, View { faults, slow_disk: request.slow_disk });
         }
         Ok(CheckResponse {})
     }

@@ -44,6 +44,8 @@ pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(950);
 pub(super) const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A member lags once it takes this long to acknowledge an entry.
 pub(super) const LAG_TIMEOUT: Duration = Duration::from_secs(6);
+/// Replaces `LAG_TIMEOUT` for a slow disk. An entry that starts a new log file waits for five fsyncs.
+pub(super) const SLOW_DISK_LAG_TIMEOUT: Duration = Duration::from_millis(13_500);
 
 /// Interval between join requests.
 pub(super) const JOIN_INTERVAL: Duration = Duration::from_millis(500);

@@ -94,8 +94,9 @@ impl Campaign {
             }
             let last_log = self.raft.data_metrics().borrow_watched().last_log;
             let members = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
-            self.network
-                .announce_candidate(members.membership(), &VoteRequest::new(vote, last_log));
+            let leadership_transfer = self.timer.is_transfer_to(vote.leader_id.term);
+            let request = VoteRequest { leadership_transfer, ..VoteRequest::new(vote, last_log) };
+            self.network.announce_candidate(members.membership(), &request);
         }
     }
 }

@@ -69,6 +69,11 @@ impl ElectionTimer {
         (at?.elapsed() < time).then_some(leader)
     }
 
+    /// Whether the leader of the term before `term` has begun a transfer.
+    pub(super) fn is_transfer_to(&self, term: u64) -> bool {
+        matches!(self.state.lock().leader, Some((from, None)) if from.leader_id.term + 1 == term)
+    }
+
     /// The newest leader that has ever called.
     pub(super) fn newest_leader(&self) -> Option<Vote> {
         self.state.lock().leader.map(|(leader, _)| leader)

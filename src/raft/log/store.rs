@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::raft::runtime::blocking;
-use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
+use crate::raft::types::{AppendRequest, Entry, LogId, TypeConfig, Vote, convert, traces};
 use crate::storage::{DataDir, Identity, NodeMetadata, OnDurable, RaftLog, Record};
 
 use super::tail::LogTail;
@@ -21,6 +21,8 @@ use super::votes::Votes;
 
 /// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
+/// The limit of [`LogStore::entries_after`].
+const ENTRIES_AHEAD_MAX: u64 = 128;
 
 /// The Raft log and the vote, on disk.
 #[derive(Clone)]
@@ -69,6 +71,19 @@ impl LogStore {
         } else {
             change(&self.log);
         }
+    }
+
+    /// The last few entries of the log, if `request` ends shortly before its leader's first entry.
+    pub(in crate::raft) fn entries_after(&self, request: &AppendRequest) -> Option<Vec<Entry>> {
+        let last = request.entries.last()?.log_id;
+        let rest = last.index + 1..self.log.last_index()? + 1;
+        if last.leader_id == request.vote.leader_id || rest.end > rest.start + ENTRIES_AHEAD_MAX {
+            return None;
+        }
+        let entries = self.read(rest.start, rest.end, READ_BYTES_MAX).ok()?;
+        // Under another vote, they may be another leader's.
+        (entries.first()?.log_id.index == rest.start && self.votes.newest() == Some(request.vote))
+            .then_some(entries)
     }
 
     /// The in-memory cache of the newest entries.

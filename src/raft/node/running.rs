@@ -131,8 +131,11 @@ async fn start_raft(
     let (Recovered { identity, log, data_dir, .. }, timing) = (recovered, options.timing);
     let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
     let (tail, votes) = (log_store.tail(), log_store.votes.clone());
-    let network =
-        Network::new(PeerPool::new(Arc::clone(&options.transport), route), timing.lease());
+    let network = Network::new(
+        PeerPool::new(Arc::clone(&options.transport), route),
+        log_store.clone(),
+        timing.lease(),
+    );
     let raft = engine::start(timing, network.clone(), log_store, recovered.state_store()).await?;
     let (timer, disk) = (ElectionTimer::new(timing.election), DiskMonitor::default());
     Ok((Campaign { raft, timer, votes, disk, table, network }, tail))
@@ -323,7 +326,9 @@ impl Running {
     pub(in crate::raft) fn follow_error(&self) -> Option<String> {
         let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
         let full = self.disk_space.check_replicated(0).err().map(|_| Fault::Space);
-        stopped.or_else(|| Some(full.or_else(|| self.disk.fault())?.text().to_owned()))
+        // The stall comes first, because a disk that is only full can still help with deletes.
+        let faults: Vec<_> = self.disk.fault().into_iter().chain(full).map(Fault::text).collect();
+        stopped.or_else(|| (!faults.is_empty()).then(|| faults.join("; ")))
     }
 
     /// Whether this replica is a voter, and so many others are known to be down that a quorum needs it.

@@ -18,8 +18,8 @@ use super::followers::{Followers, Moment};
 use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::snapshot_transfer;
 
-/// Timeout for an append, plus a transfer time by size. openraft itself would wait forever.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for an append, plus twice its transfer time. openraft itself would wait forever.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// The appends in flight to one peer, oldest first. Each gets one response, in request order.
 pub(super) struct PendingAppends {
@@ -90,7 +90,7 @@ impl PendingAppends {
     fn deadline(&self) -> Option<Instant> {
         let appends = self.appends.lock();
         let Append { since, bytes, .. } = appends.front()?;
-        Some(*since + APPEND_TIMEOUT + snapshot_transfer::transfer_time(*bytes))
+        Some(*since + APPEND_TIMEOUT + 2 * snapshot_transfer::transfer_time(*bytes))
     }
 }
 
@@ -142,7 +142,7 @@ mod tests {
         let (pending, start) = (PendingAppends::new(1, &Arc::default()), Instant::now());
         assert_eq!(pending.deadline(), None);
         let large = 1 << 30;
-        let timeout = APPEND_TIMEOUT + snapshot_transfer::transfer_time(large);
+        let timeout = APPEND_TIMEOUT + 2 * snapshot_transfer::transfer_time(large);
         assert!(timeout > 2 * APPEND_TIMEOUT);
         pending.record_sent(large, Vec::new());
         pending.record_sent(1, Vec::new());

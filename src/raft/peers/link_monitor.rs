@@ -16,7 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::connections::PeerPool;
 use super::followers::{is_member_alive, matched};
-use super::links::LinkFaults;
+use super::links::View;
 use super::network::Network;
 use super::snapshot_transfer::transfer_time;
 use super::table::PeerTable;
@@ -26,8 +26,8 @@ use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::store::Raft;
 use crate::raft::timings::{
-    DISK_TIMEOUT, LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT,
-    MONITOR_INTERVAL,
+    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
+    SLOW_DISK_LAG_TIMEOUT,
 };
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::Metrics;
@@ -42,7 +42,7 @@ const LOSSES_MIN: u32 = 2;
 struct Link {
     check: Option<AbortOnDropHandle<Result<(), Fault>>>,
     /// When the latest check began, and the view that it carried.
-    sent: Option<(Instant, LinkFaults)>,
+    sent: Option<(Instant, View)>,
     failure: Option<Failure>,
     awaited: Option<AwaitedEntry>,
     /// Whether the entry before the awaited one was acknowledged too late.
@@ -80,9 +80,6 @@ impl Link {
         if let Some(failure) = &mut self.failure {
             failure.duration += MONITOR_INTERVAL;
         }
-        // A new leader's first entry waits for the member to save its vote.
-        let is_new = matched(metrics, id).is_none_or(|it| it.leader_id.term < metrics.current_term);
-        let timeout = if is_new { timeout + DISK_TIMEOUT } else { timeout };
         let has = |index| matched(metrics, id).is_some_and(|it| it.index >= index);
         if let Some(done) = self.awaited.take_if(|entry| has(entry.index)) {
             self.was_late = done.waited > done.timeout;
@@ -105,7 +102,7 @@ impl Link {
         }
     }
 
-    fn is_check_due(&self, now: Instant, view: &LinkFaults) -> bool {
+    fn is_check_due(&self, now: Instant, view: &View) -> bool {
         let is_current =
             |(at, sent): &(Instant, _)| now < *at + LINK_CHECK_INTERVAL && sent == view;
         self.check.is_none()
@@ -133,9 +130,7 @@ async fn run(raft: Raft, network: Network, table: Arc<PeerTable>, disk: DiskMoni
         let members = metrics.membership_config.membership();
         let others = || members.nodes().filter(|(id, _)| **id != metrics.id);
         links.retain(|id, _| members.get_node(id).is_some());
-        // Disks of one cluster tend to be slow together.
-        let timeout =
-            LAG_TIMEOUT + 2 * disk.latency() + transfer_time(followers.take_largest_append());
+        let transfer = transfer_time(followers.take_largest_append());
         for (id, member) in others() {
             let link = links.entry(*id).or_default();
             if let Some(check) = link.check.take_if(|check| check.is_finished()) {
@@ -146,10 +141,16 @@ async fn run(raft: Raft, network: Network, table: Arc<PeerTable>, disk: DiskMoni
                 }
                 link.record(result);
             }
-            link.tick(&metrics, *id, timeout);
+            let timeout =
+                if table.links.has_slow_disk(*id) { SLOW_DISK_LAG_TIMEOUT } else { LAG_TIMEOUT };
+            link.tick(&metrics, *id, timeout + transfer);
+            if link.awaited.as_ref().is_some_and(|entry| entry.waited == LAG_TIMEOUT) {
+                // The append is about to time out, and only its connection may have stalled.
+                peers.disconnect(*id, &member.address, &[Lane::Log]);
+            }
         }
-        let view: LinkFaults =
-            links.iter().filter_map(|(id, it)| Some((*id, it.fault()?))).collect();
+        let faults = links.iter().filter_map(|(id, it)| Some((*id, it.fault()?))).collect();
+        let view = View { faults, slow_disk: !disk.latency().is_zero() };
         for (id, member) in others() {
             let Some(link) = links.get_mut(id).filter(|it| it.is_check_due(now, &view)) else {
                 continue;
@@ -169,12 +170,13 @@ async fn check(
     peers: Arc<PeerPool>,
     id: u64,
     address: String,
-    view: LinkFaults,
+    view: View,
     is_retry: bool,
 ) -> Result<(), Fault> {
     let send = |lane, padding, timeout| {
-        let faults = view.iter().map(|(id, fault)| (*id, i32::from(*fault))).collect();
-        let (call, request) = (peers.call(id, timeout), CheckRequest { faults, padding });
+        let faults = view.faults.iter().map(|(id, fault)| (*id, i32::from(*fault))).collect();
+        let (call, request) =
+            (peers.call(id, timeout), CheckRequest { faults, padding, slow_disk: view.slow_disk });
         peers.request_node(id, &address, lane, move |peer| peer.check_link(call, request))
     };
     let to_fault = |err: CallError| Fault::from_call_error(&err.to_string());

@@ -8,25 +8,34 @@ use tokio::time::Instant;
 use crate::raft::fault::Fault;
 use crate::raft::timings::LINK_CHECK_INTERVAL;
 
-/// The members to which one replica cannot send log entries, by node id.
-pub(in crate::raft) type LinkFaults = BTreeMap<u64, Fault>;
+/// What one member reports with its link checks.
+#[derive(Clone, PartialEq, Eq)]
+pub(in crate::raft) struct View {
+    /// The members to which it cannot send log entries, by node id.
+    pub(in crate::raft) faults: BTreeMap<u64, Fault>,
+    pub(in crate::raft) slow_disk: bool,
+}
 
 /// The latest view of each member, including this replica.
 #[derive(Default)]
-pub(in crate::raft) struct Links(Mutex<BTreeMap<u64, (Instant, LinkFaults)>>);
+pub(in crate::raft) struct Links(Mutex<BTreeMap<u64, (Instant, View)>>);
 
 impl Links {
     /// Replaces a member's view, and drops the views that were not renewed.
-    pub(in crate::raft) fn record(&self, from: u64, faults: LinkFaults) {
+    pub(in crate::raft) fn record(&self, from: u64, view: View) {
         let mut views = self.0.lock();
         views.retain(|_, (at, _)| at.elapsed() < 3 * LINK_CHECK_INTERVAL);
-        views.insert(from, (Instant::now(), faults));
+        views.insert(from, (Instant::now(), view));
+    }
+
+    pub(super) fn has_slow_disk(&self, member: u64) -> bool {
+        self.0.lock().get(&member).is_some_and(|(_, view)| view.slow_disk)
     }
 
     /// Why two members cannot exchange log entries. Lag is only a symptom, so other faults come first.
     pub(in crate::raft) fn between(&self, a: u64, b: u64) -> Option<Fault> {
         let views = self.0.lock();
-        let fault = |(from, to)| views.get(&from)?.1.get(&to).copied();
+        let fault = |(from, to)| views.get(&from)?.1.faults.get(&to).copied();
         [(a, b), (b, a)].into_iter().filter_map(fault).min_by_key(|fault| *fault == Fault::Lag)
     }
 
@@ -57,9 +66,10 @@ mod tests {
             [tolerance(&[1], 1), tolerance(&[1, 2], 2), tolerance(&[1, 2, 3], 2)],
             [0, 0, 1]
         );
-        links.record(2, [(3, Fault::Link)].into());
+        let view = View { faults: [(3, Fault::Link)].into(), slow_disk: false };
+        links.record(2, view.clone());
         assert_eq!([tolerance(&[1, 2, 3], 2), tolerance(&[1, 2, 3, 4, 5], 3)], [0, 2]);
-        links.record(4, [(3, Fault::Link)].into());
+        links.record(4, view);
         assert_eq!(tolerance(&[1, 2, 3, 4, 5], 3), 1);
     }
 }

@@ -21,11 +21,12 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
+use crate::raft::log::store::LogStore;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::timings::DISK_TIMEOUT;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{
-    AppendRequest, AppendResult, Member, Membership, Metrics, TypeConfig, convert,
+    AppendRequest, AppendResult, LogId, Member, Membership, Metrics, TypeConfig, convert,
 };
 use crate::telemetry::trace::{Span, key};
 
@@ -49,14 +50,15 @@ pub(in crate::raft) struct Network {
     /// The metrics of the Raft instance that uses this network. Set once Raft has started.
     pub(in crate::raft) metrics: Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>,
     pub(in crate::raft) followers: Arc<Followers>,
+    log: LogStore,
     lease: Duration,
     elections: ElectionTracer,
 }
 
 impl Network {
-    pub(in crate::raft) fn new(peers: PeerPool, lease: Duration) -> Self {
+    pub(in crate::raft) fn new(peers: PeerPool, log: LogStore, lease: Duration) -> Self {
         let (metrics, followers, elections) = Default::default();
-        Self { me: peers.me(), peers: Arc::new(peers), metrics, followers, lease, elections }
+        Self { me: peers.me(), peers: Arc::new(peers), metrics, followers, log, lease, elections }
     }
 
     /// Sends a vote request to the other voters, and ignores their responses.
@@ -83,6 +85,7 @@ impl Network {
             member,
             lane,
             created_at: Instant::now(),
+            acked_ahead: None,
             heartbeats: Mutex::default(),
         }
     }
@@ -112,6 +115,8 @@ pub(in crate::raft) struct Connection {
     member: Arc<Member>,
     lane: Lane,
     created_at: Instant,
+    /// The last entry that was sent ahead of openraft, and that the target has acknowledged.
+    acked_ahead: Option<LogId>,
     heartbeats: Mutex<Heartbeats>,
 }
 
@@ -164,6 +169,30 @@ impl Connection {
         let responses = self.request(self.lane, |peer| peer.append(call, requests)).await;
         let responses = responses.map_err(errors.with_timeout(APPEND_OPEN_TIMEOUT))?;
         Ok(decode_with_timeout(responses, pending, errors).boxed())
+    }
+
+    /// Streams entries. A new leader searches for the target's position with eight entries at a time, and
+    /// each step would wait for an fsync. So one step carries the rest of the log, and its acknowledgement
+    /// also serves the next steps. openraft reopens a stream that ends.
+    async fn send_entries(
+        &mut self,
+        mut first: AppendRequest,
+        rest: impl Stream<Item = AppendRequest> + Send + Unpin + 'static,
+    ) -> RpcResult<Responses> {
+        let last = first.entries.last().map(|entry| entry.log_id);
+        if last.is_none() || self.acked_ahead <= first.prev_log_id {
+            let Some(ahead) = self.network.log.entries_after(&first) else {
+                return self
+                    .open_append_stream(commit_notices::coalesce(first, rest).boxed())
+                    .await;
+            };
+            first.entries.extend(ahead);
+            match self.open_append_stream(stream::iter([first]).boxed()).await?.next().await {
+                Some(Ok(Ok(matched))) => self.acked_ahead = matched,
+                failed => return Ok(stream::iter(failed).boxed()),
+            }
+        }
+        Ok(stream::iter([Ok(Ok(last.min(self.acked_ahead)))]).boxed())
     }
 
     /// A leader without a quorum alternates between pausing its heartbeats and sending them. The voters
@@ -243,7 +272,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
                 let result = self.send_heartbeat(first).await;
                 return Ok(stream::iter([result]).boxed());
             }
-            self.open_append_stream(commit_notices::coalesce(first, input).boxed()).await
+            self.send_entries(first, input).await
         });
         Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }

@@ -203,7 +203,11 @@ impl LogEngine {
             batch.items = LogBatch::default();
         }
         written?;
-        // Treat a missing file like a failed fsync: the batch must not be reported as durable.
+        self.check_newest()
+    }
+
+    /// Treats a missing file like a failed fsync: a batch in it must not be reported as durable.
+    pub(super) fn check_newest(&self) -> Result<(), Failure> {
         self.files.check_newest().map_err(|missing| self.mark_broken(io::Error::other(missing)))
     }
 

@@ -160,6 +160,7 @@ impl Writer {
         if !changed {
             if pending.iter().any(|queued| matches!(queued.operation, Ok(Operation::Probe))) {
                 self.high_water.probe().map_err(not_fatal)?;
+                self.engine.check_newest()?;
             }
             return Ok(Written::default());
         }

@@ -104,7 +104,7 @@ fn an_idle_leader_whose_links_lose_large_packets_steps_down_and_counts_as_down()
 
 #[test]
 fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
-    let mut cluster = Cluster::start_all(THREE, &[]);
+    let (mut cluster, _library) = with_disk_faults();
     for job in ["job/kept", "job/deleted"] {
         cluster.push("g1", job, "a 1\n");
     }
@@ -121,4 +121,8 @@ fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
         let scrape = cluster.scrape(name);
         assert!(scrape.contains("\"kept\"") && !scrape.contains("\"deleted\""), "{scrape}");
     }
+    disk(&cluster, follower).on("hang");
+    eventually(WAIT_TIMEOUT, "a full disk to report that it also hangs", || {
+        (cluster.member(others(follower)[0], follower, "cause") == "disk").then_some(())
+    });
 }

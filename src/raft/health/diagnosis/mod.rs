@@ -196,7 +196,11 @@ fn own_stall(fault: Fault) -> Option<Finding> {
         Fault::Link => {
             (HealthIssue::Behind, "cannot exchange log entries with the leader", LINK_REMEDY)
         }
-        Fault::Lag => (HealthIssue::Behind, "is behind the leader", BEHIND_REMEDY),
+        Fault::Lag => (
+            HealthIssue::Behind,
+            "is behind the leader",
+            "check the load on its disk, and the network path to it",
+        ),
         Fault::Unreachable | Fault::Dns | Fault::Space | Fault::Stopped => return None,
     };
     Some(Finding::new(issue, format!("this replica {what}: {}", fault.text()), remedy))

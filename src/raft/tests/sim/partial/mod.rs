@@ -51,6 +51,8 @@ async fn partial_fault(world: World, case: Case) -> Result<RunStats, Vec<String>
     tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), POLL_INTERVAL));
     (0..case.size).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    // The first push ever waits for one more commit after a failover, to choose the log format.
+    assert!(Client::new(world.clone(), history.clone(), 1).push_new_group(0, WITHIN).await);
     if case.is_busy {
         tokio::spawn(send_requests(world.clone(), history.clone()));
     }
