@@ -198,7 +198,10 @@ fn subcommands_inspect_and_change_a_cluster() {
 
 /// Checks the read-only subcommands.
 fn check_read_only_commands(a: &Node, all_endpoints: &str) {
-    let table = ctl_ok(&["status", "--endpoint", &a.url()]);
+    // A quorum is healthy before the last founder has started.
+    let table = eventually(WAIT_TIMEOUT, "all voters to be up", || {
+        Some(ctl_ok(&["status", "--endpoint", &a.url()])).filter(|it| it.contains("3 of 3"))
+    });
     for (name, value) in [("reported", "by"), ("healthy", "yes"), ("failure", "tolerance")] {
         assert_eq!(row(&table, name)[1], value, "{table}");
     }

@@ -13,6 +13,7 @@ use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::meter::LogMeter;
 use crate::raft::log::tail::LogTail;
+use crate::raft::log::votes::Votes;
 use crate::raft::peers::followers::{Followers, time_since_ack};
 use crate::raft::peers::snapshot_transfer::transfer_time;
 use crate::raft::runtime::blocking;
@@ -44,6 +45,7 @@ pub(crate) struct Policy {
 pub(super) struct Housekeeper {
     pub(super) raft: Raft,
     pub(super) log: Arc<RaftLog>,
+    pub(super) votes: Votes,
     pub(super) meter: Arc<LogMeter>,
     pub(super) tail: Arc<LogTail>,
     pub(super) snapshots: Arc<Snapshots>,
@@ -166,7 +168,10 @@ impl Housekeeper {
     /// Purges the log up to the second newest snapshot, so that the state survives the corruption of
     /// both one snapshot and the state database. Waits for lagging members if `has_space`.
     async fn purge(&self, retention: &mut Retention, has_space: bool) -> Result<(), Fatal> {
-        let Some(upto) = self.snapshots.second_newest_index() else { return Ok(()) };
+        // On a slow disk, a purge would put one more fsync before a new leader's first entries.
+        let upto =
+            self.snapshots.second_newest_index().filter(|_| !self.votes.is_election_pending());
+        let Some(upto) = upto else { return Ok(()) };
         let metrics = self.raft.metrics().borrow_watched().clone();
         let purged = index(metrics.purged);
         if purged >= Some(upto) {

@@ -207,6 +207,7 @@ impl Running {
         let housekeeper = Housekeeper {
             raft: raft.clone(),
             log: Arc::clone(&log),
+            votes: votes.clone(),
             meter,
             tail,
             snapshots: Arc::clone(&snapshots),

@@ -14,6 +14,8 @@ pub(crate) struct Certificates {
 impl Certificates {
     /// Creates the first CA and each replica's files.
     pub(super) fn new(dir: PathBuf, replicas: usize) -> Result<Certificates, String> {
+        // An earlier run of this process may have left its own.
+        drop(fs::remove_dir_all(&dir));
         let mut all = Certificates { dir, newest: 0 };
         let first = all.new_authority()?;
         for number in 0..replicas {
