@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
@@ -10,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
-use crate::raft::transport::{CallError, ResponseStream};
+use crate::raft::transport::{CallError, RequestStream, ResponseStream};
 use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;
 
@@ -94,13 +95,43 @@ impl PendingAppends {
     }
 }
 
+/// Ends the requests of one call when it is dropped.
+///
+/// A transport keeps polling a request stream after its responses were abandoned. All of openraft's
+/// streams to a peer share one position and one lock, so the old stream would starve its successor.
+pub(super) struct RequestGuard {
+    _owner: Arc<Mutex<RequestStream<v1::AppendRequest>>>,
+    abort: stream::AbortHandle,
+}
+
+impl RequestGuard {
+    /// Also returns the stream for the transport, which only borrows `requests`.
+    pub(super) fn new(
+        requests: RequestStream<v1::AppendRequest>,
+    ) -> (Self, RequestStream<v1::AppendRequest>) {
+        let owner = Arc::new(Mutex::new(requests));
+        let weak = Arc::downgrade(&owner);
+        let (borrowed, abort) = stream::abortable(stream::poll_fn(move |context| {
+            weak.upgrade().map_or(Poll::Ready(None), |it| it.lock().poll_next_unpin(context))
+        }));
+        (RequestGuard { _owner: owner, abort }, borrowed.boxed())
+    }
+}
+
+impl Drop for RequestGuard {
+    fn drop(&mut self) {
+        self.abort.abort();
+    }
+}
+
 /// Decodes the response stream, and ends it with an error if a response is overdue.
 pub(super) fn decode_with_timeout(
     responses: ResponseStream<v1::AppendResponse>,
     pending: Arc<PendingAppends>,
     errors: RpcErrorMapper,
+    guard: RequestGuard,
 ) -> impl Stream<Item = RpcResult<AppendResult>> {
-    stream::try_unfold(responses, move |mut responses| {
+    stream::try_unfold((responses, guard), move |(mut responses, guard)| {
         let pending = Arc::clone(&pending);
         async move {
             let to_rpc_error = errors.with_timeout(APPEND_TIMEOUT);
@@ -128,7 +159,7 @@ pub(super) fn decode_with_timeout(
                 let why = "the follower lags too far behind and needs a snapshot";
                 return Err(protocol_error(&why));
             }
-            Ok(Some((result, responses)))
+            Ok(Some((result, (responses, guard))))
         }
     })
 }
@@ -136,6 +167,17 @@ pub(super) fn decode_with_timeout(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn abandoned_requests_are_released_without_being_polled() {
+        let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
+        let requests = stream::poll_fn(move |context| receiver.poll_recv(context));
+        let (guard, mut borrowed) = RequestGuard::new(requests.boxed());
+        sender.try_send(v1::AppendRequest::default()).unwrap();
+        assert!(borrowed.next().await.is_some());
+        drop(guard);
+        assert!(sender.is_closed() && borrowed.next().await.is_none());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn append_timeout_grows_with_size() {

@@ -30,7 +30,7 @@ use crate::raft::types::{
 };
 use crate::telemetry::trace::{Span, key};
 
-use super::appends::{PendingAppends, decode_with_timeout, start_replication_spans};
+use super::appends::{PendingAppends, RequestGuard, decode_with_timeout, start_replication_spans};
 use super::connections::PeerPool;
 use super::elections::ElectionTracer;
 use super::followers::{Followers, has_quorum};
@@ -165,10 +165,11 @@ impl Connection {
             tracker.record_sent(request.encoded_len() as u64, spans);
             request
         });
-        let (call, requests) = (self.call(APPEND_OPEN_TIMEOUT), requests.boxed());
+        let (guard, requests) = RequestGuard::new(requests.boxed());
+        let call = self.call(APPEND_OPEN_TIMEOUT);
         let responses = self.request(self.lane, |peer| peer.append(call, requests)).await;
         let responses = responses.map_err(errors.with_timeout(APPEND_OPEN_TIMEOUT))?;
-        Ok(decode_with_timeout(responses, pending, errors).boxed())
+        Ok(decode_with_timeout(responses, pending, errors, guard).boxed())
     }
 
     /// Streams entries. A new leader searches for the target's position with eight entries at a time, and
@@ -182,6 +183,14 @@ impl Connection {
         let last = first.entries.last().map(|entry| entry.log_id);
         if last.is_none() || self.acked_ahead <= first.prev_log_id {
             let Some(ahead) = self.network.log.entries_after(&first) else {
+                // At a purged position, openraft sends empty requests for ever, even after the target has
+                // installed a snapshot. It looks up the new position only when the stream ends.
+                let followers = Arc::clone(&self.network.followers);
+                let rest = rest.take_while(move |request| {
+                    let is_purged =
+                        followers.needs_snapshot(request.prev_log_id.map_or(0, |id| id.index));
+                    std::future::ready(!(is_purged && request.entries.is_empty()))
+                });
                 return self
                     .open_append_stream(commit_notices::coalesce(first, rest).boxed())
                     .await;
