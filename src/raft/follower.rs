@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{Either, ready};
-use futures_util::{Stream, StreamExt as _};
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
     AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use tokio::task::coop::unconstrained;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::fault::Fault;
 use super::leader::contact::{self, LeaderContact};
@@ -160,12 +160,10 @@ fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
     let metrics = metrics.borrow_watched();
     let is_confirmed = is_durable && Some(request.vote) >= vote && metrics.running_state.is_ok();
     let has_news = Some(request.vote) != vote || request.leader_commit > metrics.local_committed;
+    drop(metrics);
     if is_confirmed && has_news {
-        // If this times out, the next heartbeat repeats it.
-        tokio::spawn(timeout(
-            running.timing.election,
-            submit(running.raft.clone(), request.clone()),
-        ));
+        // One poll submits it, unless openraft's queue is full. The next heartbeat then repeats it.
+        drop(unconstrained(running.raft.append_entries(request.clone())).now_or_never());
     }
     is_confirmed
 }

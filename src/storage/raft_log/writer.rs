@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
@@ -22,6 +22,8 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 const GATHER_MIN: usize = 8;
 /// The writer delays a batch by at most the duration of the last sync divided by this.
 const GATHER_DIVISOR: u32 = 4;
+/// The longest delay. After a sync so slow that this applies, even one more operation is worth it.
+const GATHER_MAX: Duration = Duration::from_millis(50);
 
 /// The state of the writer thread.
 pub(super) struct Writer {
@@ -122,13 +124,14 @@ impl Writer {
         match written {
             Ok(Written { synced, records, bytes }) => {
                 live.evict(last, self.tail_bytes_max);
-                let operations = pending.len() + live.queue.len();
+                let delay = (elapsed / GATHER_DIVISOR).min(GATHER_MAX);
+                let operations =
+                    if delay < GATHER_MAX { pending.len() + live.queue.len() } else { usize::MAX };
                 drop(live);
                 for queued in pending {
                     (queued.done)(queued.operation.map(drop));
                 }
-                self.expected =
-                    ExpectedBatch { operations, until: Instant::now() + elapsed / GATHER_DIVISOR };
+                self.expected = ExpectedBatch { operations, until: Instant::now() + delay };
                 if synced {
                     (self.on_sync)(elapsed, records, bytes);
                 }

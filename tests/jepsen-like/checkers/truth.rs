@@ -23,13 +23,14 @@ fn wrong_view(audit: &Audit, at: &str, view: &View) -> Option<String> {
     let Some(tolerance) = view.tolerance else {
         return Some(format!("`ctl status` got no status from {at}"));
     };
+    // If all links stall, no member is a better leader. The leader needs no link to itself, and stays
+    // ready for scrapes.
+    let is_exempt = |member: &str| audit.all_have(Defect::Links) && member == view.leader;
     match (&view.unready, audit.must_serve(at)) {
         (Some(why), true) => return Some(format!("{at} is not ready: {why}")),
-        (None, false) => return Some(format!("{at} is still ready")),
+        (None, false) if !is_exempt(at) => return Some(format!("{at} is still ready")),
         _ => {}
     }
-    // If all links stall, no member is a better leader, and the leader needs no link to itself.
-    let is_exempt = |member: &str| audit.all_have(Defect::Links) && member == view.leader;
     for member in audit.views.keys().filter(|member| !is_exempt(member)) {
         for (signal, causes) in [("`ctl status`", &view.status), ("the metric", &view.metric)] {
             let shown = causes.get(member).map_or("none", String::as_str);

@@ -284,7 +284,8 @@ fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
     let quorum = voters(inputs).count() / 2 + 1;
     let lacks_quorum = committing(inputs) < quorum;
     // Voters that respond but accept no entries can still elect a leader.
-    let responding = voters(inputs).filter(|member| member.reachable).count();
+    let responds = |m: &&MemberStatus| !matches!(m.fault, Some(Fault::Unreachable | Fault::Dns));
+    let responding = voters(inputs).filter(responds).count();
     let (silent, stuck) = (inputs.leaderless_for > grace, inputs.uncommitted > DISK_TIMEOUT);
     let summary = describe_voters(inputs);
     if lacks_quorum && (silent || stuck || responding >= quorum) {
