@@ -185,14 +185,13 @@ impl Running {
         let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
         let committer = new_committer(&recovered, &options, &campaign, stored);
         let Campaign { raft, timer, votes, disk, table, network } = campaign.clone();
-        let Network { peers, followers, .. } = network.clone();
+        let (Network { peers, followers, .. }, stall) = (network.clone(), StallMonitor::default());
         let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
         let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
         let transfer = LeaderTransfer::new(raft.clone(), leader.clone(), disk.clone(), &table);
         let members =
             Members::new(raft.clone(), &peers, leader, transfer.clone(), proposer.clone(), voters);
-        let stall = StallMonitor::default();
         let tasks = [
             disk.start(&log, &committer.disk_space, ticks),
             link_monitor::start(raft.clone(), network, Arc::clone(&table), disk.clone(), ticks),

@@ -11,11 +11,13 @@ const FULL_BYTES: u64 = 1 << 20;
 pub(super) struct Full {
     hit: Targets,
     left: u64,
+    /// The free space right after the injection. The replica then frees some by itself.
+    free: u64,
 }
 
 impl Full {
     pub(super) fn new(hit: Targets, left: u64) -> Full {
-        Full { hit, left }
+        Full { hit, left, free: u64::MAX }
     }
 }
 
@@ -28,12 +30,13 @@ impl Nemesis for Full {
         }
         for number in &self.hit.on {
             world.replicas[*number].disk.fill(self.left)?;
+            self.free = world.replicas[*number].disk.free_bytes();
         }
         Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        let free = world.replicas[self.hit.on[0]].disk.free_bytes();
+        let free = self.free.min(world.replicas[self.hit.on[0]].disk.free_bytes());
         let text = format!("{free} bytes are free");
         if free < self.left + self.left / 2 + FULL_BYTES { Ok(text) } else { Err(text) }
     }

@@ -269,7 +269,7 @@ impl Fault {
                 setup.shim = true;
             }
             Fault::DnsError { .. } | Fault::HungDns { .. } => {
-                (setup.shim, setup.dns) = (true, true)
+                (setup.shim, setup.dns) = (true, true);
             }
             Fault::Add | Fault::Replace { .. } => setup.spares = 1,
             Fault::Operate { .. } => (setup.spares, setup.operated) = (1, true),

@@ -112,7 +112,7 @@ pub(super) fn each_violation_is_caught() -> Result<(), Failed> {
         change(&mut record);
         let sightings = record.terms.map(|term| StatusSample { term, ..StatusSample::default() });
         let (audits, sightings) = (vec![record.audit], sightings.into());
-        let evidence = Evidence { sightings, audits, ..Evidence::default() };
+        let evidence = Evidence { audits, sightings, ..Evidence::default() };
         let history = History { ops: record.ops, ..History::default() };
         for checker in BOTH {
             match (verdict_of(&history, &evidence, checker), caught_by.contains(checker)) {
