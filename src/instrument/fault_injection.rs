@@ -256,8 +256,10 @@ mod tests {
     fn names_are_unique() {
         let bugs: Vec<&str> = Bug::ALL.iter().map(|(bug, _)| bug.name()).collect();
         let points: Vec<&str> = FailPoint::ALL.iter().map(|(point, _)| point.name()).collect();
-        assert_eq!(bugs.len(), 17);
-        assert_eq!(bugs.iter().chain(&points).collect::<BTreeSet<_>>().len(), 15 + points.len());
+        assert_eq!(
+            bugs.iter().chain(&points).collect::<BTreeSet<_>>().len(),
+            bugs.len() + points.len()
+        );
         assert!(Bug::ALL.iter().all(|(bug, name)| bug.name() == *name));
     }
 
