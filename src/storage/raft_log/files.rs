@@ -69,6 +69,8 @@ pub(super) struct LogFile {
     path: PathBuf,
     /// The errno of the last failed read; 0 if none has failed.
     read_errno: AtomicI32,
+    /// Whether nothing has changed since the last sync.
+    is_synced: AtomicBool,
     syncs: Arc<AtomicU64>,
 }
 
@@ -92,8 +94,14 @@ impl LogFileSystem {
             *self.newest.lock() = Some((Arc::clone(&content), path.clone()));
         }
         self.needed.lock().insert(path.clone());
-        let (read_errno, syncs) = (AtomicI32::new(0), Arc::clone(&self.syncs));
-        Ok(LogFile { inner: Arc::new(inner), content, path, read_errno, syncs })
+        Ok(LogFile {
+            inner: Arc::new(inner),
+            content,
+            path,
+            read_errno: AtomicI32::new(0),
+            is_synced: AtomicBool::new(false),
+            syncs: Arc::clone(&self.syncs),
+        })
     }
 
     pub(super) fn syncs(&self) -> u64 {
@@ -191,6 +199,7 @@ impl Handle for LogFile {
     /// Fails if a read of this file has failed: raft-engine would truncate the unread part as a torn
     /// tail, although the read error may be temporary.
     fn truncate(&self, offset: usize) -> io::Result<()> {
+        self.is_synced.store(false, Ordering::Relaxed);
         match self.read_errno.load(Ordering::Relaxed) {
             0 => self.inner.truncate(offset),
             errno => {
@@ -206,12 +215,15 @@ impl Handle for LogFile {
         self.inner.file_size()
     }
 
+    /// raft-engine syncs a full file once more before it starts the next, which would delay an entry.
+    /// It holds a lock for writes and syncs, so they never overlap.
     fn sync(&self) -> io::Result<()> {
-        if fault_injection::bug(Bug::BareSledFlush) {
+        if self.is_synced.load(Ordering::Relaxed) || fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
         let synced = fsutil::sync_with(&self.path, || self.inner.sync());
         self.syncs.fetch_add(1, Ordering::Relaxed);
+        self.is_synced.store(synced.is_ok(), Ordering::Relaxed);
         match synced {
             Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
@@ -248,6 +260,7 @@ impl Seek for LogFileReader {
 impl Write for LogFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         fsutil::before_write(&self.file.path, self.position, bytes.len(), || Ok(Vec::new()))?;
+        self.file.is_synced.store(false, Ordering::Relaxed);
         // A failed write does not advance the position.
         let written = self.space.run(&self.file.path, || self.inner.write(bytes))?;
         self.position += written as u64;
@@ -268,6 +281,7 @@ impl Seek for LogFileWriter {
 
 impl WriteExt for LogFileWriter {
     fn truncate(&mut self, offset: usize) -> io::Result<()> {
+        self.file.is_synced.store(false, Ordering::Relaxed);
         self.inner.truncate(offset)?;
         self.position = offset as u64;
         Ok(())

@@ -5,6 +5,22 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::*;
 
 #[test]
+fn a_full_file_is_not_synced_again() {
+    let dir = temp_dir();
+    init_data_dir(dir.path());
+    let (log, mut thread) = open_manual(dir.path());
+    let syncs = || log.reader.lock().as_ref().unwrap().syncs();
+    // The first record fills a file, so the second also syncs the header of a new one.
+    for (index, expected) in [(0, 1), (1, 2)] {
+        let before = syncs();
+        log.append(vec![record(index, small().file_bytes)], expect_ok());
+        let batch = thread.take(usize::MAX).unwrap();
+        assert!(thread.write_batch(batch));
+        assert_eq!(syncs() - before, expected, "record {index}");
+    }
+}
+
+#[test]
 fn new_log_is_empty_and_persists_changes() {
     let dir = temp_dir();
     init_data_dir(dir.path());
