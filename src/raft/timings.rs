@@ -36,6 +36,9 @@ pub(super) const CURRENT_LEADER_WITHIN: Duration = Duration::from_secs(1);
 pub(super) const MONITOR_INTERVAL: Duration = Duration::from_millis(250);
 /// A disk has stalled once a write or a read takes this long.
 pub(super) const DISK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Replaces `DISK_TIMEOUT` as the longest time without a commit, if a member has a slow disk. Starting
+/// a new log file takes three fsyncs.
+pub(super) const SLOW_DISK_COMMIT_TIMEOUT: Duration = Duration::from_millis(7500);
 /// Interval between the checks of a working link.
 pub(super) const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout of one link check.
@@ -44,7 +47,7 @@ pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(950);
 pub(super) const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A member lags once it takes this long to acknowledge an entry.
 pub(super) const LAG_TIMEOUT: Duration = Duration::from_secs(6);
-/// Replaces `LAG_TIMEOUT` for a slow disk. An entry that starts a new log file waits for five fsyncs.
+/// Replaces `LAG_TIMEOUT` for a slow disk. An entry that starts a new log file waits for four fsyncs.
 pub(super) const SLOW_DISK_LAG_TIMEOUT: Duration = Duration::from_millis(13_500);
 
 /// Interval between join requests.

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::raft::fault::Fault;
 use crate::raft::node::{reason::Problem, running::Running, state::NodeState};
+use crate::raft::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT};
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
@@ -68,6 +69,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
     let others = metrics.membership_config.membership().nodes().filter(|(id, _)| **id != me);
     let members = members(running, &metrics);
+    let has_slow_disk = members.iter().any(|it| running.peer_table.links.has_slow_disk(it.id));
     HealthInputs {
         me,
         now: running.time.clock.now(),
@@ -79,6 +81,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         joining,
         broken_links: broken_links(running, &members),
         disk: disk_state(running, &metrics, &members),
+        commit_timeout: if has_slow_disk { SLOW_DISK_COMMIT_TIMEOUT } else { DISK_TIMEOUT },
         members,
         target_voters: target_voters(running, &metrics),
         leader: metrics.current_leader,

@@ -28,7 +28,7 @@ impl Links {
         views.insert(from, (Instant::now(), view));
     }
 
-    pub(super) fn has_slow_disk(&self, member: u64) -> bool {
+    pub(in crate::raft) fn has_slow_disk(&self, member: u64) -> bool {
         self.0.lock().get(&member).is_some_and(|(_, view)| view.slow_disk)
     }
 

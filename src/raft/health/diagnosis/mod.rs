@@ -10,7 +10,6 @@ use crate::raft::fault::Fault;
 use crate::raft::leader::latency::SLOW;
 use crate::raft::node::messages;
 use crate::raft::peers::info::Mismatch;
-use crate::raft::timings::DISK_TIMEOUT;
 use crate::storage::ReplicaRef;
 use crate::telemetry::HealthIssue;
 use crate::time::clock::UnixNanos;
@@ -91,6 +90,8 @@ pub(super) struct HealthInputs {
     pub(super) leaderless_for: Duration,
     /// How long entries have been pending without any commit.
     pub(super) uncommitted: Duration,
+    /// How long a commit may take.
+    pub(super) commit_timeout: Duration,
     /// Whether several commits in a row were slow.
     pub(super) is_slow: bool,
     /// The members that have a different state at the same log index.
@@ -286,7 +287,8 @@ fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
     // Voters that respond but accept no entries can still elect a leader.
     let responds = |m: &&MemberStatus| !matches!(m.fault, Some(Fault::Unreachable | Fault::Dns));
     let responding = voters(inputs).filter(responds).count();
-    let (silent, stuck) = (inputs.leaderless_for > grace, inputs.uncommitted > DISK_TIMEOUT);
+    let silent = inputs.leaderless_for > grace;
+    let stuck = inputs.uncommitted > inputs.commit_timeout;
     let summary = describe_voters(inputs);
     if lacks_quorum && (silent || stuck || responding >= quorum) {
         let remedy = remedy(inputs, "`quorumgate recover` continues without them");

@@ -2,6 +2,7 @@ use super::*;
 use crate::raft::error::Unavailable;
 use crate::raft::health::logger::HealthLogger;
 use crate::raft::health::members::Role;
+use crate::raft::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT};
 
 const GRACE: Duration = Duration::from_secs(2);
 const NOW: UnixNanos = UnixNanos(1_700_000_100_000_000_000);
@@ -53,6 +54,7 @@ fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
         is_leader: false,
         leaderless_for: Duration::ZERO,
         uncommitted: Duration::ZERO,
+        commit_timeout: DISK_TIMEOUT,
         is_slow: false,
         is_unaudited: false,
         rejecting: BTreeMap::new(),
@@ -145,6 +147,18 @@ fn no_leader_is_distinguished_from_no_quorum() {
     check(&silent, "no_leader", &["3 of 3 voters reachable", "logs of all members"]);
     let stuck = HealthInputs { uncommitted: DISK_TIMEOUT * 2, ..facts_of([1, 2, 3].map(member)) };
     check(&stuck, "no_quorum", &["nothing is committed"]);
+}
+
+#[test]
+fn a_slow_disk_may_take_three_fsyncs_for_a_commit() {
+    let after = |seconds, commit_timeout| HealthInputs {
+        uncommitted: Duration::from_secs(seconds),
+        commit_timeout,
+        ..facts_of([1, 2, 3].map(member))
+    };
+    assert_eq!(diagnose(&after(6, SLOW_DISK_COMMIT_TIMEOUT), GRACE), []);
+    check(&after(6, DISK_TIMEOUT), "no_quorum", &["nothing is committed"]);
+    check(&after(8, SLOW_DISK_COMMIT_TIMEOUT), "no_quorum", &["nothing is committed"]);
 }
 
 #[test]
