@@ -74,12 +74,10 @@ impl Snapshots {
         self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
     }
 
-    /// Reads the snapshots again, until one is intact. Without any, the log has not been compacted.
-    pub(super) fn verify_any(&self) -> Result<(), storage::Error> {
-        let files = self.intact.lock().clone();
-        let verify = |file: &SnapshotData| SnapshotFile::verify(&file.path).map(drop);
-        let Some((newest, older)) = files.split_last() else { return Ok(()) };
-        verify(newest).or_else(|err| older.first().map_or(Err(err), verify))
+    /// Reads the newest snapshot again; the log may not reach back to an older one. Without any, the
+    /// log has not been compacted.
+    pub(super) fn verify_newest(&self) -> Result<(), storage::Error> {
+        self.newest().map_or(Ok(()), |file| SnapshotFile::verify(&file.path).map(drop))
     }
 
     /// Whether deletions have left a snapshot much larger than a new one would be.

@@ -262,10 +262,10 @@ impl Thread {
         self.up.store(false, Ordering::Relaxed);
     }
 
-    /// Deletes the database's files, unless the snapshots have become corrupt and cannot replace them.
+    /// Deletes the database's files, unless the newest snapshot has become corrupt and cannot replace them.
     fn discard(&self) -> Result<(), storage::Error> {
         if self.data_dir.state().exists() {
-            self.snapshots.verify_any()?;
+            self.snapshots.verify_newest()?;
         }
         StateDb::discard(&self.data_dir)
     }
@@ -411,10 +411,13 @@ mod tests {
         assert!(thread.db.is_some() && thread.up.load(Ordering::Relaxed) && !thread.lacks_space);
 
         let (view, last_applied) = machine.view_at();
+        thread.snapshots.write(&view, &last_applied).unwrap();
+        apply(5);
+        let (view, last_applied) = machine.view_at();
         std::fs::write(&thread.snapshots.write(&view, &last_applied).unwrap().path, "corrupt")
             .unwrap();
         thread.disk_free_min = u64::MAX;
-        apply(5);
+        apply(6);
         thread.write();
         assert!(thread.db.is_none() && dir.path().join("state").exists(), "it is the only copy");
     }
