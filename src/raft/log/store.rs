@@ -23,6 +23,8 @@ use super::votes::Votes;
 const READ_BYTES_MAX: usize = 4 << 20;
 /// The limit of [`LogStore::entries_after`].
 const ENTRIES_AHEAD_MAX: u64 = 128;
+/// How many entries [`LogStore::last_entries`] returns. A follower under load may lack a few.
+const LAST_ENTRIES: u64 = 8;
 
 /// The Raft log and the vote, on disk.
 #[derive(Clone)]
@@ -80,9 +82,23 @@ impl LogStore {
         if last.leader_id == request.vote.leader_id || rest.end > rest.start + ENTRIES_AHEAD_MAX {
             return None;
         }
-        let entries = self.read(rest.start, rest.end, READ_BYTES_MAX).ok()?;
-        // Under another vote, they may be another leader's.
-        (entries.first()?.log_id.index == rest.start && self.votes.newest() == Some(request.vote))
+        self.read_as_leader(request.vote, rest)
+    }
+
+    /// A request like `request` with the last entries of the log, if `request` ends before them.
+    pub(in crate::raft) fn last_entries(&self, request: &AppendRequest) -> Option<AppendRequest> {
+        let end = self.log.last_index()? + 1;
+        let previous = end.checked_sub(LAST_ENTRIES + 1)?;
+        (request.entries.last()?.log_id.index <= previous).then_some(())?;
+        let mut entries = self.read_as_leader(request.vote, previous..end)?;
+        let prev_log_id = Some(entries.remove(0).log_id);
+        Some(AppendRequest { prev_log_id, entries, ..*request })
+    }
+
+    /// The first entries of `range`, at least one. `None` under another vote: they may be another leader's.
+    fn read_as_leader(&self, vote: Vote, range: Range<u64>) -> Option<Vec<Entry>> {
+        let entries = self.read(range.start, range.end, READ_BYTES_MAX).ok()?;
+        (entries.first()?.log_id.index == range.start && self.votes.newest() == Some(vote))
             .then_some(entries)
     }
 

@@ -86,6 +86,7 @@ impl Network {
             lane,
             created_at: Instant::now(),
             acked_ahead: None,
+            is_new: true,
             heartbeats: Mutex::default(),
         }
     }
@@ -117,6 +118,8 @@ pub(in crate::raft) struct Connection {
     created_at: Instant,
     /// The last entry that was sent ahead of openraft, and that the target has acknowledged.
     acked_ahead: Option<LogId>,
+    /// Whether no entries have been sent yet.
+    is_new: bool,
     heartbeats: Mutex<Heartbeats>,
 }
 
@@ -172,14 +175,30 @@ impl Connection {
         Ok(decode_with_timeout(responses, pending, errors, guard).boxed())
     }
 
-    /// Streams entries. A new leader searches for the target's position with eight entries at a time, and
-    /// each step would wait for an fsync. So one step carries the rest of the log, and its acknowledgement
-    /// also serves the next steps. openraft reopens a stream that ends.
+    /// Sends entries that openraft has not asked for. Records the target's position if it accepts them.
+    async fn send_ahead(&mut self, request: AppendRequest) -> RpcResult<AppendResult> {
+        let mut responses = self.open_append_stream(stream::iter([request]).boxed()).await?;
+        let closed = || protocol_error(&"the peer closed the stream");
+        let result = responses.next().await.ok_or_else(closed)??;
+        self.acked_ahead = *result.as_ref().unwrap_or(&self.acked_ahead);
+        Ok(result)
+    }
+
+    /// Streams entries. A new leader bisects its log for the target's position, with eight entries at a
+    /// time, and each step would wait for a round trip or an fsync. So the end of the log is tried first,
+    /// and a step near the end carries the rest. An acknowledgement of either also serves the next steps.
+    /// openraft reopens a stream that ends.
     async fn send_entries(
         &mut self,
         mut first: AppendRequest,
         rest: impl Stream<Item = AppendRequest> + Send + Unpin + 'static,
     ) -> RpcResult<Responses> {
+        if std::mem::take(&mut self.is_new)
+            && let Some(end) = self.network.log.last_entries(&first)
+        {
+            // After a rejection, the search goes on as usual.
+            let _result = self.send_ahead(end).await?;
+        }
         let last = first.entries.last().map(|entry| entry.log_id);
         if last.is_none() || self.acked_ahead <= first.prev_log_id {
             let Some(ahead) = self.network.log.entries_after(&first) else {
@@ -196,9 +215,8 @@ impl Connection {
                     .await;
             };
             first.entries.extend(ahead);
-            match self.open_append_stream(stream::iter([first]).boxed()).await?.next().await {
-                Some(Ok(Ok(matched))) => self.acked_ahead = matched,
-                failed => return Ok(stream::iter(failed).boxed()),
+            if let Err(rejection) = self.send_ahead(first).await? {
+                return Ok(stream::iter([Ok(Err(rejection))]).boxed());
             }
         }
         Ok(stream::iter([Ok(Ok(last.min(self.acked_ahead)))]).boxed())

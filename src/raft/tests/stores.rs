@@ -16,7 +16,7 @@ use crate::raft::recovery::recovered::Recovered;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::store::StateStore;
 use crate::raft::state::writer::write_all;
-use crate::raft::types::{Entry, LeaderId, LogId, TypeConfig, Vote};
+use crate::raft::types::{AppendRequest, Entry, LeaderId, LogId, TypeConfig, Vote};
 use crate::storage::{DataDir, Identity, StateDb};
 use crate::telemetry::Metrics;
 use crate::time::clock::UnixNanos;
@@ -65,6 +65,25 @@ async fn entries_after_a_purged_range_are_not_sent() {
     // The writer thread works in order, so the purge is done once this vote is saved.
     log.save_vote(&Vote::new(1, 1)).await.unwrap();
     assert_eq!([first(&mut log, 2).await, first(&mut log, 5).await], [None, Some(5)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_leader_tries_the_end_of_its_log_first() {
+    let (_folder, mut log, _) = Stores.build().await.unwrap();
+    let id = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
+    let blank = |index| Entry { log_id: id(index), payload: EntryPayload::Blank };
+    log.blocking_append((0..100).map(blank).collect::<Vec<Entry>>()).await.unwrap();
+    let vote = Vote::new_committed(2, 1);
+    log.save_vote(&vote).await.unwrap();
+    let instead_of = |vote, index| {
+        let (prev_log_id, entries) = (Some(id(index - 1)), vec![blank(index)]);
+        let end =
+            log.last_entries(&AppendRequest { vote, prev_log_id, entries, leader_commit: None })?;
+        Some((end.prev_log_id?.index, end.entries.iter().map(|it| it.log_id.index).collect()))
+    };
+    assert_eq!(instead_of(vote, 50), Some((91, (92..100).collect::<Vec<_>>())));
+    assert_eq!(instead_of(vote, 92), None, "the search is already there");
+    assert_eq!(instead_of(Vote::new_committed(1, 1), 50), None, "the leader has been replaced");
 }
 
 /// openraft applies the log up to the commit hint, so the hint is valid only if that entry exists.
