@@ -130,7 +130,11 @@ impl Cluster {
             let peer = if lane == Lane::Control { peer } else { self.connect(lane, address) };
             let failure = match send(&peer).await {
                 Ok(response) => return Ok(response),
-                Err(CallError::Unreachable(text) | CallError::Refused(text)) => {
+                Err(
+                    CallError::Unreachable(text)
+                    | CallError::NotListening(text)
+                    | CallError::Refused(text),
+                ) => {
                     errors.push(format!("{address}: {text}"));
                     continue;
                 }

@@ -10,7 +10,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::dial::Dialer;
+use super::dial::{Dialer, is_refused};
 use super::forwarding::{self, ProposeStreams};
 use super::{PeerSecurity, propose, route, spans};
 use crate::limits::{
@@ -239,6 +239,7 @@ fn to_call_error(status: &Status) -> CallError {
         _ => status.message().to_owned(),
     };
     match status.code() {
+        _ if never_connected && causes(status).any(is_refused) => CallError::NotListening(text),
         _ if never_connected => CallError::Unreachable(text),
         Code::Unavailable => CallError::Lost(text),
         // The connection was closed before the request was sent.
@@ -367,6 +368,23 @@ mod tests {
             }
         }));
         address
+    }
+
+    #[tokio::test]
+    async fn only_a_refused_connection_means_not_listening() {
+        let call = Call { route: Route::default(), timeout: Duration::from_secs(10) };
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let address = socket.local_addr().unwrap().to_string();
+        let identify = || {
+            let peer = Connection::for_tool(Lane::Control, &address, None);
+            peer.identify(call, IdentifyRequest::default())
+        };
+        let refused = identify().await;
+        assert!(matches!(refused, Err(CallError::NotListening(_))), "{refused:?}");
+        let listener = socket.listen(1).unwrap();
+        let (closed, ()) = tokio::join!(identify(), listener.accept().map(drop));
+        assert!(!matches!(closed, Ok(_) | Err(CallError::NotListening(_))), "{closed:?}");
     }
 
     #[tokio::test]

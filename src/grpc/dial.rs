@@ -2,7 +2,8 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::net::SocketAddr;
+use std::io::{self, ErrorKind::ConnectionRefused};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -41,8 +42,11 @@ impl Dialer {
         };
         self.is_connected.store(opened.is_ok(), Ordering::Relaxed);
         opened.map(TokioIo::new).map_err(|err| {
-            let explained = self.dns_failure(err.source().unwrap_or(&*err));
-            explained.map_or(err, BoxError::from)
+            let cause = err.source().unwrap_or(&*err);
+            match self.dns_failure(cause) {
+                Some(text) if is_refused(cause) => io::Error::new(ConnectionRefused, text).into(),
+                explained => explained.map_or(err, BoxError::from),
+            }
         })
     }
 
@@ -58,7 +62,26 @@ impl Dialer {
     }
 }
 
+/// Whether `err` is the refusal of a connection.
+pub(super) fn is_refused(err: &(dyn Error + 'static)) -> bool {
+    err.downcast_ref::<io::Error>().is_some_and(|err| err.kind() == ConnectionRefused)
+}
+
+/// Drops the addresses that this host has no route to, unless none would remain. Only one address's
+/// error is reported, and theirs would hide a refusal.
+fn routable(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    // Connecting a UDP socket only looks up the route, and sends nothing.
+    let has_route = |to: &SocketAddr| {
+        let any: IpAddr =
+            if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        addresses.len() == 1 || UdpSocket::bind((any, 0)).and_then(|it| it.connect(to)).is_ok()
+    };
+    let routed: Vec<SocketAddr> = addresses.iter().copied().filter(has_route).collect();
+    if routed.is_empty() { addresses } else { routed }
+}
+
 async fn connect_tcp(uri: Uri, addresses: Vec<SocketAddr>) -> Result<TcpStream, BoxError> {
+    let addresses = routable(addresses);
     let resolved = move |_| std::future::ready(Ok::<_, Infallible>(addresses.clone().into_iter()));
     let mut connector = HttpConnector::new_with_resolver(tower::service_fn(resolved));
     connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
@@ -66,4 +89,23 @@ async fn connect_tcp(uri: Uri, addresses: Vec<SocketAddr>) -> Result<TcpStream, 
     #[cfg(target_os = "linux")]
     connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
     Ok(connector.oneshot(uri).await?.into_inner())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_without_a_route_does_not_hide_a_refusal() {
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let refusing = closed.local_addr().unwrap();
+        // A link-local address without an interface fails in the kernel, before anything is sent.
+        let unrouted = SocketAddr::new("fe80::1".parse().unwrap(), refusing.port());
+        for addresses in [[refusing, unrouted], [unrouted, refusing]] {
+            let uri = format!("http://peer:{}", refusing.port()).parse().unwrap();
+            let err = connect_tcp(uri, addresses.to_vec()).await.unwrap_err();
+            assert!(err.source().is_some_and(is_refused), "{addresses:?}: {err:?}");
+        }
+    }
 }

@@ -132,7 +132,9 @@ struct PeerService {
 
 fn to_status(err: CallError) -> Status {
     match err {
-        CallError::Unreachable(text) | CallError::Lost(text) => Status::unavailable(text),
+        CallError::Unreachable(text) | CallError::NotListening(text) | CallError::Lost(text) => {
+            Status::unavailable(text)
+        }
         CallError::Timeout => Status::deadline_exceeded("timed out waiting for a response"),
         CallError::Refused(text) => Status::failed_precondition(text),
         CallError::Failed(text) => Status::internal(text),

@@ -75,6 +75,8 @@ named! {
     HeartbeatWaitsForDisk = "heartbeat-waits-for-disk",
     /// A replica never reports its disk as stalled. Needs a hung fsync.
     DiskStallIgnored = "disk-stall-ignored",
+    /// A follower takes the end of the leader's streams for its exit. Needs connection resets.
+    ResetMeansExit = "reset-means-exit",
 }
 
 named! {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{Either, ready};
+use futures_util::stream::unfold;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
@@ -33,13 +34,9 @@ pub(super) async fn vote(
     request: VoteRequest<TypeConfig>,
     is_pre_vote: bool,
 ) -> Result<VoteResponse<TypeConfig>, CallError> {
-    let (metrics, lease) = (running.metrics(), running.timing.lease());
+    let has_leader = (is_pre_vote || !request.leadership_transfer) && has_leader(running).await;
+    let metrics = running.metrics();
     let last_log = running.raft.data_metrics().borrow_watched().last_log;
-    let has_leader = has_quorum(&metrics, lease)
-        || running
-            .election_timer
-            .leader_within(lease)
-            .is_some_and(|it| Some(it) >= running.votes.newest());
     if is_pre_vote {
         let is_open = !has_leader && !running.votes.is_election_pending();
         let is_granted = is_open
@@ -59,6 +56,20 @@ pub(super) async fn vote(
     // This flag only makes openraft skip its own lease, which is much longer: see `node::engine`.
     let response = running.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await;
     response.map_err(|err| CallError::Failed(err.to_string()))
+}
+
+/// Whether this replica is a leader with a quorum, or has just heard one that has not exited since.
+async fn has_leader(running: &Running) -> bool {
+    let lease = running.timing.lease();
+    let heard = || {
+        let leader = running.election_timer.leader_within(lease);
+        leader.filter(|it| Some(*it) >= running.votes.newest())
+    };
+    let exited = match heard() {
+        Some(leader) => running.exits.has_exited(leader).await.then_some(leader),
+        None => None,
+    };
+    heard().is_some_and(|it| Some(it) != exited) || has_quorum(&running.metrics(), lease)
 }
 
 /// Lets a successor that has the leader's last entry campaign before that is durable. Its vote is
@@ -81,22 +92,23 @@ pub(super) fn append(
     requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
 ) -> ResponseStream<v1::AppendResponse> {
     // An idle stream must not keep a stopped Raft in memory.
-    let state = (Box::pin(requests), Arc::downgrade(running));
-    let accepted = futures_util::stream::unfold(state, move |(mut requests, weak)| async move {
+    let state = (Box::pin(requests), Arc::downgrade(running), None);
+    let accepted = unfold(state, move |(mut requests, weak, guard)| async move {
         let request = requests.next().await?.ok()?;
         let running = weak.upgrade()?;
         let request = accept(&running, route, request).await?;
+        let guard = guard.or_else(|| running.exits.on_stream(request.vote, route.process));
         let result = if confirm_heartbeat(&running, &request) {
             Either::Left(ready(Ok(Ok(request.prev_log_id))))
         } else {
             // The first poll must submit the request, or a later one could overtake it.
             Either::Right(unconstrained(submit(running.raft.clone(), request)))
         };
-        Some((result, (requests, weak)))
+        Some((result, (requests, weak, guard)))
     });
     // Entries are applied before they are durable, so reading ahead keeps scrapes off a slow disk.
     let results = Some(accepted.buffered(WAITING_APPENDS_MAX).boxed());
-    let responses = futures_util::stream::unfold(results, |mut results| async move {
+    let responses = unfold(results, |mut results| async move {
         let result = results.as_mut()?.next().await?;
         let rest = results.filter(|_| matches!(result, Ok(Ok(_))));
         Some((result.map(|result| convert::append_result_to_pb(&result)), rest))

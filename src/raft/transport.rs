@@ -53,6 +53,9 @@ pub(crate) enum CallError {
     /// No connection could be made; the call was not sent.
     #[error("unreachable: {0}")]
     Unreachable(String),
+    /// Like `Unreachable`, but the connection was refused: no process listens at the address.
+    #[error("unreachable: {0}")]
+    NotListening(String),
     /// The connection broke; the peer may have acted.
     #[error("lost: {0}")]
     Lost(String),
@@ -68,6 +71,11 @@ pub(crate) enum CallError {
 }
 
 impl CallError {
+    /// Whether no connection could be made, so that the call was not sent.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        matches!(self, CallError::Unreachable(_) | CallError::NotListening(_))
+    }
+
     /// Describes the failure of the first `Identify` call on a connection. How a foreign service breaks
     /// off that call varies from attempt to attempt, so that detail is only logged.
     pub(crate) fn describe_first_call(&self) -> String {

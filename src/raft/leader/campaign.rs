@@ -1,12 +1,16 @@
 //! Starts elections, and keeps slow disks from prolonging them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use tokio::task::AbortHandle;
 
 use super::election_timer::ElectionTimer;
+use super::exit::ExitDetector;
+use crate::pb::v1::IdentifyRequest;
 use crate::raft::fault::Fault;
 use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::log::votes::Votes;
@@ -14,16 +18,20 @@ use crate::raft::peers::network::Network;
 use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::raft::timings::MONITOR_INTERVAL;
-use crate::raft::types::Metrics;
+use crate::raft::transport::{CallError, Lane};
+use crate::raft::types::{Member, Metrics, Vote, name_of};
 
 /// How many turns a replica that would be a bad leader leaves to the others.
 const TURNS_SKIPPED: u32 = 4;
+/// How often a follower tries to replace a leader that has exited, before it leaves that to the timer.
+const EARLY_ATTEMPTS: u32 = 3;
 
 /// The components that elections depend on.
 #[derive(Clone)]
 pub(in crate::raft) struct Campaign {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) timer: ElectionTimer,
+    pub(in crate::raft) exits: ExitDetector,
     pub(in crate::raft) votes: Votes,
     pub(in crate::raft) disk: DiskMonitor,
     pub(in crate::raft) table: Arc<PeerTable>,
@@ -37,6 +45,7 @@ impl Campaign {
             tokio::select! {
                 biased;
                 _stopped = self.start_elections() => {}
+                _stopped = self.replace_exited_leaders() => {}
                 () = self.request_votes_early() => {}
             }
         };
@@ -53,12 +62,88 @@ impl Campaign {
             } else if self.votes.is_election_pending() {
                 self.timer.on_other_candidate();
             } else if self.takes_turn(&metrics) {
-                // A transfer to no node only ends openraft's own lease: see `node::engine`.
-                let end_lease = TransferLeaderRequest::new(metrics.vote, 0, None);
-                let _accepted = self.raft.handle_transfer_leader(end_lease).await.ok()?;
-                // With pre-vote, no term changes until a majority would vote for this replica.
-                self.raft.trigger().elect(true).await.ok()?;
+                self.start_election(metrics.vote).await?;
             }
+        }
+    }
+
+    /// Asks for pre-votes. `current` is this replica's vote. Returns `None` if Raft has stopped.
+    async fn start_election(&self, current: Vote) -> Option<()> {
+        // A transfer to no node only ends openraft's own lease: see `node::engine`.
+        let end_lease = TransferLeaderRequest::new(current, 0, None);
+        let _accepted = self.raft.handle_transfer_leader(end_lease).await.ok()?;
+        // With pre-vote, no term changes until a majority would vote for this replica.
+        self.raft.trigger().elect(true).await.ok()
+    }
+
+    /// Starts an election whenever the leader has exited, until Raft stops. All followers notice that
+    /// together, so they take turns.
+    async fn replace_exited_leaders(&self) -> Option<()> {
+        let (turn, mut seen) = (self.timer.turn(), 0);
+        loop {
+            let leader = self.exits.next_exit(&mut seen).await?;
+            for attempt in 0..EARLY_ATTEMPTS {
+                let metrics = self.raft.metrics().borrow_watched().clone();
+                let Some(rank) = self.rank(&metrics, leader, turn).await else { break };
+                if rank > 0 {
+                    tokio::time::sleep(rank * turn).await;
+                }
+                if !self.is_vacant(leader) {
+                    break;
+                }
+                if attempt == 0 {
+                    let leader = name_of(&metrics, leader.leader_id.node_id);
+                    tracing::info!(
+                        leader,
+                        "the leader appears to have exited; starting an election"
+                    );
+                }
+                self.start_election(leader).await?;
+                tokio::time::sleep(turn).await;
+            }
+        }
+    }
+
+    /// Whether `leader` has not called again, and this replica has not voted since.
+    fn is_vacant(&self, leader: Vote) -> bool {
+        self.exits.disconnected(leader).is_some() && self.votes.newest() <= Some(leader)
+    }
+
+    /// How many voters take their turn before this one: those with a longer log, or with an equal log
+    /// and a higher node id. `None`: this replica leaves the election to the timer.
+    async fn rank(&self, metrics: &Metrics, leader: Vote, timeout: Duration) -> Option<u32> {
+        let members = metrics.membership_config.membership();
+        let voters: Vec<u64> = members.voter_ids().collect();
+        let is_fit = self.disk.latency().is_zero() && self.could_lead(metrics);
+        (is_fit && voters.contains(&metrics.id) && self.is_vacant(leader)).then_some(())?;
+        let others =
+            voters.iter().filter(|id| ![metrics.id, leader.leader_id.node_id].contains(id));
+        let others = others.filter_map(|id| Some((*id, members.get_node(id)?)));
+        let last = metrics.last_log_index.unwrap_or(0);
+        let asked = others.map(|(id, member)| self.precedes(id, member, last, timeout));
+        let reachable: Vec<bool> = join_all(asked).await.into_iter().flatten().collect();
+        // Otherwise the fault may be in the network, which the leader can outlast.
+        let is_quorum = reachable.len() + 1 > voters.len() / 2;
+        is_quorum.then(|| reachable.into_iter().map(u32::from).sum())
+    }
+
+    /// Whether a voter precedes this replica, whose log ends at `last`. `None`: it cannot vote.
+    async fn precedes(
+        &self,
+        id: u64,
+        voter: &Member,
+        last: u64,
+        timeout: Duration,
+    ) -> Option<bool> {
+        let Network { me, peers, .. } = &self.network;
+        let call = peers.call(id, timeout);
+        let response = peers.request_node(id, &voter.address, Lane::Control, |peer| {
+            peer.identify(call, IdentifyRequest::default())
+        });
+        match response.await {
+            Ok(it) => Some(it.cannot_follow.is_empty() && (it.last_log_index, id) > (last, *me)),
+            Err(CallError::Timeout) => Some(id > *me),
+            Err(_) => None,
         }
     }
 

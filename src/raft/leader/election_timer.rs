@@ -44,6 +44,11 @@ impl ElectionTimer {
         ElectionTimer { timeout, state: Arc::new(Mutex::new(state)) }
     }
 
+    /// How long each follower has for an election after the leader's exit, before the next one starts.
+    pub(super) fn turn(&self) -> Duration {
+        self.timeout / 10
+    }
+
     /// Restarts the timeout, because there is a leader.
     pub(super) fn reset(&self) {
         let mut state = self.state.lock();

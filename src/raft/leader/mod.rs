@@ -1,11 +1,12 @@
 //! Leadership: heartbeats, elections, calls to the leader, and the log format that it writes.
 //!
 //! Promises: a leader is elected whatever the latency between replicas. Never: a replica starts an
-//! election right after hearing from a leader, or a format is written that a member cannot read.
+//! election while it hears a leader, or a format is written that a member cannot read.
 
 pub(super) mod campaign;
 pub(super) mod contact;
 pub(super) mod election_timer;
+pub(super) mod exit;
 pub(super) mod format;
 pub(super) mod heartbeat;
 pub(super) mod latency;

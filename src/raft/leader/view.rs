@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
@@ -16,6 +17,11 @@ use super::election_timer::ElectionTimer;
 
 /// Added to the timeout of a call, for the network round trip.
 const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
+
+/// How long a request waits after a failed attempt, unless the leader changes.
+const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// How long a change waits for a new leader's first acknowledgement before an attempt is made anyway.
+const FIRST_ACK_WAIT: Duration = Duration::from_millis(50);
 
 /// Watches which node is the leader. Cheap to clone.
 #[derive(Clone)]
@@ -35,6 +41,15 @@ pub(in crate::raft) enum Leader {
     Remote(LeaderPeer),
     /// An election is due or under way.
     Unknown,
+}
+
+impl Leader {
+    pub(in crate::raft) fn id(&self) -> Option<u64> {
+        match self {
+            Leader::Local(id) | Leader::Remote(LeaderPeer { id, .. }) => Some(*id),
+            Leader::Unknown => None,
+        }
+    }
 }
 
 impl LeaderView {
@@ -95,6 +110,27 @@ impl LeaderView {
         // The caller checks the leader again, also after a timeout.
         let _elapsed = tokio::time::timeout(timeout, self.wait_for_change(None)).await;
     }
+
+    /// Pauses after a failed attempt at the leader `tried`. A new leader ends the pause at once.
+    pub(in crate::raft) async fn pause_before_retry(&self, tried: Option<u64>) {
+        let until = Instant::now() + RETRY_PAUSE;
+        let _elapsed = tokio::time::timeout_at(until, self.wait_for_change(tried)).await;
+        // A new leader that is not in the membership yet still counts as unknown.
+        if self.current().id() == tried {
+            tokio::time::sleep_until(until).await;
+        }
+    }
+
+    /// Waits briefly until a quorum has acknowledged this new leader. openraft rejects writes before that.
+    pub(in crate::raft) async fn wait_for_first_ack(&self) {
+        let is_new = |it: &Metrics| it.state.is_leader() && it.last_quorum_acked.is_none();
+        let (mut metrics, until) = (self.raft.metrics(), Instant::now() + FIRST_ACK_WAIT);
+        while is_new(&metrics.borrow_watched()) {
+            let Ok(Ok(())) = tokio::time::timeout_at(until, metrics.changed()).await else {
+                return;
+            };
+        }
+    }
 }
 
 /// A client for calls to a leader that is another replica.
@@ -120,7 +156,7 @@ impl LeaderPeer {
     /// Describes a failed call for a client. The error's own text may be long and advise operators.
     pub(in crate::raft) fn summarize(&self, err: &CallError) -> String {
         let what = match err {
-            CallError::Unreachable(_) => "is unreachable",
+            CallError::Unreachable(_) | CallError::NotListening(_) => "is unreachable",
             CallError::Lost(_) => "closed the connection",
             CallError::Timeout => "did not respond in time",
             CallError::Refused(_) => "rejected the call",

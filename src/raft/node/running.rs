@@ -18,6 +18,7 @@ use crate::raft::fault::Fault;
 use crate::raft::leader::campaign::Campaign;
 use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
 use crate::raft::leader::election_timer::ElectionTimer;
+use crate::raft::leader::exit::ExitDetector;
 use crate::raft::leader::format::FormatSelector;
 use crate::raft::leader::heartbeat;
 use crate::raft::leader::stall::StallMonitor;
@@ -99,6 +100,7 @@ pub(in crate::raft) struct Running {
     followers: Arc<Followers>,
     leader: LeaderView,
     pub(in crate::raft) election_timer: ElectionTimer,
+    pub(in crate::raft) exits: ExitDetector,
     pub(in crate::raft) votes: Votes,
     pub(in crate::raft) disk: DiskMonitor,
     pub(in crate::raft) stall: StallMonitor,
@@ -138,7 +140,8 @@ async fn start_raft(
     );
     let raft = engine::start(timing, network.clone(), log_store, recovered.state_store()).await?;
     let (timer, disk) = (ElectionTimer::new(timing.election), DiskMonitor::default());
-    Ok((Campaign { raft, timer, votes, disk, table, network }, tail))
+    let exits = ExitDetector::new(raft.clone(), Arc::clone(&network.peers), timing.election / 2);
+    Ok((Campaign { raft, timer, exits, votes, disk, table, network }, tail))
 }
 
 /// Creates the committer, which writes batches to this Raft's log.
@@ -174,6 +177,7 @@ fn new_committer(
 }
 
 impl Running {
+    #[expect(clippy::too_many_lines, reason = "one line for each component")]
     pub(in crate::raft) async fn start(
         recovered: Recovered,
         options: Options,
@@ -184,7 +188,7 @@ impl Running {
         let stored = blocking::in_place(|| window::StoredWindow::read(&recovered))?;
         let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
         let committer = new_committer(&recovered, &options, &campaign, stored);
-        let Campaign { raft, timer, votes, disk, table, network } = campaign.clone();
+        let Campaign { raft, timer, exits, votes, disk, table, network } = campaign.clone();
         let (Network { peers, followers, .. }, stall) = (network.clone(), StallMonitor::default());
         let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
@@ -229,6 +233,7 @@ impl Running {
             followers,
             leader: committer.leader.clone(),
             election_timer: timer,
+            exits,
             votes,
             disk,
             stall,

@@ -80,6 +80,17 @@ impl PeerPool {
         response
     }
 
+    /// A new connection to a node, outside the pool.
+    pub(in crate::raft) fn connect_node(
+        &self,
+        node: u64,
+        address: &str,
+        lane: Lane,
+    ) -> Arc<dyn Peer> {
+        self.transport
+            .connect(self.observed_address(node, address).as_deref().unwrap_or(address), lane)
+    }
+
     /// The node's observed address. It is dropped once `address`, the one in the membership, changes.
     fn observed_address(&self, node: u64, address: &str) -> Option<String> {
         let mut all = self.observed.lock();
@@ -132,7 +143,7 @@ impl PeerPool {
                 false
             }
             // The transport reconnects on the next call.
-            Some(CallError::Unreachable(_)) => false,
+            Some(CallError::Unreachable(_) | CallError::NotListening(_)) => false,
             Some(CallError::Timeout) => connection.responded_at.elapsed() >= NO_RESPONSE_TIMEOUT,
             Some(CallError::Refused(_) | CallError::Lost(_) | CallError::Failed(_)) => {
                 connection.created_at.elapsed() >= MIN_LIFETIME

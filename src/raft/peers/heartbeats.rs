@@ -41,7 +41,9 @@ impl Heartbeats {
         open: impl FnOnce(BoxStream<'static, AppendRequest>) -> F,
     ) -> RpcResult<AppendResult> {
         let closed = || protocol_error(&"the peer closed the heartbeat stream");
-        let mut stream = if let Some(stream) = self.take_usable() {
+        // An expired stream closes last, or the peer would suspect that this process has exited.
+        let mut previous = self.idle.take();
+        let mut stream = if let Some(stream) = previous.take_if(|it| it.is_usable()) {
             stream.requests.try_send(request).map_err(|_| closed())?;
             stream
         } else {
@@ -56,9 +58,11 @@ impl Heartbeats {
         }
         Ok(result)
     }
+}
 
-    fn take_usable(&mut self) -> Option<OpenStream> {
-        self.idle.take().filter(|it| Instant::now() < it.expires && !it.requests.is_closed())
+impl OpenStream {
+    fn is_usable(&self) -> bool {
+        Instant::now() < self.expires && !self.requests.is_closed()
     }
 }
 

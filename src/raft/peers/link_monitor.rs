@@ -191,10 +191,6 @@ async fn check(
             return Fault::Stopped;
         }
         peers.disconnect(id, &address, &[Lane::Check]);
-        if is_retry && !matches!(err, CallError::Unreachable(_)) {
-            Fault::Link
-        } else {
-            to_fault(err)
-        }
+        if is_retry && !err.is_unreachable() { Fault::Link } else { to_fault(err) }
     })
 }

@@ -29,7 +29,10 @@ impl RpcErrorMapper {
         let RpcErrorMapper { me: id, target, action } = self;
         move |err| match err {
             // A rejection lasts until the peer changes, so back off as if it were unreachable.
-            CallError::Unreachable(_) | CallError::Lost(_) | CallError::Refused(_) => {
+            CallError::Unreachable(_)
+            | CallError::NotListening(_)
+            | CallError::Lost(_)
+            | CallError::Refused(_) => {
                 RPCError::Unreachable(Unreachable::new(&AnyError::error(err)))
             }
             CallError::Timeout => RPCError::Timeout(Timeout { action, id, target, timeout }),

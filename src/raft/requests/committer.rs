@@ -42,8 +42,6 @@ use super::job_limits::JobLimiter;
 use super::older_format::{downgrade, import_of};
 use super::{pending::PendingChange, spans::BatchSpan};
 
-/// Pause before an undecided proposal is retried.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// How long changes that set no expiry time wait for the other voters to report their clocks.
 const CLOCK_WAIT: Duration = Duration::from_secs(2);
 const NO_QUORUM: &str = "the leader cannot reach a quorum";
@@ -87,7 +85,7 @@ impl Committer {
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // A forwarded change is never forwarded again.
-            let is_remote = matches!(leader, Leader::Remote(_));
+            let (tried, is_remote) = (leader.id(), matches!(leader, Leader::Remote(_)));
             for one in waiting.iter_mut().filter(|w| !w.forwarded || !is_remote) {
                 one.trace.start_attempt(&leader);
             }
@@ -112,7 +110,7 @@ impl Committer {
                 return;
             }
             waiting = retries;
-            tokio::time::sleep(RETRY_PAUSE).await;
+            self.leader.pause_before_retry(tried).await;
         }
     }
 
@@ -201,6 +199,7 @@ impl Committer {
         waiting: &[PendingChange],
         deadline: Instant,
     ) -> Attempt {
+        self.leader.wait_for_first_ack().await;
         if let Some(log) = self.log.upgrade()
             && timeout_at(deadline, wait_for_capacity(&log)).await.is_err()
         {
@@ -408,7 +407,7 @@ async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant
             Attempt::retry(count, true, detail)
         }
         Err(err) => {
-            let proposed = !matches!(err, CallError::Refused(_) | CallError::Unreachable(_));
+            let proposed = !(err.is_unreachable() || matches!(err, CallError::Refused(_)));
             Attempt::retry(count, proposed, peer.summarize(&err))
         }
     }

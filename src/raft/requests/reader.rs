@@ -23,8 +23,6 @@ use crate::raft::state::store::Raft;
 use crate::raft::types::{TypeConfig, convert};
 use crate::telemetry::trace::{Context, Span};
 
-/// Pause before a failed read index request is retried.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// The timeout of one attempt; a leader that has lost its quorum does not respond.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after its deadline a read fails at the latest. The attempt in flight may yield a better reason.
@@ -151,9 +149,6 @@ where
                 last_error.lock().clone_from(why);
             }
             waiting = settle(waiting, &result);
-            if !waiting.is_empty() {
-                tokio::time::sleep(RETRY_PAUSE).await;
-            }
         }
     }
 }
@@ -199,11 +194,22 @@ struct Fetcher {
 }
 
 impl Fetcher {
-    /// Makes one attempt, which ends by `deadline`, plus a round-trip margin for a remote leader.
+    /// Makes one attempt, and pauses if it needs a retry.
     async fn fetch(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
+        let leader = self.leader.current();
+        let tried = leader.id();
+        let attempt = self.attempt(leader, deadline).await?;
+        if matches!(attempt, Attempt::Retry(_)) {
+            self.leader.pause_before_retry(tried).await;
+        }
+        Ok(attempt)
+    }
+
+    /// Ends by `deadline`, plus a round-trip margin for a remote leader.
+    async fn attempt(&self, leader: Leader, deadline: Instant) -> Result<Attempt, Unavailable> {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
-        match self.leader.current() {
+        match leader {
             Leader::Local(me) => self.confirm_leadership(me, timeout).await,
             Leader::Remote(peer) => Ok(tokio::select! {
                 biased;

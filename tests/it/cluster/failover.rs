@@ -40,6 +40,23 @@ fn no_push_at_a_survivor_fails_when_a_replica_is_killed() {
     load.finish().verify("kill -9 of one replica", &cluster, THREE);
 }
 
+/// The election timer needs 6 s here, which is longer than a request may wait.
+#[test]
+fn a_killed_leader_is_replaced_without_the_election_timer() {
+    let flags = ["--cluster.election-timeout=4s", "--limits.request-timeout=5s"];
+    let mut cluster = Cluster::start_all(THREE, &flags);
+    let leader = cluster.leader();
+    let rest = survivors(leader);
+    for name in &rest {
+        cluster.push(name, "job/j", "a 1\n");
+    }
+    cluster.kill(leader);
+    cluster.push(rest[0], "job/j", "a 2\n");
+    assert!(cluster.scrape(rest[1]).contains("a{instance=\"\",job=\"j\"} 2\n"));
+    let new = cluster.server(cluster.leader_among(&rest));
+    new.wait_for_log("the leader appears to have exited; starting an election");
+}
+
 #[test]
 fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
     let cluster = Cluster::start_all(THREE, &["--limits.request-timeout=5s"]);

@@ -14,6 +14,7 @@ mod clocks;
 mod counters;
 mod disk;
 mod dns;
+mod exit;
 mod far;
 mod forming;
 mod joining;

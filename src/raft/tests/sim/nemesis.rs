@@ -116,6 +116,10 @@ impl Nemesis {
             if both {
                 self.world.net.close(&to, &from, how);
             }
+            // False evidence that a leader has exited.
+            if self.world.random.permille(300) {
+                self.world.net.refuse(&to, &from);
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use crate::instrument::fault_injection::Bug;
 const SAFETY_TEST: &str = "raft::tests::sim::invariants_hold_under_random_faults";
 const HEALTH_TEST: &str =
     "raft::tests::sim::partial::availability_and_truth_hold_under_partial_faults";
+const EXIT_TEST: &str = "raft::tests::sim::exit::a_live_leader_keeps_its_term";
 /// A bug that survives this many schedules counts as undetected.
 const SCHEDULES_MAX: u64 = 3000;
 
@@ -29,8 +30,13 @@ const SAFETY_BUGS: &[Bug] = &[
 #[expect(clippy::print_stderr, reason = "how fast each was noticed is the result")]
 fn each_deliberate_bug_is_noticed() {
     let mut unnoticed = Vec::new();
-    for bug in SAFETY_BUGS.iter().chain(HEALTH_BUGS) {
-        let test = if HEALTH_BUGS.contains(bug) { HEALTH_TEST } else { SAFETY_TEST };
+    let tests = [
+        (SAFETY_TEST, SAFETY_BUGS),
+        (HEALTH_TEST, HEALTH_BUGS),
+        (EXIT_TEST, &[Bug::ResetMeansExit]),
+    ];
+    for (test, bug) in tests.iter().flat_map(|(test, bugs)| bugs.iter().map(move |bug| (test, bug)))
+    {
         let run = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", test, "--nocapture"])
             .env("QUORUMGATE_BUG", bug.name())

@@ -342,6 +342,7 @@ impl World {
         };
         log_event(format!("{name} crashes ({cut:?})"));
         self.net.leave(&address);
+        self.net.set_silent(&address, cut != CrashKind::Killed);
         if let Some(replica) = replica {
             // Shut down only to save CPU time.
             tokio::spawn(async move { replica.shutdown().await });

@@ -70,7 +70,11 @@ fn round_trip<T: Message + Default>(message: &T) -> T {
 }
 
 fn unreachable() -> CallError {
-    CallError::Unreachable("connection refused".to_owned())
+    CallError::Unreachable("no route to host".to_owned())
+}
+
+fn refused() -> CallError {
+    CallError::NotListening("connection refused".to_owned())
 }
 
 impl Link {
@@ -79,6 +83,9 @@ impl Link {
     }
 
     async fn dial(&self) -> Result<(), CallError> {
+        if self.net.inner.lock().refused.contains(&(self.from.clone(), self.to.clone())) {
+            return Err(refused());
+        }
         self.tcp.dial(|| self.target().ok().map(|(_, process)| process)).await
     }
 
@@ -93,8 +100,13 @@ impl Link {
     }
 
     fn target(&self) -> Result<(Service, Process), CallError> {
-        let target = self.net.inner.lock().services.get(&self.to).cloned();
-        target.filter(|(_, process)| process.is_alive()).ok_or_else(unreachable)
+        let net = self.net.inner.lock();
+        let target = net.services.get(&self.to).filter(|(_, process)| process.is_alive());
+        target.cloned().ok_or_else(if net.silent.contains(&self.to) {
+            unreachable
+        } else {
+            refused
+        })
     }
 
     /// Decides whether to duplicate a message, and returns the delay of the duplicate. A crashed

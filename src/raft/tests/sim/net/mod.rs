@@ -53,6 +53,10 @@ pub(super) struct SimNet {
 struct Inner {
     services: BTreeMap<String, (Service, Process)>,
     closed: BTreeMap<(String, String), Closed>,
+    /// Links on which calls are refused. Open streams continue.
+    refused: BTreeSet<(String, String)>,
+    /// Addresses that do not refuse connections while their process is down.
+    silent: BTreeSet<String>,
     /// The size of the largest message that passes each faulty link.
     mtu: BTreeMap<(String, String), usize>,
     conditions: NetConditions,
@@ -70,6 +74,20 @@ impl SimNet {
 
     pub(super) fn leave(&self, address: &str) {
         self.inner.lock().services.remove(&to_socket(address));
+    }
+
+    /// Sets whether an address without a process stays silent, as after a power cut.
+    pub(super) fn set_silent(&self, address: &str, is_silent: bool) {
+        let silent = &mut self.inner.lock().silent;
+        if is_silent {
+            silent.insert(to_socket(address))
+        } else {
+            silent.remove(&to_socket(address))
+        };
+    }
+
+    pub(super) fn refuse(&self, from: &str, to: &str) {
+        self.inner.lock().refused.insert((from.to_owned(), to.to_owned()));
     }
 
     pub(super) fn close(&self, from: &str, to: &str, how: Closed) {
@@ -94,7 +112,16 @@ impl SimNet {
 
     /// Reopens all links.
     pub(super) fn heal(&self) {
-        self.inner.lock().closed.clear();
+        let mut inner = self.inner.lock();
+        inner.closed.clear();
+        inner.refused.clear();
+    }
+
+    /// Reopens one link.
+    pub(super) fn reopen(&self, from: &str, to: &str) {
+        let (mut inner, link) = (self.inner.lock(), (from.to_owned(), to.to_owned()));
+        inner.closed.remove(&link);
+        inner.refused.remove(&link);
     }
 
     pub(super) fn duplicates_messages(&self) -> bool {
@@ -112,7 +139,7 @@ impl SimNet {
     /// Whether all links are open.
     pub(super) fn is_open(&self) -> bool {
         let inner = self.inner.lock();
-        inner.closed.is_empty() && inner.mtu.is_empty()
+        inner.closed.is_empty() && inner.refused.is_empty() && inner.mtu.is_empty()
     }
 
     fn closed(&self, from: &str, to: &str) -> Option<Closed> {

@@ -161,11 +161,11 @@ impl Case {
 }
 
 /// The term of a running replica.
-pub(super) fn term(world: &World, index: usize) -> Option<u64> {
+pub(in super::super) fn term(world: &World, index: usize) -> Option<u64> {
     Some(world.replica(index)?.0.running().ok()?.votes.newest()?.leader_id.term)
 }
 
 /// The leader of the newest term.
-pub(super) fn leader(world: &World) -> Option<usize> {
+pub(in super::super) fn leader(world: &World) -> Option<usize> {
     (0..world.size).filter(|index| is_leader(world, *index)).max_by_key(|index| term(world, *index))
 }

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use self::case::{Case, Event, Kind, leader};
+use self::case::{Case, Event, Kind};
+pub(super) use self::case::{leader, term};
 use self::checker::{Checker, WITHIN};
 use super::clients::{Client, History};
 use super::run_log::log_event;
@@ -28,7 +29,7 @@ use crate::storage::power::CrashKind;
 /// The number of seeds to run by default.
 const SEEDS: u64 = 12;
 /// The defaults of `--cluster.heartbeat-interval` and `--cluster.election-timeout`.
-const TIMING: Timing =
+pub(super) const TIMING: Timing =
     Timing { heartbeat: Duration::from_millis(50), election: Duration::from_millis(250) };
 /// The range of pauses between two requests to a busy cluster, in milliseconds.
 const PAUSE_MS: (u64, u64) = (1, 300);

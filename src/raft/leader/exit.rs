@@ -1,0 +1,137 @@
+//! Detects that the leader's process has exited, long before the election timeout.
+//!
+//! The kernel closes a dead process's sockets at once. A closed stream alone proves nothing, so the
+//! follower then opens a new connection: only a refusal, or a response from another process, is
+//! evidence. It is never stored, and it only makes an election earlier.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+
+use crate::instrument::fault_injection::{Bug, bug};
+use crate::pb::v1::IdentifyRequest;
+use crate::raft::peers::connections::PeerPool;
+use crate::raft::runtime::watch;
+use crate::raft::state::store::Raft;
+use crate::raft::transport::{CallError, Lane};
+use crate::raft::types::Vote;
+
+/// The pauses before a check that had no result is repeated, in milliseconds. The listening socket of
+/// a dying process may close last, and until then new connections are reset instead of refused.
+const RECHECK_PAUSES_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+
+/// Tracks the leader's streams to this replica. Cheap to clone.
+#[derive(Clone)]
+pub(in crate::raft) struct ExitDetector {
+    raft: Raft,
+    peers: Arc<PeerPool>,
+    /// The timeout of one check.
+    timeout: Duration,
+    streams: watch::Sender<Streams>,
+}
+
+/// The append streams of the newest leader.
+#[derive(Clone, Copy, Default)]
+struct Streams {
+    /// The leader's vote and process id.
+    leader: Option<(Vote, u64)>,
+    open: usize,
+    /// How often the last stream of any leader has closed.
+    disconnects: u64,
+}
+
+/// Counts as an open stream until it is dropped.
+pub(in crate::raft) struct StreamGuard {
+    streams: watch::Sender<Streams>,
+    leader: (Vote, u64),
+}
+
+impl Drop for StreamGuard {
+    fn drop(&mut self) {
+        self.streams.send_if_modified(|streams| {
+            if streams.leader != Some(self.leader) {
+                return false;
+            }
+            streams.open -= 1;
+            streams.disconnects += u64::from(streams.open == 0);
+            streams.open == 0
+        });
+    }
+}
+
+impl ExitDetector {
+    pub(in crate::raft) fn new(raft: Raft, peers: Arc<PeerPool>, timeout: Duration) -> Self {
+        ExitDetector { raft, peers, timeout, streams: watch::Sender::default() }
+    }
+
+    /// Records a stream from a leader. `None`: the leader is outdated, or its version has no process id.
+    pub(in crate::raft) fn on_stream(&self, vote: Vote, process: u64) -> Option<StreamGuard> {
+        let (leader, mut is_counted) = ((vote, process), false);
+        self.streams.send_if_modified(|streams| {
+            if streams.leader.is_none_or(|(known, _)| known < vote) {
+                (streams.leader, streams.open) = (Some(leader), 0);
+            }
+            is_counted = streams.leader == Some(leader) && process != 0;
+            streams.open += usize::from(is_counted);
+            false
+        });
+        is_counted.then(|| StreamGuard { streams: self.streams.clone(), leader })
+    }
+
+    /// The process id of `leader`, if it is the newest leader and all its streams have closed.
+    pub(super) fn disconnected(&self, leader: Vote) -> Option<u64> {
+        let streams = *self.streams.borrow();
+        let (vote, process) = streams.leader?;
+        (vote == leader && process != 0 && streams.open == 0).then_some(process)
+    }
+
+    /// Whether a new connection shows that `leader` has exited.
+    pub(in crate::raft) async fn has_exited(&self, leader: Vote) -> bool {
+        self.check(leader).await == Some(true)
+    }
+
+    /// Waits until a leader has exited, and returns it. `seen` counts the disconnects that were checked.
+    pub(super) async fn next_exit(&self, seen: &mut u64) -> Option<Vote> {
+        let mut updates = self.streams.subscribe();
+        loop {
+            let streams = *updates.wait_for(|it| it.disconnects > *seen).await.ok()?;
+            let (leader, _) = streams.leader?;
+            *seen = streams.disconnects;
+            let mut verdict = self.check(leader).await;
+            for pause in RECHECK_PAUSES_MS {
+                if verdict.is_some() || self.streams.borrow().disconnects > *seen {
+                    break;
+                }
+                tokio::time::sleep(Duration::from_millis(pause)).await;
+                verdict = self.check(leader).await;
+            }
+            if verdict == Some(true) {
+                return Some(leader);
+            }
+        }
+    }
+
+    /// Whether `leader` has exited; `None` if the new connection broke before it could show that.
+    async fn check(&self, leader: Vote) -> Option<bool> {
+        let id = leader.leader_id.node_id;
+        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let (Some(process), Some(member)) = (self.disconnected(leader), members.get_node(&id))
+        else {
+            return Some(false);
+        };
+        if bug(Bug::ResetMeansExit) {
+            return Some(true);
+        }
+        let peer = self.peers.connect_node(id, &member.address, Lane::Control);
+        let call = self.peers.call(id, self.timeout);
+        let is_gone = match peer.identify(call, IdentifyRequest::default()).await {
+            Ok(response) => response.process != process,
+            Err(CallError::NotListening(_)) => true,
+            Err(CallError::Timeout) => false,
+            Err(_) => return None,
+        };
+        // The leader may have called meanwhile.
+        Some(is_gone && self.disconnected(leader).is_some())
+    }
+}
