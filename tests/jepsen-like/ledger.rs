@@ -72,7 +72,7 @@ const fn scenario(
 }
 
 /// One scenario for each bug described in `src/instrument/fault_injection.rs`.
-const SCENARIOS: [Scenario; 17] = [
+const SCENARIOS: [Scenario; 18] = [
     scenario("local-read", STALE_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {
         bug: "ack-before-fsync",
@@ -138,6 +138,7 @@ const SCENARIOS: [Scenario; 17] = [
         Faults::Plan("partial-slow-sync"),
     ),
     scenario("disk-stall-ignored", &["truth"], Kind::Mix, Faults::Plan("partial-hung-sync")),
+    scenario("reset-means-exit", &["stable_term"], Kind::Puts, Faults::Plan("reset-connections")),
 ];
 
 fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::checkers::Guarantee;
 use crate::nemesis::Fault;
 use crate::plans::{self, Plan};
 use crate::print_line;
@@ -65,7 +66,9 @@ impl Schedule {
         let mut random = Random::new(seed ^ name);
         // An audited plan has a fixed number of rounds, and needs frequent operations of every kind.
         let audited = plan.audits > 0;
-        let kind = if audited { Kind::Mix } else { kind };
+        // Large bodies alone can delay heartbeats, and rare writes would miss most failovers.
+        let is_unsuitable = plan.guarantee.is_some() && matches!(kind, Kind::Large | Kind::Reads);
+        let kind = if audited || is_unsuitable { Kind::Mix } else { kind };
         let seconds =
             if audited { plan.audits * (plan.hold_ms.0 + plan.gap_ms.0) / 1000 } else { seconds };
         let mut steps = Vec::new();
@@ -103,6 +106,11 @@ impl Schedule {
             // With any seed, one of the two cluster sizes uses TLS.
             mutual_tls: audited && (seed ^ name).is_multiple_of(2) == (replicas > 3),
         }
+    }
+
+    /// The additional guarantee of the schedule's plan.
+    pub(crate) fn guarantee(&self) -> Option<Guarantee> {
+        plans::named(&self.nemesis)?.guarantee
     }
 
     /// The failpoints at which the schedule crashes a replica.

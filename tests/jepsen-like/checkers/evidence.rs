@@ -54,6 +54,9 @@ pub(crate) struct Evidence {
     /// Whether another version took part, which may not support additions.
     #[serde(default)]
     pub(crate) has_other_version: bool,
+    /// The additional guarantee of the run's nemesis.
+    #[serde(default)]
+    pub(crate) guarantee: Option<Guarantee>,
     /// The coverage that the run needs to be meaningful.
     pub(crate) due: RequiredCoverage,
     /// Set in runs of the `operator` nemesis.
@@ -62,6 +65,16 @@ pub(crate) struct Evidence {
     /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
     pub(crate) problems: Vec<String>,
+}
+
+/// A guarantee that holds only under some nemeses, and only if the machine has CPU to spare.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Guarantee {
+    /// The term does not change during the run.
+    StableTerm,
+    /// No write fails at a replica that was not killed.
+    Failover,
 }
 
 /// The digest of a replica's state.
@@ -77,6 +90,9 @@ pub(crate) struct Digest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fault {
     pub(crate) name: String,
+    /// The affected replicas.
+    #[serde(default)]
+    pub(crate) on: Vec<String>,
     pub(crate) from: u64,
     pub(crate) to: u64,
 }

@@ -11,6 +11,7 @@ mod case;
 mod counters;
 mod coverage;
 mod evidence;
+mod failover;
 mod heals;
 mod linearizable;
 mod minority;
@@ -29,6 +30,7 @@ mod same_bytes;
 mod same_digest;
 mod search;
 mod signs;
+mod stable_term;
 mod sweeps;
 mod truth;
 mod verdict;
@@ -38,8 +40,8 @@ mod zones;
 pub(crate) use audit::{Audit, Defect, REACTION_LIMIT, View};
 pub(crate) use coverage::NAME as COVERAGE;
 pub(crate) use evidence::{
-    CutOff, Digest, Evidence, Fault, HealthLevel, HealthSample, HealthSignal, LogIndexes,
-    RequiredCoverage, Resources, StatusSample, Usage,
+    CutOff, Digest, Evidence, Fault, Guarantee, HealthLevel, HealthSample, HealthSignal,
+    LogIndexes, RequiredCoverage, Resources, StatusSample, Usage,
 };
 pub(crate) use operator_log::{EventKind, FinalState, OperatorEvent, OperatorLog};
 pub(crate) use verdict::{Finding, Verdict};
@@ -57,7 +59,7 @@ enum Checked {
 type Checker = fn(&Case<'_>) -> Finding;
 
 /// All checkers, the most informative first.
-const CHECKERS: [(&str, Checker); 24] = [
+const CHECKERS: [(&str, Checker); 26] = [
     (no_lost_push::NAME, no_lost_push::check),
     (one_truth::NAME, one_truth::check),
     (one_cluster::NAME, one_cluster::check),
@@ -77,6 +79,8 @@ const CHECKERS: [(&str, Checker); 24] = [
     (answers::NAME, answers::check),
     (minority::NAME, minority::check),
     (availability::NAME, availability::check),
+    (stable_term::NAME, stable_term::check),
+    (failover::NAME, failover::check),
     (truth::NAME, truth::check),
     (signs::NAME, signs::check),
     (resources::NAME, resources::check),

@@ -3,6 +3,7 @@
 
 mod cgroups;
 mod clock;
+mod connections;
 pub(crate) mod damage;
 mod delete_dir;
 mod disks;
@@ -11,10 +12,13 @@ mod member;
 pub(crate) mod mixed;
 mod network;
 pub(crate) mod operator;
+mod overload;
 pub(crate) mod partition;
 mod pause;
 pub(crate) mod power;
+mod proxy;
 mod read;
+mod repeat;
 mod rolling;
 mod rotate;
 mod sync;
@@ -34,6 +38,7 @@ use crate::failpoints;
 use crate::net::shape::Shape;
 use crate::replica::StepId;
 use crate::world::{Setup, World};
+use connections::{RefuseFollower, ResetConnections};
 use operator::OperatorAction;
 use partition::Split;
 use targets::{Role, Selector};
@@ -52,6 +57,16 @@ pub(crate) enum Fault {
     NoClients { aim: Selector },
     /// Peer connections get TCP resets.
     Reset { aim: Selector },
+    /// Established peer connections are reset repeatedly, while new ones succeed.
+    ResetConnections { aim: Selector },
+    /// The leader refuses a follower's connections, and its own to that follower are reset repeatedly.
+    RefuseFollower { aim: Selector },
+    /// Peer proxies close their connections and their ports.
+    RestartProxy { aim: Selector },
+    /// SIGKILL behind a peer proxy that keeps accepting connections; healed by a restart.
+    KillBehindProxy { aim: Selector },
+    /// Additional clients push more than the cluster can commit in time.
+    Overload,
     /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
     Network { aim: Selector, shape: Shape },
     /// Peer links drop large packets.
@@ -175,6 +190,7 @@ pub(crate) trait Nemesis {
 
 impl Fault {
     /// Creates the nemesis for this fault. `holder` is the number of its step.
+    #[expect(clippy::too_many_lines, reason = "one arm for each fault")]
     pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
         use targets::Targets;
         let hit = |aim: &Selector| Targets::new(*aim, holder);
@@ -187,6 +203,11 @@ impl Fault {
             }
             Fault::NoClients { aim } => Box::new(partition::NoClients::new(hit(aim))),
             Fault::Reset { aim } => Box::new(network::Reset::new(hit(aim))),
+            Fault::ResetConnections { aim } => Box::new(ResetConnections::new(hit(aim))),
+            Fault::RefuseFollower { aim } => Box::new(RefuseFollower::new(hit(aim))),
+            Fault::RestartProxy { aim } => Box::new(proxy::RestartProxy::new(hit(aim))),
+            Fault::KillBehindProxy { aim } => Box::new(proxy::KillBehindProxy::new(hit(aim))),
+            Fault::Overload => Box::new(overload::Overload::default()),
             Fault::Network { aim, shape } => Box::new(network::Degrade::new(hit(aim), *shape)),
             Fault::Clock { aim, milliseconds } => {
                 Box::new(clock::Shift::new(hit(aim), *milliseconds))
@@ -261,6 +282,7 @@ impl Fault {
             Fault::Clock { .. } => setup.clock = true,
             Fault::MixedVersions { .. } => setup.founded_by = mixed::find_other().ok(),
             Fault::Rotate => setup.mutual_tls = true,
+            Fault::RestartProxy { .. } | Fault::KillBehindProxy { .. } => setup.proxies = true,
             Fault::SyncError { .. }
             | Fault::SlowSync { .. }
             | Fault::ReadError { .. }

@@ -6,7 +6,7 @@ use std::io::ErrorKind::{Interrupted, WouldBlock};
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use super::Cut;
@@ -20,6 +20,8 @@ pub(crate) struct Loopback {
     /// The peer port is the next one.
     web_port: u16,
     state: Arc<State>,
+    /// Indexed by replica.
+    peer_proxies: Vec<Arc<Proxy>>,
 }
 
 #[derive(Default)]
@@ -27,25 +29,31 @@ struct State {
     cuts: Mutex<BTreeSet<Cut>>,
     held_back: AtomicU64,
     closed: AtomicBool,
+    /// Whether peer links can be cut. That needs each connection's source, which is slow to find.
+    can_cut: bool,
+    accepted_without_backend: AtomicU64,
     /// Each replica's process id, if known.
     pids: Mutex<Vec<Option<u32>>>,
 }
 
 impl Loopback {
-    pub(super) fn new(replicas: usize) -> Loopback {
-        let state = Arc::new(State::default());
+    pub(super) fn new(replicas: usize, can_cut: bool) -> Loopback {
+        let state = Arc::new(State { can_cut, ..State::default() });
         state.pids.lock().unwrap().resize(replicas, None);
-        let network = Loopback { web_port: allocate_ports(2), state };
+        let mut network = Loopback { web_port: allocate_ports(2), state, peer_proxies: Vec::new() };
         for replica in 0..replicas {
             for (front, back, for_peers) in [
                 (network.peer(replica), network.peer_listen(replica), true),
                 (network.web(replica), network.web_listen(replica), false),
             ] {
-                let listener = TcpListener::bind(front).unwrap();
-                listener.set_nonblocking(true).unwrap();
-                let proxy =
-                    Proxy { to: replica, back, for_peers, state: Arc::clone(&network.state) };
-                std::thread::spawn(move || proxy.accept(&listener));
+                let listener = Some(listen(front).unwrap());
+                let sockets = Mutex::new(Sockets { listener, accepted: Vec::new() });
+                let state = Arc::clone(&network.state);
+                let proxy = Arc::new(Proxy { to: replica, back, for_peers, state, sockets });
+                if for_peers {
+                    network.peer_proxies.push(Arc::clone(&proxy));
+                }
+                std::thread::spawn(move || proxy.accept());
             }
         }
         network
@@ -86,6 +94,37 @@ impl Loopback {
     pub(super) fn blocked(&self, _cuts: &[Cut]) -> u64 {
         self.state.held_back.load(Ordering::Relaxed)
     }
+
+    /// Closes the ports of these replicas' peer proxies, and then their connections, whose number it
+    /// returns.
+    pub(crate) fn stop_peer_proxies(&self, replicas: &[usize]) -> usize {
+        let mut accepted = Vec::new();
+        for replica in replicas {
+            let mut sockets = self.peer_proxies[*replica].sockets.lock().unwrap();
+            accepted.extend(std::mem::take(&mut *sockets).accepted);
+        }
+        let open = accepted.iter().filter_map(Weak::upgrade);
+        open.filter(|front| front.shutdown(Shutdown::Both).is_ok()).count()
+    }
+
+    pub(crate) fn start_peer_proxies(&self, replicas: &[usize]) -> Result<(), String> {
+        for replica in replicas {
+            let listener = listen(self.peer(*replica)).map_err(|err| err.to_string())?;
+            self.peer_proxies[*replica].sockets.lock().unwrap().listener = Some(listener);
+        }
+        Ok(())
+    }
+
+    /// The number of peer connections that the proxies accepted while their replica did not listen.
+    pub(crate) fn accepted_without_backend(&self) -> u64 {
+        self.state.accepted_without_backend.load(Ordering::Relaxed)
+    }
+}
+
+fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let listener = TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
 }
 
 impl Drop for Loopback {
@@ -129,39 +168,61 @@ struct Proxy {
     back: SocketAddr,
     for_peers: bool,
     state: Arc<State>,
+    sockets: Mutex<Sockets>,
+}
+
+/// A proxy's client-side sockets; empty while it is stopped.
+#[derive(Default)]
+struct Sockets {
+    listener: Option<TcpListener>,
+    accepted: Vec<Weak<TcpStream>>,
+}
+
+impl Sockets {
+    fn accept(&mut self) -> Option<(Arc<TcpStream>, SocketAddr)> {
+        let (front, from) = self.listener.as_ref()?.accept().ok()?;
+        let front = Arc::new(front);
+        self.accepted.retain(|other| other.strong_count() > 0);
+        self.accepted.push(Arc::downgrade(&front));
+        Some((front, from))
+    }
 }
 
 impl Proxy {
-    fn accept(self, listener: &TcpListener) {
-        let proxy = Arc::new(self);
-        while !proxy.state.closed() {
-            match listener.accept() {
-                Ok((front, from)) => {
-                    let proxy = Arc::clone(&proxy);
+    fn accept(self: Arc<Self>) {
+        while !self.state.closed() {
+            let accepted = self.sockets.lock().unwrap().accept();
+            match accepted {
+                Some((front, from)) => {
+                    let proxy = Arc::clone(&self);
                     std::thread::spawn(move || proxy.connect(&front, from));
                 }
-                Err(_would_block) => std::thread::sleep(TICK),
+                None => std::thread::sleep(TICK),
             }
         }
+        self.sockets.lock().unwrap().listener = None;
     }
 
     fn connect(&self, front: &TcpStream, from: SocketAddr) {
-        let (there, back) = if self.for_peers {
+        let (there, back) = if !self.for_peers {
+            (Some(Cut::Clients { to: self.to }), None)
+        } else if self.state.can_cut {
             let Some(from) = self.state.source(front, from) else { return };
-            (Cut::Link { from, to: self.to }, Some(Cut::Link { from: self.to, to: from }))
+            (Some(Cut::Link { from, to: self.to }), Some(Cut::Link { from: self.to, to: from }))
         } else {
-            (Cut::Clients { to: self.to }, None)
+            (None, None)
         };
-        if !self.state.wait_for(there) {
+        if there.is_some_and(|cut| !self.state.wait_for(cut)) {
             return;
         }
         let Ok(target) = TcpStream::connect_timeout(&self.back, Duration::from_secs(1)) else {
+            self.state.accepted_without_backend.fetch_add(self.for_peers.into(), Ordering::Relaxed);
             return;
         };
         let (Ok(responses), Ok(client)) = (target.try_clone(), front.try_clone()) else { return };
         let state = Arc::clone(&self.state);
         std::thread::spawn(move || pump(&responses, &client, back, &state));
-        pump(front, &target, Some(there), &self.state);
+        pump(front, &target, there, &self.state);
     }
 }
 

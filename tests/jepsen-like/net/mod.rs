@@ -56,7 +56,20 @@ impl Network {
         };
         match netns {
             Ok(netns) => (Network::Netns(netns), None),
-            Err(why) => (Network::Loopback(Loopback::new(replicas)), Some(why)),
+            Err(why) => (Network::Loopback(Loopback::new(replicas, true)), Some(why)),
+        }
+    }
+
+    /// Uses loopback, for faults of the proxies. Peer links cannot be cut.
+    pub(crate) fn behind_proxies(replicas: usize) -> Network {
+        Network::Loopback(Loopback::new(replicas, false))
+    }
+
+    /// The replicas' proxies.
+    pub(crate) fn proxies(&self) -> Result<&Loopback, String> {
+        match self {
+            Network::Netns(_) => Err("replicas in namespaces have no proxies".to_owned()),
+            Network::Loopback(loopback) => Ok(loopback),
         }
     }
 
@@ -142,10 +155,28 @@ impl Network {
         }
     }
 
-    /// Turns TCP resets for a replica's incoming peer traffic on or off.
-    pub(crate) fn reset(&mut self, replica: usize, on: bool) -> Result<(), String> {
+    /// Turns TCP resets for a replica's incoming traffic from one peer or all on or off.
+    pub(crate) fn reset(
+        &mut self,
+        replica: usize,
+        from: Option<usize>,
+        on: bool,
+    ) -> Result<(), String> {
         match self {
-            Network::Netns(netns) => netns.reset(replica, on),
+            Network::Netns(netns) => netns.reset(replica, from, on),
+            Network::Loopback(_) => Err("network namespaces".to_owned()),
+        }
+    }
+
+    /// A function that resets a replica's established connections with one peer or all, and returns
+    /// their number. Needs namespaces.
+    pub(crate) fn connection_resetter(
+        &self,
+        replica: usize,
+        peer: Option<usize>,
+    ) -> Result<impl Fn() -> usize + use<>, String> {
+        match self {
+            Network::Netns(netns) => Ok(netns.connection_resetter(replica, peer)),
             Network::Loopback(_) => Err("network namespaces".to_owned()),
         }
     }

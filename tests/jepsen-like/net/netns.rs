@@ -199,12 +199,33 @@ impl Netns {
         listed.lines().filter_map(packets).sum()
     }
 
-    pub(super) fn reset(&mut self, replica: usize, on: bool) -> Result<(), String> {
+    pub(super) fn connection_resetter(
+        &self,
+        replica: usize,
+        peer: Option<usize>,
+    ) -> impl Fn() -> usize + use<> {
+        let net = format!("--net=/run/netns/{}", self.namespace(replica));
+        let peer = peer.map(|peer| format!(" and dst {}", self.ip(peer))).unwrap_or_default();
+        let filter = format!("( sport = :{PEER_PORT} or dport = :{PEER_PORT} ){peer}");
+        move || {
+            // `ss --kill` lists the sockets that it has closed.
+            let args = [&net, "ss", "--kill", "-Htn", "state", "established", &filter];
+            tools::run("nsenter", &args).map_or(0, |closed| closed.lines().count())
+        }
+    }
+
+    pub(super) fn reset(
+        &mut self,
+        replica: usize,
+        from: Option<usize>,
+        on: bool,
+    ) -> Result<(), String> {
+        let from = from.map(|from| format!("ip saddr {} ", self.ip(from))).unwrap_or_default();
         let net = format!("--net=/run/netns/{}", self.namespace(replica));
         let rules = if on {
             format!(
                 "table inet refuse {{ chain in {{ type filter hook input priority 0;\n\
-                 tcp dport {PEER_PORT} counter reject with tcp reset\n}}\n}}\n"
+                 {from}tcp dport {PEER_PORT} counter reject with tcp reset\n}}\n}}\n"
             )
         } else {
             "delete table inet refuse\n".to_owned()

@@ -1,6 +1,7 @@
 //! Plans, which the command line calls nemeses: the faults, their timing, and the required coverage.
 
 mod disks;
+mod failover;
 mod members;
 mod multi_step;
 mod network;
@@ -8,6 +9,7 @@ mod operator;
 mod partial;
 mod processes;
 
+use crate::checkers::Guarantee;
 use crate::disk::damage::{Corruption, Part};
 use crate::failpoints;
 use crate::nemesis::Fault;
@@ -40,6 +42,8 @@ pub(crate) struct Plan {
     pub(crate) stays_available: bool,
     /// Whether a replica must catch up from a snapshot.
     pub(crate) sends_snapshot: bool,
+    /// What must hold in addition to the guarantees of every run.
+    pub(crate) guarantee: Option<Guarantee>,
 }
 
 /// Longer than any run.
@@ -59,6 +63,7 @@ const DEFAULTS: Plan = Plan {
     changes_leader: false,
     leader_changes_max: None,
     sends_snapshot: false,
+    guarantee: None,
 };
 
 fn aim(random: &mut Random, whom: Role) -> Selector {
@@ -108,7 +113,7 @@ fn overlapping() -> Vec<&'static Plan> {
 
 /// All plans.
 pub(crate) fn all() -> Vec<&'static Plan> {
-    let others = [members::ALL, multi_step::ALL, operator::ALL, partial::ALL];
+    let others = [members::ALL, multi_step::ALL, failover::ALL, operator::ALL, partial::ALL];
     singles().into_iter().chain(others.into_iter().flatten()).collect()
 }
 

@@ -1,5 +1,6 @@
 //! Plans with multi-step faults that involve all replicas.
 
+use super::failover::STABLE_TERM;
 use super::{DEFAULTS, Plan, aim};
 use crate::disk::damage::{Corruption, Part};
 use crate::nemesis::Fault;
@@ -24,6 +25,13 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "rotate-ca",
+        description: "mutual TLS; the CA is replaced again and again",
+        hold_ms: (3500, 5000),
+        fault: |_, _| Fault::Rotate,
+        ..STABLE_TERM
+    },
+    Plan {
+        name: "rotate-ca-kill",
         description: "mutual TLS; the CA is replaced twice, then the leader killed, and so on",
         hold_ms: (3500, 5000),
         gap_ms: (1000, 2500),

@@ -290,6 +290,7 @@ impl Trial<'_> {
             healed_after: healed.map(|s| nanos(conduct.last_heal_time + s.after + converged_after)),
             served: service.as_ref().map(|service| service.by.clone()).unwrap_or_default(),
             heal_tried: estate.is_none(),
+            guarantee: self.schedule.guarantee(),
             due: self.due(&conduct),
             faults: conduct.faults.clone(),
             audits: conduct.audits.clone(),

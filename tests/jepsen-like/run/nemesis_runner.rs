@@ -195,6 +195,7 @@ impl<'a> NemesisRunner<'a> {
                 log(world, &format!("{}: {proof}; healing", name(fault)));
                 self.report.faults.push(Record {
                     name: name(fault),
+                    on: active.affected.on.iter().map(|n| world.name(*n).to_owned()).collect(),
                     from: nanos(active.since),
                     to: nanos(just_before),
                 });

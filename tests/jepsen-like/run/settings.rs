@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::checkers::Guarantee;
 use crate::schedule::Schedule;
 use crate::workload::Kind;
 
@@ -18,6 +19,8 @@ pub(super) struct Timeouts {
 pub(super) fn timeouts(schedule: &Schedule, kind: Kind) -> Timeouts {
     let (replica, client) = match kind {
         _ if schedule.audited => (10_000, 11_000),
+        // Four times the longest election timer.
+        _ if schedule.guarantee() == Some(Guarantee::Failover) => (2000, 3000),
         Kind::Large => (4000, 5000),
         _ => (600, 1500),
     };

@@ -224,7 +224,7 @@ pub(super) fn flapping((history, evidence): &Run) -> Option<Run> {
 pub(super) fn missed_place((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let name = "power-cut-at any respond".to_owned();
-    evidence.faults = vec![Fault { name, from: 0, to: SECOND }];
+    evidence.faults = vec![Fault { name, on: Vec::new(), from: 0, to: SECOND }];
     let places = ["respond", "vote-save-after"].map(str::to_owned).to_vec();
     evidence.due = RequiredCoverage { faults: 1, places, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
@@ -235,7 +235,8 @@ pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let long_after = 1_000 * SECOND;
     let name = "kill leader".to_owned();
-    evidence.faults = vec![Fault { name, from: long_after, to: long_after + 3 * SECOND }];
+    evidence.faults =
+        vec![Fault { name, on: Vec::new(), from: long_after, to: long_after + 3 * SECOND }];
     evidence.due =
         RequiredCoverage { faults: 1, goes_on_after: 2 * SECOND, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
@@ -266,7 +267,7 @@ pub(super) fn unrecorded((history, evidence): &Run) -> Option<Run> {
 /// The expected leader change did not happen.
 pub(super) fn idle((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
-    evidence.faults = vec![Fault { name: "kill".to_owned(), from: 0, to: SECOND }];
+    evidence.faults = vec![Fault { name: "kill".to_owned(), on: Vec::new(), from: 0, to: SECOND }];
     evidence.due = RequiredCoverage { faults: 1, leader_changes: 1, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }

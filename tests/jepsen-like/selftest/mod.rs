@@ -4,6 +4,7 @@
 mod audits;
 mod counters;
 mod evidence;
+mod failover;
 mod faults;
 mod mutate;
 mod operator;
@@ -328,6 +329,8 @@ fn all() -> Vec<Test> {
         test("faults::refusals", faults::refusals),
         test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
         test("audits::each_violation_is_caught", audits::each_violation_is_caught),
+        test("failover::terms", failover::terms),
+        test("failover::writes", failover::writes),
         test("signs::right", signs::valid),
         test("estate::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)

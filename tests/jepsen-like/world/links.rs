@@ -60,6 +60,6 @@ impl World {
             self.resets.remove(&(number, holder));
         }
         let now = any(&self.resets);
-        if now == before { Ok(()) } else { self.network.reset(number, now) }
+        if now == before { Ok(()) } else { self.network.reset(number, None, now) }
     }
 }

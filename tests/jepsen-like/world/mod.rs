@@ -50,6 +50,8 @@ pub(crate) struct Setup {
     /// Whether peers have DNS names, which the preloaded library resolves.
     pub(crate) dns: bool,
     pub(crate) mutual_tls: bool,
+    /// Whether the replicas run on loopback behind proxies even if namespaces are available.
+    pub(crate) proxies: bool,
     /// Another binary that bootstraps the cluster.
     pub(crate) founded_by: Option<PathBuf>,
     /// A failpoint at which all replicas crash on their first start, followed by a power cut.
@@ -126,7 +128,11 @@ impl World {
         std::fs::create_dir_all(&folder).map_err(|err| err.to_string())?;
         let all = setup.replicas + setup.spares;
         let no_disks = Disk::can_mount().err();
-        let (place, no_namespaces) = Network::new(&cleanup::run_name(pid), all);
+        let (place, no_namespaces) = if setup.proxies {
+            (Network::behind_proxies(all), None)
+        } else {
+            Network::new(&cleanup::run_name(pid), all)
+        };
         let shim = if setup.shim { sync::build_library(&folder).ok() } else { None };
         let clock_library = if setup.clock { find_clock_library() } else { None };
         let certificates = setup.mutual_tls.then(|| Certificates::new(folder.join("pki"), all));
