@@ -1,5 +1,6 @@
 """Replicas that restart with their disks intact."""
 
+from stories.gap import measure_gap
 from stories.gate import Failed, Gate, fault, run, until
 from stories.load import Load
 
@@ -30,11 +31,11 @@ def new_image(gate: Gate, load: Load) -> str:
 
 
 def process_killed(gate: Gate, load: Load) -> str:
-    """The leader's process is killed; its container starts again."""
+    """The leader's process gets SIGKILL, and its container starts again; reports the gap in pushes."""
     name = gate.leader()
     pod = gate.pods()[name]
     with load.broken(pod["status"]["podIP"]):
         before = gate.restarts(name)
-        fault("kill", pod["metadata"]["namespace"], name)
+        gap = measure_gap(load.address, lambda: fault("kill", pod["metadata"]["namespace"], name))
         until(lambda: "" if gate.restarts(name) > before else f"{name} was killed and does not restart")
-        return f"healthy after {gate.settled(3)}"
+        return f"{gap}; healthy after {gate.settled(3)}"

@@ -6,6 +6,7 @@ import time
 import unittest
 from typing import Any
 
+from stories.gap import longest_gap
 from stories.gate import membership_error
 from stories.load import Load
 
@@ -91,6 +92,19 @@ class LoadTest(unittest.TestCase):
         }.items():
             with self.subTest(flaw):
                 self.assertIn(word, " ".join(run_load(flaw).faults))
+
+
+class GapTest(unittest.TestCase):
+    def test_the_longest_gap_after_the_start_counts(self) -> None:
+        cases: dict[str, tuple[list[float], float]] = {
+            "an earlier gap is ignored": ([0, 9, 12, 16, 19], 4),
+            "a gap spans the start": ([8, 15, 19], 7),
+            "a second gap is longer": ([10, 13, 14, 19], 5),
+            "a gap is open at the end": ([10, 12, 30], 8),
+            "no push succeeds": ([], 10),
+        }
+        for name, (successes, expected) in cases.items():
+            self.assertEqual(longest_gap(successes, 10, 20), expected, name)
 
 
 class MembersTest(unittest.TestCase):
