@@ -158,12 +158,17 @@ impl Trio {
 
     /// Waits for a signalled member to exit, and starts it again.
     pub(crate) async fn restart(&mut self, index: usize) {
+        self.wait_for_exit(index).await;
+        self.start_member(index);
+    }
+
+    /// Waits for a signalled member to exit.
+    pub(crate) async fn wait_for_exit(&mut self, index: usize) {
         let mut member = self.members[index].take().unwrap();
         let started = Instant::now();
         while !member.has_exited() {
             assert!(started.elapsed() < TIMEOUT, "timed out waiting for the member to exit");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        self.start_member(index);
     }
 }
