@@ -22,7 +22,15 @@ fn init_data_dir(dir: &Path) {
     data_dir.initialise(&Identity { cluster: [1; 16], node: 1, name: "a".into() }).unwrap();
 }
 
+/// First waits briefly for the lock of a closed log: a process that another test is starting inherits it.
 fn open_with(dir: &Path, options: Options) -> Result<(RaftLog, Recovered), Error> {
+    let is_locked = || {
+        std::fs::File::open(dir.join("raft-log/LOCK"))
+            .is_ok_and(|it| it.try_lock().is_err() || it.unlock().is_err())
+    };
+    for _ in (0..100).take_while(|_| is_locked()) {
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
     RaftLog::open(&dir.join("raft-log"), &dir.join("high-water"), options)
 }
 

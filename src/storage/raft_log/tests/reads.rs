@@ -35,8 +35,9 @@ fn read_error_at_startup_truncates_nothing() {
     for after in 0.. {
         failing::fail_reads(&log_dir, after, 1);
         let opened = open_with(dir.path(), small());
-        assert!(!failing::clear_faults(&log_dir), "the read after {after} did not fail");
-        let Err(error) = opened else { break };
+        let error = opened.err();
+        assert!(!failing::clear_faults(&log_dir), "the read after {after} did not fail: {error:?}");
+        let Some(error) = error else { break };
         assert_eq!(error.kind, Kind::Io, "{error}");
         let line = error.to_string();
         assert!(line.contains("Input/output error (os error 5)"), "{line}");
