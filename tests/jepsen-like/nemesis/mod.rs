@@ -190,7 +190,6 @@ pub(crate) trait Nemesis {
 
 impl Fault {
     /// Creates the nemesis for this fault. `holder` is the number of its step.
-    #[expect(clippy::too_many_lines, reason = "one arm for each fault")]
     pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
         use targets::Targets;
         let hit = |aim: &Selector| Targets::new(*aim, holder);
