@@ -196,7 +196,7 @@ impl Connection {
         if std::mem::take(&mut self.is_new)
             && let Some(end) = self.network.log.last_entries(&first)
         {
-            // After a rejection, the search goes on as usual.
+            // If the target rejects these entries, openraft's search continues.
             let _result = self.send_ahead(end).await?;
         }
         let last = first.entries.last().map(|entry| entry.log_id);
