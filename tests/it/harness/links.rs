@@ -7,15 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use crate::support::sockets;
 
 /// Polling interval for new connections and healed links.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How often to look for a socket in `/proc/net/tcp`, which can skip rows while it changes.
-const MISSES_MAX: u32 = 3;
 
 /// All links of a cluster. Cheap to clone.
 #[derive(Clone, Default)]
@@ -32,7 +30,6 @@ struct Inner {
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
-    connections: Mutex<Vec<Weak<Connection>>>,
     stopped: AtomicBool,
 }
 
@@ -60,12 +57,6 @@ impl Links {
 
     /// Discards everything that replica `from` sends to replica `to`.
     pub(crate) fn cut(&self, from: &str, to: &str) {
-        // If the proxies looked up the callers after the cut, the delay on intact links could
-        // start an election.
-        let connections = self.inner.connections.lock().unwrap().clone();
-        for connection in connections.iter().filter_map(Weak::upgrade) {
-            connection.caller();
-        }
         self.inner.cut.lock().unwrap().insert((from.to_owned(), to.to_owned()));
     }
 
@@ -94,7 +85,6 @@ impl Links {
             let links = self;
             let connection =
                 Arc::new(Connection { links, from, proxy_addr, to: name, caller: OnceLock::new() });
-            connection.links.inner.connections.lock().unwrap().push(Arc::downgrade(&connection));
             // The TCP handshake needs both directions.
             while connection.is_cut(Direction::ToServer, 1)
                 || connection.is_cut(Direction::ToClient, 1)
@@ -115,14 +105,10 @@ impl Links {
 
     /// The replica that owns the client socket of the connection from `from` to the proxy at `proxy_addr`.
     fn owner(&self, from: SocketAddr, proxy_addr: SocketAddr) -> Option<String> {
-        let mut misses = 0;
-        while !self.inner.stopped.load(Ordering::Relaxed) && misses < MISSES_MAX {
-            let Some(inode) = sockets::inode(from, proxy_addr) else {
-                misses += 1;
-                continue;
-            };
+        while !self.inner.stopped.load(Ordering::Relaxed) {
+            let inode = sockets::inode(from, proxy_addr)?;
             let pids = self.inner.pids.lock().unwrap().clone();
-            let owner = pids.into_iter().find(|(_, pid)| sockets::is_open_in(*pid, &inode));
+            let owner = pids.into_iter().find(|(_, pid)| sockets::is_open_in(*pid, inode));
             if let Some((name, _)) = owner {
                 return Some(name);
             }
@@ -148,7 +134,7 @@ struct Connection {
     proxy_addr: SocketAddr,
     /// The destination replica.
     to: String,
-    /// The calling replica. Resolved lazily, because that scans all sockets of the machine.
+    /// The calling replica. Resolved only once a link is cut.
     caller: OnceLock<Option<String>>,
 }
 

@@ -159,7 +159,7 @@ impl State {
     fn source(&self, front: &TcpStream, from: SocketAddr) -> Option<usize> {
         let inode = sockets::inode(from, front.local_addr().ok()?)?;
         let pids = self.pids.lock().unwrap().clone();
-        pids.iter().position(|pid| pid.is_some_and(|pid| sockets::is_open_in(pid, &inode)))
+        pids.iter().position(|pid| pid.is_some_and(|pid| sockets::is_open_in(pid, inode)))
     }
 }
 
