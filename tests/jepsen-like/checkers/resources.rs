@@ -10,7 +10,7 @@ const RSS_FACTOR: u64 = 2;
 const RSS_MORE: u64 = 96 << 20;
 /// Allows for short-lived scrape and peer connections.
 const FDS_MORE: u64 = 24;
-/// Blocking threads linger for 10 s, and a burst of requests after an outage starts many.
+/// A replica keeps the blocking threads that it has used within 10 s.
 const THREADS_MORE: u64 = 128;
 /// The log is kept for two snapshots, each due after 16 MiB and slow to build, and is deleted in
 /// 32 MiB files.
@@ -35,6 +35,12 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         }
     }
     Finding::Pass
+}
+
+impl Usage {
+    pub(crate) fn has_few_more_threads_than(self, before: Usage) -> bool {
+        self.threads <= allowed(before).threads
+    }
 }
 
 fn allowed(before: Usage) -> Usage {

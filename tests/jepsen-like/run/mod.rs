@@ -7,7 +7,7 @@ mod settings;
 
 use std::any::Any;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::artifacts;
 use crate::checkers::{self, Digest, Evidence, OperatorLog, RequiredCoverage, Resources, Usage};
@@ -428,7 +428,16 @@ fn usage(world: &World) -> Vec<Option<Usage>> {
 }
 
 fn resources(world: &World, before: &[Option<Usage>]) -> Vec<Resources> {
-    let after = usage(world);
+    // Idle blocking threads exit after 10 s, and an overload starts hundreds.
+    let until = Instant::now() + Duration::from_secs(12);
+    let lingers = |(before, after): (&Option<Usage>, &Option<Usage>)| {
+        before.zip(*after).is_some_and(|(before, after)| !after.has_few_more_threads_than(before))
+    };
+    let mut after = usage(world);
+    while before.iter().zip(&after).any(lingers) && Instant::now() < until {
+        std::thread::sleep(Duration::from_millis(500));
+        after = usage(world);
+    }
     let both = before.iter().zip(after).enumerate();
     let both = both.filter_map(|(number, (before, after))| {
         let replica = world.name(number).to_owned();
