@@ -7,6 +7,7 @@ use crate::raft::fault::Fault;
 use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, matched};
+use crate::raft::transport::Lane;
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{UnixNanos, rfc3339};
@@ -100,7 +101,10 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     let is_leader = metrics.current_leader == Some(running.identity.node);
     let last = metrics.last_log_index.unwrap_or(0);
     let report = running.peer_table.report(id);
-    let reachable = is_me || report.is_ok() || (is_leader && is_member_alive(metrics, id));
+    // On a lossy link, probes can time out while heartbeats or forwarded pushes get responses.
+    let responds = is_leader && is_member_alive(metrics, id)
+        || !is_leader && running.peers.has_just_responded(id, &member.address, Lane::Log);
+    let reachable = is_me || report.is_ok() || responds;
     let reported = |text: String| Some((Fault::from_report(&text)?, text));
     let has_leader = running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
     let obstacle = match &report {

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_LOOKUP_TIMEOUT};
+use crate::raft::timings::REACHABLE_AFTER_FAILURE;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture, Route, Transport};
 
 use super::info::PeerInfo;
@@ -39,8 +40,8 @@ struct ObservedAddress {
 struct Connection {
     peer: Arc<dyn Peer>,
     created_at: Instant,
-    /// When the last response arrived; initially, when the connection was created.
-    responded_at: Instant,
+    /// When the last response arrived.
+    responded_at: Option<Instant>,
 }
 
 impl PeerPool {
@@ -126,8 +127,8 @@ impl PeerPool {
             open.clear();
         }
         let peer = self.transport.connect(address, lane);
-        let now = Instant::now();
-        let connection = Connection { peer: Arc::clone(&peer), created_at: now, responded_at: now };
+        let connection =
+            Connection { peer: Arc::clone(&peer), created_at: Instant::now(), responded_at: None };
         open.insert(key, connection);
         peer
     }
@@ -139,12 +140,15 @@ impl PeerPool {
         let Some(connection) = open.get_mut(&key) else { return };
         let should_drop = match failure {
             None => {
-                connection.responded_at = Instant::now();
+                connection.responded_at = Some(Instant::now());
                 false
             }
             // The transport reconnects on the next call.
             Some(CallError::Unreachable(_) | CallError::NotListening(_)) => false,
-            Some(CallError::Timeout) => connection.responded_at.elapsed() >= NO_RESPONSE_TIMEOUT,
+            Some(CallError::Timeout) => {
+                connection.responded_at.unwrap_or(connection.created_at).elapsed()
+                    >= NO_RESPONSE_TIMEOUT
+            }
             Some(CallError::Refused(_) | CallError::Lost(_) | CallError::Failed(_)) => {
                 connection.created_at.elapsed() >= MIN_LIFETIME
             }
@@ -152,6 +156,13 @@ impl PeerPool {
         if should_drop {
             open.remove(&key);
         }
+    }
+
+    /// Whether a call to a node on this lane has just succeeded.
+    pub(in crate::raft) fn has_just_responded(&self, node: u64, address: &str, lane: Lane) -> bool {
+        let address = self.observed_address(node, address).unwrap_or_else(|| address.to_owned());
+        let responded_at = self.open.lock().get(&(address, lane)).and_then(|it| it.responded_at);
+        responded_at.is_some_and(|at| at.elapsed() < REACHABLE_AFTER_FAILURE)
     }
 
     /// Makes the next calls to a node on these lanes use new connections.
