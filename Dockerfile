@@ -36,7 +36,6 @@ WORKDIR /src
 # Optimised as a whole, the binary takes longer to compile and is smaller.
 ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
 COPY Cargo.toml Cargo.lock ./
-COPY build/base2histogram build/base2histogram
 COPY scripts/build-release scripts/notices scripts/
 # Without the tables of tests and benchmarks, whose files are not here.
 RUN . /target.env && sed -i '/^\[\[/,/^$/d' Cargo.toml \

@@ -1,8 +1,8 @@
 //! A replica's responses to leaders and candidates.
 //!
-//! openraft responds to a heartbeat only once all earlier entries are durable, and to nothing while it
-//! saves a vote. A slow disk would then look like a lost leader or a lost quorum. Heartbeats and
-//! pre-votes promise nothing about the disk, so they get their responses here.
+//! openraft responds to nothing while it saves a vote or truncates the log. A slow disk would then look
+//! like a lost leader or a lost quorum. Heartbeats and pre-votes promise nothing about the disk, so they
+//! get their responses here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,7 @@ use futures_util::future::{Either, ready};
 use futures_util::stream::unfold;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{
-    AppendEntriesResponse, StreamAppendError, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
@@ -28,34 +26,45 @@ use super::types::{AppendRequest, AppendResult, TypeConfig, convert};
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::v1;
 
-/// Decides on a vote or a pre-vote. Both are denied while this replica has a working leader.
+/// Decides on a pre-vote, which is denied while this replica has a working leader.
+pub(super) async fn pre_vote(
+    running: &Running,
+    request: &VoteRequest<TypeConfig>,
+) -> VoteResponse<TypeConfig> {
+    let is_open = !has_leader(running).await && !running.votes.is_election_pending();
+    let denied = denial(running);
+    let vote_granted = is_open
+        && request.last_log_id >= denied.last_log_id
+        && request.vote >= denied.vote
+        && (running.disk.latency().is_zero()
+            || running.election_timer.try_support(request.vote.leader_id.node_id));
+    VoteResponse { vote_granted, ..denied }
+}
+
+/// Decides on a vote. It is denied while this replica has a working leader, unless that leader is
+/// transferring its leadership.
 pub(super) async fn vote(
     running: &Running,
     request: VoteRequest<TypeConfig>,
-    is_pre_vote: bool,
+    is_transfer: bool,
 ) -> Result<VoteResponse<TypeConfig>, CallError> {
-    let has_leader = (is_pre_vote || !request.leadership_transfer) && has_leader(running).await;
-    let metrics = running.metrics();
-    let last_log = running.raft.data_metrics().borrow_watched().last_log;
-    if is_pre_vote {
-        let is_open = !has_leader && !running.votes.is_election_pending();
-        let is_granted = is_open
-            && request.last_log_id >= last_log
-            && request.vote >= metrics.vote
-            && (running.disk.latency().is_zero()
-                || running.election_timer.try_support(request.vote.leader_id.node_id));
-        return Ok(VoteResponse::new(metrics.vote, last_log, is_granted));
-    }
+    let is_denied = !is_transfer && has_leader(running).await;
     running.election_timer.on_other_candidate();
-    if request.leadership_transfer {
+    if is_denied {
+        return Ok(denial(running));
+    }
+    if is_transfer {
         // The successor's vote request may arrive before the old leader's transfer request.
         running.transfer.record_remote(request.vote.leader_id.term.saturating_sub(1));
-    } else if has_leader {
-        return Ok(VoteResponse::new(metrics.vote, last_log, false));
     }
-    // This flag only makes openraft skip its own lease, which is much longer: see `node::engine`.
-    let response = running.raft.vote(VoteRequest { leadership_transfer: true, ..request }).await;
-    response.map_err(|err| CallError::Failed(err.to_string()))
+    // This only makes openraft skip its own lease, which is much longer: see `node::engine`.
+    let request = VoteRequest { leadership_transfer_from: running.votes.newest(), ..request };
+    running.raft.vote(request).await.map_err(|err| CallError::Failed(err.to_string()))
+}
+
+fn denial(running: &Running) -> VoteResponse<TypeConfig> {
+    let last_log = running.raft.data_metrics().borrow_watched().last_log;
+    VoteResponse::new(running.metrics().vote, last_log, false)
 }
 
 /// Whether this replica is a leader with a quorum, or has just heard one that has not exited since.
@@ -182,16 +191,5 @@ fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
 
 /// Passes a request to openraft, and waits until it is durable or rejected.
 async fn submit(raft: Raft, request: AppendRequest) -> Result<AppendResult, CallError> {
-    let previous = request.prev_log_id;
-    let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-    let response = raft.append_entries(request).await;
-    Ok(match response.map_err(|err| CallError::Failed(err.to_string()))? {
-        AppendEntriesResponse::Success => Ok(last),
-        AppendEntriesResponse::PartialSuccess(matched) => Ok(matched),
-        AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote)),
-        // A request without a previous entry cannot conflict.
-        AppendEntriesResponse::Conflict => {
-            previous.map_or(Ok(None), |id| Err(StreamAppendError::Conflict(id)))
-        }
-    })
+    raft.append_entries(request).await.map_err(|err| CallError::Failed(err.to_string()))
 }

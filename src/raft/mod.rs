@@ -23,7 +23,7 @@
 //!
 //! ```text
 //!  push ───► replica ─► requests/proposer ─► committer ─► log/store, peers/network ─► state/store
-//!  scrape ─► replica ─► read ─► requests/reader ─► leader/view, peers/followers ─► state/machine
+//!  scrape ─► replica ─► read ─► requests/reader ─► leader/view ─► state/machine
 //! ```
 
 mod error;

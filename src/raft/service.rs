@@ -116,7 +116,12 @@ impl Service {
     ) -> Result<v1::VoteResponse, CallError> {
         let running = self.admit(route)?;
         let decoded = convert::vote_request_from_pb(&request).map_err(invalid_request)?;
-        Ok(convert::vote_reply_to_pb(&follower::vote(&running, decoded, request.pre_vote).await?))
+        let response = if request.pre_vote {
+            follower::pre_vote(&running, &decoded).await
+        } else {
+            follower::vote(&running, decoded, request.leadership_transfer).await?
+        };
+        Ok(convert::vote_reply_to_pb(&response))
     }
 
     pub(crate) fn check_link(

@@ -178,10 +178,11 @@ impl Campaign {
                 }
             }
             let last_log = self.raft.data_metrics().borrow_watched().last_log;
-            let members = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
-            let leadership_transfer = self.timer.is_transfer_to(vote.leader_id.term);
-            let request = VoteRequest { leadership_transfer, ..VoteRequest::new(vote, last_log) };
-            self.network.announce_candidate(members.membership(), &request);
+            let metrics = self.raft.metrics().borrow_watched().clone();
+            let mut request = VoteRequest::new(vote, last_log);
+            request.leadership_transfer_from =
+                self.timer.is_transfer_to(vote.leader_id.term).then_some(metrics.vote);
+            self.network.announce_candidate(metrics.membership_config.membership(), &request);
         }
     }
 }

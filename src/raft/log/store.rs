@@ -5,14 +5,15 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
-use openraft::{OptionalSend, RaftLogReader};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::raft::runtime::blocking;
-use crate::raft::types::{AppendRequest, Entry, LogId, TypeConfig, Vote, convert, traces};
+use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
 use crate::storage::{DataDir, Identity, NodeMetadata, OnDurable, RaftLog, Record};
 
 use super::tail::LogTail;
@@ -21,10 +22,12 @@ use super::votes::Votes;
 
 /// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
-/// The limit of [`LogStore::entries_after`].
-const ENTRIES_AHEAD_MAX: u64 = 128;
-/// How many entries [`LogStore::last_entries`] returns. A follower under load may lack a few.
-const LAST_ENTRIES: u64 = 8;
+/// The first step of [`LogStore::step_back`]. openraft probes with eight entries, which then end with a
+/// new leader's first one.
+const STEP_BACK_MIN: u64 = 7;
+/// openraft keeps up to 2,048 entries in memory while they wait to be applied. Larger batches than this
+/// wait in the log instead.
+const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
 
 /// The Raft log and the vote, on disk.
 #[derive(Clone)]
@@ -75,31 +78,21 @@ impl LogStore {
         }
     }
 
-    /// The last few entries of the log, if `request` ends shortly before its leader's first entry.
-    pub(in crate::raft) fn entries_after(&self, request: &AppendRequest) -> Option<Vec<Entry>> {
-        let last = request.entries.last()?.log_id;
-        let rest = last.index + 1..self.log.last_index()? + 1;
-        if last.leader_id == request.vote.leader_id || rest.end > rest.start + ENTRIES_AHEAD_MAX {
-            return None;
+    /// The entry that is twice as far from the end of the log as `index`, if the log still has it.
+    pub(in crate::raft) fn step_back(&self, index: u64) -> Option<LogId> {
+        let distance = self.log.last_index()?.saturating_sub(index);
+        let earlier = index.checked_sub(distance.max(STEP_BACK_MIN))?;
+        Some(self.read(earlier, earlier + 1, READ_BYTES_MAX).ok()?.first()?.log_id)
+    }
+
+    /// Completes an entry from [`RaftLogReader::entries_stream`], which omits large batches.
+    pub(in crate::raft) async fn with_batch(&mut self, entry: Entry) -> io::Result<Entry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
+            return Ok(entry);
         }
-        self.read_as_leader(request.vote, rest)
-    }
-
-    /// A request like `request` with the last entries of the log, if `request` ends before them.
-    pub(in crate::raft) fn last_entries(&self, request: &AppendRequest) -> Option<AppendRequest> {
-        let end = self.log.last_index()? + 1;
-        let previous = end.checked_sub(LAST_ENTRIES + 1)?;
-        (request.entries.last()?.log_id.index <= previous).then_some(())?;
-        let mut entries = self.read_as_leader(request.vote, previous..end)?;
-        let prev_log_id = Some(entries.remove(0).log_id);
-        Some(AppendRequest { prev_log_id, entries, ..*request })
-    }
-
-    /// The first entries of `range`, at least one. `None` under another vote: they may be another leader's.
-    fn read_as_leader(&self, vote: Vote, range: Range<u64>) -> Option<Vec<Entry>> {
-        let entries = self.read(range.start, range.end, READ_BYTES_MAX).ok()?;
-        (entries.first()?.log_id.index == range.start && self.votes.newest() == Some(vote))
-            .then_some(entries)
+        let index = entry.log_id.index;
+        let read = self.limited_get_log_entries(index, index + 1).await?.pop();
+        read.filter(|read| read.log_id == entry.log_id).ok_or_else(|| unreadable(index))
     }
 
     /// The in-memory cache of the newest entries.
@@ -137,6 +130,19 @@ impl LogStore {
             Ok(entries)
         })
     }
+}
+
+fn without_large_batch(mut entry: Entry) -> Entry {
+    if let EntryPayload::Normal(command) = &mut entry.payload
+        && command.0.len() > WAITING_BATCH_BYTES_MAX
+    {
+        command.0 = Bytes::new();
+    }
+    entry
+}
+
+fn unreadable(index: u64) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} cannot be read from the log"))
 }
 
 fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
@@ -204,7 +210,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     /// Streams committed entries for applying. No entry that the log has may be skipped: openraft
-    /// considers the entire range applied.
+    /// considers the entire range applied. Each must pass through [`LogStore::with_batch`].
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -223,18 +229,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
                 if log.log.last_index() < Some(rest.start) {
                     return Ok(None);
                 }
-                let message = format!("entry {} cannot be read from the log", rest.start);
-                return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+                return Err(unreadable(rest.start));
             };
             let next = last.log_id.index + 1;
-            let piece = stream::iter(entries.into_iter().map(Ok::<_, io::Error>));
+            let piece =
+                stream::iter(entries.into_iter().map(without_large_batch).map(Ok::<_, io::Error>));
             Ok(Some((piece, (log, next..rest.end))))
         });
         Box::pin(pieces.try_flatten())
     }
 
-    /// The entries to send to a peer. Empty if `start` was compacted since a failed call: openraft would
-    /// send the rest as if it followed `start - 1`.
+    /// The entries to send to a peer. Empty if `start` was compacted: openraft would send the rest as if
+    /// it followed `start - 1`.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         #[cfg(test)]
         self.until_readable(start).await;

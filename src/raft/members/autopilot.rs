@@ -136,7 +136,7 @@ impl Autopilot {
         let membership = metrics.membership_config.membership();
         let now = Instant::now();
         let caught_up = |id: u64| lag_reason(metrics, id).is_none();
-        let learners: BTreeSet<u64> = membership.learner_ids().collect();
+        let learners: BTreeSet<u64> = membership.non_write_voter_ids().collect();
         self.caught_up.retain(|id, _| learners.contains(id) && caught_up(*id));
         for id in learners.into_iter().filter(|id| caught_up(*id)) {
             self.caught_up.entry(id).or_insert(now);

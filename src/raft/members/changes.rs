@@ -267,7 +267,10 @@ impl Members {
         {
             span.set_log_id(response.log_id.index, response.log_id.leader_id.term)
                 .set_text("quorumgate.voters", names(membership, membership.voter_ids()))
-                .set_text("quorumgate.learners", names(membership, membership.learner_ids()));
+                .set_text(
+                    "quorumgate.learners",
+                    names(membership, membership.non_write_voter_ids()),
+                );
         }
         span.end(to_result(changed))
     }

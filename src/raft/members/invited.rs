@@ -20,6 +20,6 @@ impl Invited {
     /// The invited nodes that are still learners.
     pub(super) fn among(&self, membership: &Membership) -> BTreeSet<u64> {
         let nodes = self.nodes.lock();
-        membership.learner_ids().filter(|id| nodes.contains(id)).collect()
+        membership.non_write_voter_ids().filter(|id| nodes.contains(id)).collect()
     }
 }

@@ -115,7 +115,7 @@ impl Members {
             )));
         }
         // A replica that repeatedly loses its disk before its promotion would fill up the membership.
-        let learners: BTreeSet<u64> = membership.learner_ids().collect();
+        let learners: BTreeSet<u64> = membership.non_write_voter_ids().collect();
         let mut replaced: BTreeSet<u64> =
             dead.into_iter().filter(|id| learners.contains(id)).collect();
         // So would replicas that return under a new name each time.

@@ -63,16 +63,12 @@ fn config(timing: Timing) -> Config {
         // must exceed the vote timeout, which would delay failover, so `Timing::lease` replaces it.
         enable_elect: false,
         enable_heartbeat: false,
-        // Without those two, a tick has nothing to do.
-        enable_tick: false,
         heartbeat_interval: millis(timing.election) * 4 / 5,
         election_timeout_min: vote_timeout,
         election_timeout_max: vote_timeout + 1,
         // `housekeeping` triggers snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // Replicate from the log whenever it still has the entries.
-        replication_lag_threshold: u64::MAX,
         purge_batch_size: 1024,
         install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),
         api_channel_size: Some(8192),

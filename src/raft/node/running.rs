@@ -35,7 +35,7 @@ use crate::raft::members::target::members_with_target;
 use crate::raft::members::transfer::LeaderTransfer;
 use crate::raft::members::{slots, step_down};
 use crate::raft::peers::connections::PeerPool;
-use crate::raft::peers::followers::{Followers, matched};
+use crate::raft::peers::followers::{matched, quorum_age};
 use crate::raft::peers::incarnations::Incarnations;
 use crate::raft::peers::link_monitor;
 use crate::raft::peers::network::Network;
@@ -97,7 +97,6 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) peer_table: Arc<PeerTable>,
     pub(in crate::raft) contact: Arc<ContactHistory>,
     pub(in crate::raft) incarnations: Arc<Incarnations>,
-    followers: Arc<Followers>,
     leader: LeaderView,
     pub(in crate::raft) election_timer: ElectionTimer,
     pub(in crate::raft) exits: ExitDetector,
@@ -138,7 +137,8 @@ async fn start_raft(
         log_store.clone(),
         timing.lease(),
     );
-    let raft = engine::start(timing, network.clone(), log_store, recovered.state_store()).await?;
+    let state_store = recovered.state_store(log_store.clone());
+    let raft = engine::start(timing, network.clone(), log_store, state_store).await?;
     let (timer, disk) = (ElectionTimer::new(timing.election), DiskMonitor::default());
     let exits = ExitDetector::new(raft.clone(), Arc::clone(&network.peers), timing.election / 2);
     Ok((Campaign { raft, timer, exits, votes, disk, table, network }, tail))
@@ -177,7 +177,6 @@ fn new_committer(
 }
 
 impl Running {
-    #[expect(clippy::too_many_lines, reason = "one line for each component")]
     pub(in crate::raft) async fn start(
         recovered: Recovered,
         options: Options,
@@ -217,11 +216,11 @@ impl Running {
             machine: Arc::clone(&machine),
             disk_space: Arc::clone(&committer.disk_space),
             policy: options.snapshots,
-            followers: Arc::clone(&followers),
+            followers,
         };
         Ok(Running {
             identity,
-            reader: Reader::start(raft.clone(), committer.leader.clone(), Arc::clone(&followers)),
+            reader: Reader::start(raft.clone(), committer.leader.clone()),
             raft,
             peers,
             proposer,
@@ -230,7 +229,6 @@ impl Running {
             peer_table: table,
             contact: Arc::default(),
             incarnations: Arc::default(),
-            followers,
             leader: committer.leader.clone(),
             election_timer: timer,
             exits,
@@ -371,7 +369,7 @@ impl Running {
         if self.is_only_voter() {
             return Some(Duration::ZERO);
         }
-        let at = self.followers.quorum_at(&metrics)?;
+        let at = Instant::now().checked_sub(quorum_age(&metrics)?)?;
         // Record this as the last leader contact, in case leadership is lost. Peers and load balancers
         // call this often enough to keep the record fresh.
         let commit = contact::commit_known_to(&metrics.vote, metrics.local_committed);

@@ -2,20 +2,18 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use openraft::raft::StreamAppendError;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
-use crate::raft::transport::{CallError, RequestStream, ResponseStream};
+use crate::raft::transport::{CallError, ResponseStream};
 use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;
 
-use super::followers::{Followers, Moment};
+use super::followers::Followers;
 use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::snapshot_transfer;
 
@@ -24,13 +22,11 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// The appends in flight to one peer, oldest first. Each gets one response, in request order.
 pub(super) struct PendingAppends {
-    peer: u64,
-    pub(super) followers: Arc<Followers>,
+    followers: Arc<Followers>,
     appends: Mutex<VecDeque<Append>>,
 }
 
 struct Append {
-    sent: Moment,
     /// When the timeout of this append started.
     since: Instant,
     bytes: u64,
@@ -53,26 +49,23 @@ pub(super) fn start_replication_spans(
 }
 
 impl PendingAppends {
-    pub(super) fn new(peer: u64, followers: &Arc<Followers>) -> PendingAppends {
-        PendingAppends { peer, followers: Arc::clone(followers), appends: Mutex::default() }
+    pub(super) fn new(followers: &Arc<Followers>) -> PendingAppends {
+        PendingAppends { followers: Arc::clone(followers), appends: Mutex::default() }
     }
 
     /// Records that an append of this size was sent.
     pub(super) fn record_sent(&self, bytes: u64, spans: Vec<CancelGuard>) {
-        let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
+        let append = Append { since: Instant::now(), bytes, spans };
         self.followers.record_append(bytes);
         self.appends.lock().push_back(append);
     }
 
     fn record_response(&self, result: &AppendResult) {
         let mut appends = self.appends.lock();
-        if let Some(Append { sent, spans, .. }) = appends.pop_front()
-            && !matches!(result, Err(StreamAppendError::HigherVote(_)))
+        if let Some(answered) = appends.pop_front()
+            && result.is_ok()
         {
-            self.followers.record_ack(self.peer, sent);
-            if result.is_ok() {
-                spans.into_iter().map(CancelGuard::disarm).for_each(drop);
-            }
+            answered.spans.into_iter().map(CancelGuard::disarm).for_each(drop);
         }
         // The next append was queued behind this one, so its timeout starts now.
         if let Some(next) = appends.front_mut() {
@@ -95,43 +88,13 @@ impl PendingAppends {
     }
 }
 
-/// Ends the requests of one call when it is dropped.
-///
-/// A transport keeps polling a request stream after its responses were abandoned. All of openraft's
-/// streams to a peer share one position and one lock, so the old stream would starve its successor.
-pub(super) struct RequestGuard {
-    _owner: Arc<Mutex<RequestStream<v1::AppendRequest>>>,
-    abort: stream::AbortHandle,
-}
-
-impl RequestGuard {
-    /// Also returns the stream for the transport, which only borrows `requests`.
-    pub(super) fn new(
-        requests: RequestStream<v1::AppendRequest>,
-    ) -> (Self, RequestStream<v1::AppendRequest>) {
-        let owner = Arc::new(Mutex::new(requests));
-        let weak = Arc::downgrade(&owner);
-        let (borrowed, abort) = stream::abortable(stream::poll_fn(move |context| {
-            weak.upgrade().map_or(Poll::Ready(None), |it| it.lock().poll_next_unpin(context))
-        }));
-        (RequestGuard { _owner: owner, abort }, borrowed.boxed())
-    }
-}
-
-impl Drop for RequestGuard {
-    fn drop(&mut self) {
-        self.abort.abort();
-    }
-}
-
 /// Decodes the response stream, and ends it with an error if a response is overdue.
 pub(super) fn decode_with_timeout(
     responses: ResponseStream<v1::AppendResponse>,
     pending: Arc<PendingAppends>,
     errors: RpcErrorMapper,
-    guard: RequestGuard,
 ) -> impl Stream<Item = RpcResult<AppendResult>> {
-    stream::try_unfold((responses, guard), move |(mut responses, guard)| {
+    stream::try_unfold(responses, move |mut responses| {
         let pending = Arc::clone(&pending);
         async move {
             let to_rpc_error = errors.with_timeout(APPEND_TIMEOUT);
@@ -159,7 +122,7 @@ pub(super) fn decode_with_timeout(
                 let why = "the follower lags too far behind and needs a snapshot";
                 return Err(protocol_error(&why));
             }
-            Ok(Some((result, (responses, guard))))
+            Ok(Some((result, responses)))
         }
     })
 }
@@ -168,20 +131,9 @@ pub(super) fn decode_with_timeout(
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn abandoned_requests_are_released_without_being_polled() {
-        let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
-        let requests = stream::poll_fn(move |context| receiver.poll_recv(context));
-        let (guard, mut borrowed) = RequestGuard::new(requests.boxed());
-        sender.try_send(v1::AppendRequest::default()).unwrap();
-        assert!(borrowed.next().await.is_some());
-        drop(guard);
-        assert!(sender.is_closed() && borrowed.next().await.is_none());
-    }
-
     #[tokio::test(start_paused = true)]
     async fn append_timeout_grows_with_size() {
-        let (pending, start) = (PendingAppends::new(1, &Arc::default()), Instant::now());
+        let (pending, start) = (PendingAppends::new(&Arc::default()), Instant::now());
         assert_eq!(pending.deadline(), None);
         let large = 1 << 30;
         let timeout = APPEND_TIMEOUT + 2 * snapshot_transfer::transfer_time(large);

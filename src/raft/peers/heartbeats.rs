@@ -74,7 +74,7 @@ fn received<T>(mut channel: mpsc::Receiver<T>) -> impl Stream<Item = T> {
 mod tests {
     use std::cell::Cell;
 
-    use openraft::raft::StreamAppendError;
+    use openraft::raft::AppendError;
 
     use super::*;
     use crate::raft::types::Vote;
@@ -89,7 +89,7 @@ mod tests {
         let respond = async |request: AppendRequest| {
             tokio::time::sleep(DELAY).await;
             let is_current = request.vote.leader_id.term > 0;
-            Ok(if is_current { Ok(None) } else { Err(StreamAppendError::HigherVote(request.vote)) })
+            Ok(if is_current { Ok(None) } else { Err(AppendError::HigherVote(request.vote)) })
         };
         let open = |requests: BoxStream<'static, _>| {
             opened.set(opened.get() + 1);

@@ -1,6 +1,5 @@
 //! The openraft network implementation.
 
-use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    AppendError, ConflictHint, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
 use openraft::{Instant as _, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
@@ -26,14 +25,14 @@ use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::timings::DISK_TIMEOUT;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{
-    AppendRequest, AppendResult, LogId, Member, Membership, Metrics, TypeConfig, convert,
+    AppendRequest, AppendResult, Member, Membership, Metrics, TypeConfig, convert,
 };
 use crate::telemetry::trace::{Span, key};
 
-use super::appends::{PendingAppends, RequestGuard, decode_with_timeout, start_replication_spans};
+use super::appends::{PendingAppends, decode_with_timeout, start_replication_spans};
 use super::connections::PeerPool;
 use super::elections::ElectionTracer;
-use super::followers::{Followers, has_quorum};
+use super::followers::{Followers, QUORUM_AGE_UNKNOWN, has_quorum, quorum_age};
 use super::heartbeats::{Heartbeats, Responses};
 use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::{commit_notices, snapshot_transfer};
@@ -85,8 +84,6 @@ impl Network {
             member,
             lane,
             created_at: Instant::now(),
-            acked_ahead: None,
-            is_new: true,
             heartbeats: Mutex::default(),
         }
     }
@@ -112,32 +109,20 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(in crate::raft) struct Connection {
     network: Network,
     target: u64,
-    /// The target's name and address when openraft created the connection.
+    /// openraft replaces the connection when this changes.
     member: Arc<Member>,
     lane: Lane,
     created_at: Instant,
-    /// The last entry that was sent ahead of openraft, and that the target has acknowledged.
-    acked_ahead: Option<LogId>,
-    /// Whether no entries have been sent yet.
-    is_new: bool,
     heartbeats: Mutex<Heartbeats>,
 }
 
 impl Connection {
-    /// Sends a request to the target's address in the current membership. openraft keeps a connection
-    /// for as long as the target is a member, even if its address changes.
     async fn request<T>(
         &self,
         lane: Lane,
         send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
-        let address = self.network.metrics.get().and_then(|metrics| {
-            let metrics = metrics.borrow_watched();
-            let member = metrics.membership_config.membership().get_node(&self.target)?;
-            Some(member.address.clone())
-        });
-        let address = address.as_ref().unwrap_or(&self.member.address);
-        self.network.peers.request_node(self.target, address, lane, send).await
+        self.network.peers.request_node(self.target, &self.member.address, lane, send).await
     }
 
     fn call(&self, timeout: Duration) -> Call {
@@ -153,73 +138,33 @@ impl Connection {
         requests: BoxStream<'static, AppendRequest>,
     ) -> RpcResult<Responses> {
         let errors = self.error_mapper(RPCTypes::AppendEntries);
-        let pending = Arc::new(PendingAppends::new(self.target, &self.network.followers));
+        let pending = Arc::new(PendingAppends::new(&self.network.followers));
         let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.network.metrics));
         let member = Arc::clone(&self.member);
         let requests = requests.map(move |request| {
-            let quorum_age_ms = {
-                // Release the borrow before converting the entries, because it blocks Raft.
-                let metrics = metrics.get().map(|metrics| metrics.borrow_watched());
-                tracker.followers.quorum_age_ms(metrics.as_deref())
-            };
+            let age = metrics.get().and_then(|metrics| quorum_age(&metrics.borrow_watched()));
+            let quorum_age_ms =
+                age.and_then(|age| age.as_millis().try_into().ok()).unwrap_or(QUORUM_AGE_UNKNOWN);
             let (spans, traces) = start_replication_spans(&request.entries, &member);
             let request =
                 v1::AppendRequest { quorum_age_ms, traces, ..convert::append_to_pb(&request) };
             tracker.record_sent(request.encoded_len() as u64, spans);
             request
         });
-        let (guard, requests) = RequestGuard::new(requests.boxed());
         let call = self.call(APPEND_OPEN_TIMEOUT);
-        let responses = self.request(self.lane, |peer| peer.append(call, requests)).await;
+        let responses = self.request(self.lane, |peer| peer.append(call, requests.boxed())).await;
         let responses = responses.map_err(errors.with_timeout(APPEND_OPEN_TIMEOUT))?;
-        Ok(decode_with_timeout(responses, pending, errors, guard).boxed())
+        Ok(decode_with_timeout(responses, pending, errors).boxed())
     }
 
-    /// Sends entries that openraft has not asked for. Records the target's position if it accepts them.
-    async fn send_ahead(&mut self, request: AppendRequest) -> RpcResult<AppendResult> {
-        let mut responses = self.open_append_stream(stream::iter([request]).boxed()).await?;
-        let closed = || protocol_error(&"the peer closed the stream");
-        let result = responses.next().await.ok_or_else(closed)??;
-        self.acked_ahead = *result.as_ref().unwrap_or(&self.acked_ahead);
-        Ok(result)
-    }
-
-    /// Streams entries. A new leader bisects its log for the target's position, with eight entries at a
-    /// time, and each step would wait for a round trip or an fsync. So the end of the log is tried first,
-    /// and a step near the end carries the rest. An acknowledgement of either also serves the next steps.
-    /// openraft reopens a stream that ends.
-    async fn send_entries(
-        &mut self,
-        mut first: AppendRequest,
-        rest: impl Stream<Item = AppendRequest> + Send + Unpin + 'static,
-    ) -> RpcResult<Responses> {
-        if std::mem::take(&mut self.is_new)
-            && let Some(end) = self.network.log.last_entries(&first)
-        {
-            // If the target rejects these entries, openraft's search continues.
-            let _result = self.send_ahead(end).await?;
-        }
-        let last = first.entries.last().map(|entry| entry.log_id);
-        if last.is_none() || self.acked_ahead <= first.prev_log_id {
-            let Some(ahead) = self.network.log.entries_after(&first) else {
-                // At a purged position, openraft sends empty requests for ever, even after the target has
-                // installed a snapshot. It looks up the new position only when the stream ends.
-                let followers = Arc::clone(&self.network.followers);
-                let rest = rest.take_while(move |request| {
-                    let is_purged =
-                        followers.needs_snapshot(request.prev_log_id.map_or(0, |id| id.index));
-                    std::future::ready(!(is_purged && request.entries.is_empty()))
-                });
-                return self
-                    .open_append_stream(commit_notices::coalesce(first, rest).boxed())
-                    .await;
-            };
-            first.entries.extend(ahead);
-            if let Err(rejection) = self.send_ahead(first).await? {
-                return Ok(stream::iter([Ok(Err(rejection))]).boxed());
-            }
-        }
-        Ok(stream::iter([Ok(Ok(last.min(self.acked_ahead)))]).boxed())
+    /// Tells openraft where to try next if the target lacks the entry that a request follows. Without a
+    /// hint, openraft bisects the whole log, and several steps wait for an fsync. The response has no
+    /// field for the target's position, so this is a guess; openraft verifies it with the next request.
+    fn with_hint(&self, result: AppendResult) -> AppendResult {
+        let Err(AppendError::Conflict { log_id, .. }) = result else { return result };
+        let Network { log, followers, .. } = &self.network;
+        let guess = log.step_back(log_id.index).filter(|id| !followers.needs_snapshot(id.index));
+        Err(AppendError::Conflict { log_id, hint: guess.map(|id| ConflictHint::new(vec![id])) })
     }
 
     /// A leader without a quorum alternates between pausing its heartbeats and sending them. The voters
@@ -234,12 +179,20 @@ impl Connection {
         !has_quorum(&metrics, *lease) && phase.is_some_and(|phase| phase % 2 == 0)
     }
 
-    async fn send_heartbeat(&self, request: AppendRequest) -> RpcResult<AppendResult> {
+    /// openraft sends the next heartbeat only once this one has ended, so it needs a timeout.
+    async fn send_heartbeat(
+        &self,
+        request: AppendRequest,
+        timeout: Duration,
+    ) -> RpcResult<AppendResult> {
         if self.is_pausing() {
             return Err(protocol_error(&"the leader has no quorum"));
         }
         let open = |requests| self.open_append_stream(requests);
-        self.heartbeats.lock().await.send(request, open).await
+        let mut heartbeats = self.heartbeats.lock().await;
+        let response = tokio::time::timeout(timeout, heartbeats.send(request, open)).await;
+        let to_rpc_error = self.error_mapper(RPCTypes::AppendEntries).with_timeout(timeout);
+        response.map_err(|_| to_rpc_error(CallError::Timeout))?
     }
 
     async fn request_vote(
@@ -273,33 +226,31 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: AppendRequest,
         option: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+    ) -> RpcResult<AppendResult> {
         let mut responses = self.stream_append(stream::iter([request]), option).await?;
-        match responses.next().await {
-            Some(response) => response.map(AppendEntriesResponse::from),
-            None => Err(protocol_error(&io::Error::from(io::ErrorKind::UnexpectedEof))),
-        }
+        responses.next().await.ok_or_else(|| protocol_error(&"the peer closed the stream"))?
     }
 
     fn stream_append<S>(
         &mut self,
         mut input: S,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult>>>>
     where
         S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
     {
         let responses = stream::once(async move {
-            // openraft's backoff is in this await. Connecting before it would spin on a dead peer.
             let Some(first) = input.next().await else {
                 return RpcResult::Ok(stream::empty().boxed());
             };
             if self.lane == Lane::Control {
                 // openraft passes each heartbeat as a stream of one request.
-                let result = self.send_heartbeat(first).await;
+                let result = self.send_heartbeat(first, option.hard_ttl()).await;
                 return Ok(stream::iter([result]).boxed());
             }
-            self.send_entries(first, input).await
+            let requests = commit_notices::coalesce(first, input).boxed();
+            let responses = self.open_append_stream(requests).await?;
+            Ok(responses.map_ok(|result| self.with_hint(result)).boxed())
         });
         Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }

@@ -11,7 +11,7 @@ use openraft::EntryPayload;
 use crate::group::Change;
 use crate::raft::error::Error;
 use crate::raft::log::meter::LogMeter;
-use crate::raft::log::store::last_log_id;
+use crate::raft::log::store::{LogStore, last_log_id};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::{Machine, decode};
 use crate::raft::state::snapshots::{self, Snapshots};
@@ -104,9 +104,10 @@ impl Recovered {
     }
 
     /// The state machine store for openraft.
-    pub(in crate::raft) fn state_store(&self) -> StateStore {
+    pub(in crate::raft) fn state_store(&self, log: LogStore) -> StateStore {
         StateStore {
             machine: Arc::clone(&self.machine),
+            log,
             snapshots: Arc::clone(&self.snapshots),
             writer: self.writer.clone(),
             hash_key: self.identity.cluster,

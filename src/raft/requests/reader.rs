@@ -18,7 +18,6 @@ use crate::limits::READ_QUEUE_LEN;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
-use crate::raft::peers::followers::Followers;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{TypeConfig, convert};
 use crate::telemetry::trace::{Context, Span};
@@ -57,12 +56,8 @@ type LastError = Arc<Mutex<String>>;
 
 impl Reader {
     /// Spawns the task that fetches read indexes, which ends when the last clone of the reader is dropped.
-    pub(in crate::raft) fn start(
-        raft: Raft,
-        leader: LeaderView,
-        followers: Arc<Followers>,
-    ) -> Reader {
-        let fetcher = Arc::new(Fetcher { raft, leader, followers });
+    pub(in crate::raft) fn start(raft: Raft, leader: LeaderView) -> Reader {
+        let fetcher = Arc::new(Fetcher { raft, leader });
         Reader::with_fetch(move |deadline| {
             let fetcher = Arc::clone(&fetcher);
             async move { fetcher.fetch(deadline).await }
@@ -190,7 +185,6 @@ enum Attempt {
 struct Fetcher {
     raft: Raft,
     leader: LeaderView,
-    followers: Arc<Followers>,
 }
 
 impl Fetcher {
@@ -210,7 +204,7 @@ impl Fetcher {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
         match leader {
-            Leader::Local(me) => self.confirm_leadership(me, timeout).await,
+            Leader::Local(_) => self.confirm_leadership(timeout).await,
             Leader::Remote(peer) => Ok(tokio::select! {
                 biased;
                 attempt = fetch_from_leader(&peer, timeout) => attempt,
@@ -224,33 +218,20 @@ impl Fetcher {
     }
 
     /// Confirms leadership with a quorum, unless a test injects `Bug::LeaseRead`.
-    async fn confirm_leadership(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
+    async fn confirm_leadership(&self, timeout: Duration) -> Result<Attempt, Unavailable> {
         if fault_injection::bug(Bug::LeaseRead)
             && let Some(id) = self.raft.metrics().borrow_watched().local_committed
         {
             let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
             return Ok(Attempt::Index { read_index, is_local: true });
         }
-        let (sent_at, until) = (self.followers.now(), Instant::now() + timeout);
         // A zero age forces a heartbeat round: a lease could have lapsed unnoticed.
         let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
         match self.raft.get_read_linearizer(option).await {
             Ok(linearizer) => {
-                let id = linearizer.read_log_id().log_id();
+                let id = *linearizer.read_log_id().log_id();
                 let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
-                let members = self.raft.metrics().borrow_watched().membership_config.clone();
-                let followed = async {
-                    tokio::select! {
-                        // Checked first: a replica that has lost leadership must not be confirmed.
-                        biased;
-                        () = self.leader.wait_for_change(Some(me)) => false,
-                        () = self.followers.wait_for_quorum_after(sent_at, me, members.membership()) => true,
-                    }
-                };
-                Ok(match timeout_at(until, followed).await {
-                    Ok(true) => Attempt::Index { read_index, is_local: true },
-                    _ => Attempt::Retry("leadership was not confirmed by a quorum".to_owned()),
-                })
+                Ok(Attempt::Index { read_index, is_local: true })
             }
             Err(RaftError::Fatal(fatal)) => Err(Unavailable::Fatal(fatal.to_string())),
             Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err).to_owned())),

@@ -9,6 +9,7 @@ use openraft::{OptionalSend, RaftSnapshotBuilder};
 
 use crate::group::View;
 use crate::instrument::fault_injection::{self, FailPoint};
+use crate::raft::log::store::LogStore;
 use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
 use crate::telemetry::trace::{Span, key};
@@ -23,6 +24,7 @@ pub(in crate::raft) type Raft = openraft::Raft<TypeConfig, StateStore>;
 #[derive(Clone)]
 pub(in crate::raft) struct StateStore {
     pub(in crate::raft) machine: Arc<Machine>,
+    pub(in crate::raft) log: LogStore,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
     /// The initial key of the state's hashes, the same on all replicas of a cluster.
@@ -43,6 +45,7 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
+            let entry = self.log.with_batch(entry).await?;
             let span = traces::span_of(&entry, |trace| trace.child("apply")).unwrap_or_default();
             let reply = span.end(self.machine.apply(&entry))?;
             if let Some(responder) = responder {

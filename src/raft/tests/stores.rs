@@ -16,7 +16,7 @@ use crate::raft::recovery::recovered::Recovered;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::store::StateStore;
 use crate::raft::state::writer::write_all;
-use crate::raft::types::{AppendRequest, Entry, LeaderId, LogId, TypeConfig, Vote};
+use crate::raft::types::{Command, Entry, LeaderId, LogId, TypeConfig, Vote};
 use crate::storage::{DataDir, Identity, StateDb};
 use crate::telemetry::Metrics;
 use crate::time::clock::UnixNanos;
@@ -35,9 +35,9 @@ impl StoreBuilder<TypeConfig, LogStore, StateStore, (TempDir, Arc<DataDir>)> for
         let lock = Arc::new(DataDir::lock(&storage.path).unwrap());
         lock.initialise(&identity).unwrap();
         let recovered = Recovered::open(lock, identity, &storage, &Metrics::new()).unwrap();
-        let state_store = recovered.state_store();
         let disk = Arc::clone(&recovered.data_dir);
-        let log = LogStore::new(recovered.log, disk, recovered.identity);
+        let log = LogStore::new(Arc::clone(&recovered.log), disk, recovered.identity.clone());
+        let state_store = recovered.state_store(log.clone());
         Ok(((folder, recovered.data_dir), log, state_store))
     }
 }
@@ -68,22 +68,37 @@ async fn entries_after_a_purged_range_are_not_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_tries_the_end_of_its_log_first() {
+async fn the_search_for_a_follower_steps_back_from_the_end_of_the_log() {
     let (_folder, mut log, _) = Stores.build().await.unwrap();
     let id = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
     let blank = |index| Entry { log_id: id(index), payload: EntryPayload::Blank };
-    log.blocking_append((0..100).map(blank).collect::<Vec<Entry>>()).await.unwrap();
-    let vote = Vote::new_committed(2, 1);
-    log.save_vote(&vote).await.unwrap();
-    let instead_of = |vote, index| {
-        let (prev_log_id, entries) = (Some(id(index - 1)), vec![blank(index)]);
-        let end =
-            log.last_entries(&AppendRequest { vote, prev_log_id, entries, leader_commit: None })?;
-        Some((end.prev_log_id?.index, end.entries.iter().map(|it| it.log_id.index).collect()))
+    log.blocking_append((0..=100).map(blank).collect::<Vec<Entry>>()).await.unwrap();
+    let steps = |log: &LogStore| -> Vec<u64> {
+        std::iter::successors(Some(99), |index| Some(log.step_back(*index)?.index)).collect()
     };
-    assert_eq!(instead_of(vote, 50), Some((91, (92..100).collect::<Vec<_>>())));
-    assert_eq!(instead_of(vote, 92), None, "the search is already there");
-    assert_eq!(instead_of(Vote::new_committed(1, 1), 50), None, "the leader has been replaced");
+    assert_eq!(steps(&log), [99, 92, 84, 68, 36]);
+    log.purge(id(70)).await.unwrap();
+    log.save_vote(&Vote::new(1, 1)).await.unwrap();
+    assert_eq!(steps(&log), [99, 92, 84]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_batches_wait_in_the_log_until_they_are_applied() {
+    let (_folder, mut log, _) = Stores.build().await.unwrap();
+    let entry = |(index, bytes)| Entry {
+        log_id: LogId::new(LeaderId::new(1, 1).to_committed(), index),
+        payload: EntryPayload::Normal(Command::from(bytes::Bytes::from(vec![1; bytes]))),
+    };
+    // The last one pushes the others out of the cache.
+    let entries: Vec<Entry> = (0..).zip([10, 1 << 20, 0, 5 << 20]).map(entry).collect();
+    log.blocking_append(entries.clone()).await.unwrap();
+    let waiting: Vec<Entry> =
+        futures_util::TryStreamExt::try_collect(log.entries_stream(0..4).await).await.unwrap();
+    assert!(waiting == (0..).zip([10, 0, 0, 0]).map(entry).collect::<Vec<_>>());
+    for (waiting, complete) in waiting.into_iter().zip(entries) {
+        assert!(log.with_batch(waiting).await.unwrap() == complete);
+    }
+    log.with_batch(entry((4, 0))).await.unwrap_err();
 }
 
 /// openraft applies the log up to the commit hint, so the hint is valid only if that entry exists.

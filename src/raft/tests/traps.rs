@@ -6,8 +6,7 @@ use tokio::time::Instant;
 
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, purged_beyond};
 
-/// openraft backs off only inside the request stream. An error before the first request is polled
-/// would be retried immediately, tens of thousands of times a second.
+/// Without a back-off, a failed call is retried tens of thousands of times a second.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_peer_is_not_called_in_a_busy_loop() {
     const CALLS_PER_SECOND_MAX: usize = 500;

@@ -63,6 +63,8 @@ async fn lose_leader(world: World) -> Result<(), Vec<String>> {
         }
     }
     far(NEARER_MS);
+    // At the higher latency, the leader may have lost its quorum and paused its heartbeats.
+    tokio::time::sleep(SETTLING).await;
     until(&world, ELECTION_MAX, "to agree on a leader", || leader(&world).is_some()).await;
     let elected = leader(&world);
     tokio::time::sleep(IDLE_TIME).await;

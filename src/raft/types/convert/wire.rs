@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
@@ -32,19 +32,16 @@ pub(in crate::raft) fn vote_request_to_pb(
     v1::VoteRequest {
         vote: Some(vote_to_pb(&request.vote)),
         last_log_id: request.last_log_id.as_ref().map(log_id_to_pb),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
         pre_vote,
     }
 }
 
+/// The message says only whether it is a pre-vote or follows a transfer; the caller reads those flags.
 pub(in crate::raft) fn vote_request_from_pb(
     pb: &v1::VoteRequest,
 ) -> io::Result<VoteRequest<TypeConfig>> {
-    Ok(VoteRequest {
-        vote: required_vote(pb.vote.as_ref())?,
-        last_log_id: optional_log_id(pb.last_log_id.as_ref()),
-        leadership_transfer: pb.leadership_transfer,
-    })
+    Ok(VoteRequest::new(required_vote(pb.vote.as_ref())?, optional_log_id(pb.last_log_id.as_ref())))
 }
 
 pub(in crate::raft) fn vote_reply_to_pb(reply: &VoteResponse<TypeConfig>) -> v1::VoteResponse {
@@ -96,8 +93,8 @@ pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendR
     use v1::append_response::Result as Pb;
     let result = match result {
         Ok(matched) => Pb::Matched(v1::Matched { log_id: matched.as_ref().map(log_id_to_pb) }),
-        Err(StreamAppendError::Conflict(log_id)) => Pb::Conflict(log_id_to_pb(log_id)),
-        Err(StreamAppendError::HigherVote(vote)) => Pb::HigherVote(vote_to_pb(vote)),
+        Err(AppendError::Conflict { log_id, .. }) => Pb::Conflict(log_id_to_pb(log_id)),
+        Err(AppendError::HigherVote(vote)) => Pb::HigherVote(vote_to_pb(vote)),
     };
     v1::AppendResponse { result: Some(result) }
 }
@@ -106,8 +103,10 @@ pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Res
     use v1::append_response::Result as Pb;
     Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
         Pb::Matched(matched) => Ok(optional_log_id(matched.log_id.as_ref())),
-        Pb::Conflict(log_id) => Err(StreamAppendError::Conflict(log_id_from_pb(log_id))),
-        Pb::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_pb(vote))),
+        Pb::Conflict(log_id) => {
+            Err(AppendError::Conflict { log_id: log_id_from_pb(log_id), hint: None })
+        }
+        Pb::HigherVote(vote) => Err(AppendError::HigherVote(vote_from_pb(vote))),
     })
 }
 
