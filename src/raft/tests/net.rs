@@ -35,6 +35,8 @@ struct Inner {
     cut: BTreeSet<(String, String)>,
     /// Links that drop only log entries and snapshots.
     starved: BTreeSet<(String, String)>,
+    /// Links on which probes time out.
+    without_probes: BTreeSet<(String, String)>,
     /// Links on which each append response waits for a permit.
     held: BTreeMap<(String, String), Arc<Semaphore>>,
     /// The number of dropped messages, by link and lane.
@@ -82,6 +84,11 @@ impl Net {
     /// Cuts one direction for log entries and snapshots only.
     pub(super) fn cut_replication(&self, from: &str, to: &str) {
         self.inner.lock().starved.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Makes probes in one direction time out.
+    pub(super) fn lose_probes(&self, from: &str, to: &str) {
+        self.inner.lock().without_probes.insert((from.to_owned(), to.to_owned()));
     }
 
     /// Holds back append responses. They count as in flight, so cutting the link does not drop them.
@@ -246,6 +253,9 @@ impl Peer for Link {
         call: Call,
         request: v1::IdentifyRequest,
     ) -> ResponseFuture<v1::IdentifyResponse> {
+        if self.net.inner.lock().without_probes.contains(&(self.from.clone(), self.to.clone())) {
+            return Box::pin(std::future::ready(Err(CallError::Timeout)));
+        }
         let is_old = self.net.inner.lock().old.contains(&self.to);
         self.unary(call, &request, move |service, route, request| async move {
             let mut response = service.identify(route, &request);

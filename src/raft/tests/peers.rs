@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, purged_beyond};
+use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually, purged_beyond};
 use super::net::Net;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
@@ -96,6 +96,22 @@ async fn a_connection_that_never_responds_is_recreated() {
     }
     // A slow DNS lookup must have had time to finish.
     assert!(start.elapsed() > PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_responds_to_pushes_is_reachable_although_probes_time_out() {
+    let cluster = Cluster::new(THREE, 20_000).await;
+    let leader = cluster.leader_among(THREE).await;
+    let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
+    let is_reachable = || {
+        let members = cluster.replica(follower).status().members;
+        members.iter().any(|member| member.name == leader && member.reachable)
+    };
+    cluster.net.lose_probes(&address(follower), &address(leader));
+    eventually("the probes to fail", || (!is_reachable()).then_some(())).await;
+    cluster.push(follower, 1, "job", 1.0).await;
+    assert!(is_reachable());
+    eventually("the push to be too long ago", || (!is_reachable()).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
