@@ -58,6 +58,9 @@ impl Campaign {
             self.timer.until_due().await;
             let metrics = self.raft.metrics().borrow_watched().clone();
             if metrics.state.is_leader() {
+                if self.timer.is_transfer_to(metrics.current_term + 1) {
+                    self.resign(metrics.vote).await?;
+                }
                 self.timer.reset();
             } else if self.votes.is_election_pending() {
                 self.timer.on_other_candidate();
@@ -65,6 +68,18 @@ impl Campaign {
                 self.start_election(metrics.vote).await?;
             }
         }
+    }
+
+    /// Ends this replica's leadership after a failed transfer, so that it can be elected again. openraft
+    /// cannot cancel a transfer, and the other voters may be unable to win an election. The vote for a
+    /// node that does not exist changes no term, and is safe because nothing counts it.
+    async fn resign(&self, current: Vote) -> Option<()> {
+        tracing::warn!("no other voter has become the leader; stepping down for a new election");
+        let nobody = Vote::new(current.leader_id.term, current.leader_id.node_id.saturating_add(1));
+        let mut request =
+            VoteRequest::new(nobody, self.raft.data_metrics().borrow_watched().last_log);
+        request.leadership_transfer_from = Some(current);
+        self.raft.vote(request).await.ok().map(drop)
     }
 
     /// Asks for pre-votes. `current` is this replica's vote. Returns `None` if Raft has stopped.

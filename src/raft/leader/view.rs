@@ -78,6 +78,12 @@ impl LeaderView {
         has_quorum(&self.raft.metrics().borrow_watched(), self.lease)
     }
 
+    /// Records that this leader has begun a transfer, and must resign unless it is replaced within `delay`.
+    pub(in crate::raft) fn resign_after(&self, delay: Duration) {
+        let vote = self.raft.server_metrics().borrow_watched().vote;
+        self.timer.on_leader_transfer(vote, delay);
+    }
+
     pub(in crate::raft) fn current(&self) -> Leader {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         match metrics.current_leader {

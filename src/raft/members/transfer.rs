@@ -221,6 +221,7 @@ impl LeaderTransfer {
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
         self.raft.trigger().transfer_leader(to).await.map_err(|err| Retryable(err.to_string()))?;
+        self.leader.resign_after(TRANSFER_TIMEOUT / 2 + 3 * self.disk.latency());
         let start = Instant::now();
         loop {
             let leader = self.metrics().current_leader;

@@ -45,6 +45,27 @@ async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
     assert!((3..=4).contains(&groups), "{groups}");
 }
 
+/// The followers reach only the leader, so none of them can win an election.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_is_elected_again_after_a_failed_transfer() {
+    let names = ["a", "b", "c", "d", "e"];
+    let cluster = Cluster::new(&names, 20_000).await;
+    cluster.push("a", 1, "before", 1.0).await;
+    cluster.assert_converged(&names).await;
+    let leader = cluster.leader_among(&names).await;
+    let followers: Vec<&str> = names.into_iter().filter(|name| *name != leader).collect();
+    for from in &followers {
+        followers.iter().for_each(|to| cluster.net.cut(&address(from), &address(to)));
+    }
+    cluster.net.isolate(&address(followers[0]));
+    let status = cluster.replica(leader).status();
+    let isolated = status.members.iter().find(|member| member.name == followers[0]).unwrap();
+    let (transfer, term) = (MemberChange::TransferLeader(Some(isolated.id)), status.term);
+    cluster.replica(leader).change_members(transfer, soon()).await.unwrap_err();
+    cluster.push(leader, 2, "after", 1.0).await;
+    assert!(cluster.replica(leader).status().term > term, "the transfer was never started");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_without_a_failed_push() {
     let cluster = Cluster::new(THREE, 20_000).await;
