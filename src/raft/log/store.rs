@@ -22,9 +22,6 @@ use super::votes::Votes;
 
 /// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
-/// The first step of [`LogStore::step_back`]. openraft probes with eight entries, which then end with a
-/// new leader's first one.
-const STEP_BACK_MIN: u64 = 7;
 /// openraft keeps up to 2,048 entries in memory while they wait to be applied. Larger batches than this
 /// wait in the log instead.
 const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
@@ -81,7 +78,7 @@ impl LogStore {
     /// The entry that is twice as far from the end of the log as `index`, if the log still has it.
     pub(in crate::raft) fn step_back(&self, index: u64) -> Option<LogId> {
         let distance = self.log.last_index()?.saturating_sub(index);
-        let earlier = index.checked_sub(distance.max(STEP_BACK_MIN))?;
+        let earlier = index.checked_sub(distance.max(1))?;
         Some(self.read(earlier, earlier + 1, READ_BYTES_MAX).ok()?.first()?.log_id)
     }
 

@@ -110,7 +110,6 @@ pub(super) fn decode_with_timeout(
                 }
             };
             let Some(response) = response else {
-                // Without an error, openraft would retry in a busy loop.
                 let lost = || to_rpc_error(CallError::Lost("the peer closed the stream".into()));
                 return if pending.deadline().is_some() { Err(lost()) } else { Ok(None) };
             };

@@ -38,7 +38,6 @@ use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
 use super::{commit_notices, snapshot_transfer};
 
 /// Timeout for opening an append stream, which takes one round trip, or two on a new connection.
-/// openraft's own timeout is less than one heartbeat interval.
 const APPEND_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Creates openraft's connections to peers.
@@ -159,7 +158,8 @@ impl Connection {
 
     /// Tells openraft where to try next if the target lacks the entry that a request follows. Without a
     /// hint, openraft bisects the whole log, and several steps wait for an fsync. The response has no
-    /// field for the target's position, so this is a guess; openraft verifies it with the next request.
+    /// field for the target's position, so this is a guess. One that is too high is rejected again, and
+    /// one that is too low resends fewer entries than the target lacks.
     fn with_hint(&self, result: AppendResult) -> AppendResult {
         let Err(AppendError::Conflict { log_id, .. }) = result else { return result };
         let Network { log, followers, .. } = &self.network;

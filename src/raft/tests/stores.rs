@@ -76,10 +76,10 @@ async fn the_search_for_a_follower_steps_back_from_the_end_of_the_log() {
     let steps = |log: &LogStore| -> Vec<u64> {
         std::iter::successors(Some(99), |index| Some(log.step_back(*index)?.index)).collect()
     };
-    assert_eq!(steps(&log), [99, 92, 84, 68, 36]);
+    assert_eq!(steps(&log), [99, 98, 96, 92, 84, 68, 36]);
     log.purge(id(70)).await.unwrap();
     log.save_vote(&Vote::new(1, 1)).await.unwrap();
-    assert_eq!(steps(&log), [99, 92, 84]);
+    assert_eq!(steps(&log), [99, 98, 96, 92, 84]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
