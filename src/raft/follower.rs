@@ -157,6 +157,10 @@ async fn accept(running: &Running, route: Route, pb: v1::AppendRequest) -> Optio
     }
     if bytes > 0 {
         wait_for_capacity(&running.log).await;
+    } else if bug(Bug::HeartbeatWaitsForDisk) {
+        let last = running.raft.data_metrics().borrow_watched().last_log;
+        let mut progress = running.raft.watch_log_progress();
+        progress.wait_until(|it| it.as_ref().and_then(|it| it.last_log_id) >= last).await.ok()?;
     }
     Some(request)
 }
@@ -172,7 +176,7 @@ fn new_bytes(running: &Running, request: &v1::AppendRequest) -> u64 {
 /// Whether a request can be acknowledged at once: it has no entries, the log is durable up to its
 /// position, and no higher vote has been granted. If so, passes what is new in it on to openraft.
 fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
-    if !request.entries.is_empty() || bug(Bug::HeartbeatWaitsForDisk) {
+    if !request.entries.is_empty() {
         return false;
     }
     let flushed = running.raft.watch_log_progress().get().filter(|it| it.vote == request.vote);
