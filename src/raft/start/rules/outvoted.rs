@@ -23,7 +23,7 @@ pub(super) fn outvoted(round: &ProbeRound) -> Option<&PeerInfo> {
         // A replica that lags behind the point of divergence agrees with both sides.
         voters.iter().filter(|node| agrees(node) && differs(node)).count() * 2 > voters.len()
     };
-    round.responding_members().filter(|peer| me.differs_from.contains(&peer.node)).find(has_quorum)
+    round.responding_members().filter(|peer| differs(&peer.node)).find(has_quorum)
 }
 
 #[cfg(test)]
@@ -54,7 +54,7 @@ mod tests {
             let mut round = ProbeRound::new(info(*me), tokio::time::Instant::now());
             round.peers = others(*me).map(|node| (node, info(node))).collect();
             let is_outvoted = outvoted(&round).is_some();
-            round.me.differs_from.pop_first();
+            round.me.differs_from.clear();
             assert_eq!(
                 outvoted(&round).is_some(),
                 is_outvoted,
