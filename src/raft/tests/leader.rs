@@ -55,7 +55,9 @@ async fn a_leader_is_elected_again_after_a_failed_transfer() {
     let leader = cluster.leader_among(&names).await;
     let followers: Vec<&str> = names.into_iter().filter(|name| *name != leader).collect();
     for from in &followers {
-        followers.iter().for_each(|to| cluster.net.cut(&address(from), &address(to)));
+        for to in &followers {
+            cluster.net.cut(&address(from), &address(to));
+        }
     }
     cluster.net.isolate(&address(followers[0]));
     let status = cluster.replica(leader).status();
