@@ -75,9 +75,9 @@ impl Campaign {
     /// node that does not exist changes no term, and is safe because nothing counts it.
     async fn resign(&self, current: Vote) -> Option<()> {
         tracing::warn!("no other voter has become the leader; stepping down for a new election");
-        let nobody = Vote::new(current.leader_id.term, current.leader_id.node_id.saturating_add(1));
+        let higher = Vote::new(current.leader_id.term, current.leader_id.node_id.saturating_add(1));
         let mut request =
-            VoteRequest::new(nobody, self.raft.data_metrics().borrow_watched().last_log);
+            VoteRequest::new(higher, self.raft.data_metrics().borrow_watched().last_log);
         request.leadership_transfer_from = Some(current);
         self.raft.vote(request).await.ok().map(drop)
     }
