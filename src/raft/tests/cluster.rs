@@ -36,7 +36,7 @@ pub(super) struct Cluster {
     /// The replicas that bootstrap the cluster.
     founders: Vec<&'static str>,
     snapshot_entries: u64,
-    timing: Timing,
+    pub(super) timing: Timing,
     /// How long a voter may be down before a learner replaces it.
     pub(super) replace_after: Option<Duration>,
     /// The downgrade window of replicas that are started from now on.
@@ -58,25 +58,26 @@ pub(super) async fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T
 impl Cluster {
     /// Starts the replicas and waits until all are ready.
     pub(super) async fn new(names: &[&'static str], snapshot_entries: u64) -> Cluster {
-        Cluster::with_timing(names, snapshot_entries, TIMING).await
+        Cluster::configured(names, snapshot_entries, |_| ()).await
     }
 
-    /// Starts the replicas with the given Raft timing, and waits until all are ready.
-    pub(super) async fn with_timing(
+    /// Changes the settings, starts the replicas and waits until all are ready.
+    pub(super) async fn configured(
         names: &[&'static str],
         snapshot_entries: u64,
-        timing: Timing,
+        configure: impl FnOnce(&mut Cluster),
     ) -> Cluster {
         let (net, founders) = (Net::default(), names.to_vec());
         let mut cluster = Cluster {
             net,
             founders,
             snapshot_entries,
-            timing,
+            timing: TIMING,
             replace_after: None,
             downgrade_window: Duration::ZERO,
             nodes: vec![],
         };
+        configure(&mut cluster);
         for name in names {
             cluster.add(name).await;
         }

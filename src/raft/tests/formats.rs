@@ -85,7 +85,9 @@ async fn a_format_is_written_once_all_members_know_it() {
 /// All replicas are upgraded, but a rollback is still possible.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
-    let mut cluster = Cluster::new(THREE, 20_000).await;
+    // A replica that only reports an old version would end a window of zero if it became the leader.
+    let window = Duration::from_hours(1);
+    let mut cluster = Cluster::configured(THREE, 20_000, |it| it.downgrade_window = window).await;
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
         cluster.net.set_old_version(&address(name), true);
@@ -93,7 +95,6 @@ async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     wait_for_peer_format(&cluster, leader, THREE, 1).await;
     cluster.push(leader, 1, "job", 1.0).await;
     cluster.assert_converged(THREE).await;
-    cluster.downgrade_window = Duration::from_hours(1);
     for name in THREE {
         cluster.stop(name).await;
         cluster.net.set_old_version(&address(name), false);

@@ -237,7 +237,7 @@ async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
     // Long timeouts, so that a busy machine does not cause an election.
     let timing =
         Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(1500) };
-    let cluster = Cluster::with_timing(THREE, 20_000, timing).await;
+    let cluster = Cluster::configured(THREE, 20_000, |it| it.timing = timing).await;
     let leader = cluster.leader_among(THREE).await;
     let removed = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let left: Vec<&str> = THREE.iter().copied().filter(|name| *name != removed).collect();

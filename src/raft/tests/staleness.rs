@@ -55,7 +55,7 @@ async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_limit_below_the_heartbeat_interval_is_met_by_asking_the_leader() {
     let timing = Timing { heartbeat: Duration::from_millis(300), election: Duration::from_secs(2) };
-    let cluster = Cluster::with_timing(THREE, 20_000, timing).await;
+    let cluster = Cluster::configured(THREE, 20_000, |it| it.timing = timing).await;
     let leader = cluster.leader_among(THREE).await;
     cluster.push(leader, 1, "job", 1.0).await;
     cluster.assert_converged(THREE).await;
