@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
 use openraft::{Config, SnapshotPolicy};
 
 use crate::limits::SNAPSHOT_TIMEOUT;
@@ -42,6 +43,8 @@ pub(super) async fn start(
     let metrics = Arc::clone(&network.metrics);
     let raft = Raft::new(network.me, config, network, log_store, state_store).await;
     let raft = raft.map_err(raft_error)?;
+    // Until openraft first publishes its metrics, they show no vote and no log.
+    raft.metrics().changed().await.map_err(raft_error)?;
     // This cannot fail, because nothing else sets the cell.
     let _first = metrics.set(raft.metrics());
     Ok(raft)
