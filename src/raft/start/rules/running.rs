@@ -86,7 +86,8 @@ fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
         peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
     });
     let mut excluding = excluding_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
-    if let Some(peer) = excluding.next().filter(|_| was_member) {
+    // A peer whose state differs may run on an old copy of its disk.
+    if let Some(peer) = excluding.find(|it| was_member && !me.differs_from.contains(&it.node)) {
         return Some(Problem::Removed(peer.member.name.clone()));
     }
     // The address may have changed after the last contact with the leader, so the local log lacks it.

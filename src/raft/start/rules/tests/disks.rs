@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::raft::node::reason::{Distrust, Reason, Reset};
+use crate::raft::node::reason::{Distrust, Problem, Reason, Reset};
 
 fn seeing(node: u64, sees: &[u64]) -> PeerInfo {
     PeerInfo { sees: sees.iter().copied().collect(), ..info(&empty(node)) }
@@ -116,6 +116,21 @@ fn only_a_peer_with_as_long_a_log_knows_of_a_removal() {
     assert_eq!(action_of_node_4(&[1, 2, 4], &removed(49)), Action::Resume);
     let others = [1, 2, 3].map(|node| peer_at(node, 50, THREE));
     assert_eq!(action_of_node_4(&[4], &others), Action::Wait(Reason::MembersChanged));
+}
+
+#[test]
+fn a_peer_with_a_different_state_is_no_evidence_of_a_removal() {
+    let me = running(stopped(4, OLD, &[1, 2, 4]));
+    let is_removed = |differs_from: &[u64]| {
+        let mut round = ProbeRound::new(info(&me), me.since + LATE);
+        round.me.differs_from.extend(differs_from);
+        round.add(PeerInfo { has_leader: true, ..peer_at(1, 50, &[1]) });
+        let action = decide(&NodeState { disk: Disk::InUse, ..me.clone() }, &round);
+        let Action::Continue(watchdog) = action else { panic!("{action:?}") };
+        matches!(watchdog.problem, Some((Problem::Removed(_), _)))
+    };
+    assert!(is_removed(&[2]));
+    assert!(!is_removed(&[1]));
 }
 
 /// A disk that was copied while it was the only voter elects itself leader.
