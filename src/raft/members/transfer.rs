@@ -193,11 +193,15 @@ impl LeaderTransfer {
         if !metrics.membership_config.membership().voter_ids().any(|id| id == to) {
             return Err(Permanent(format!("{name} is not a voter; see `quorumgate ctl status`")));
         }
-        match time_since_ack(&metrics, to) {
-            Some(silence) if silence < ALIVE_FOR => {}
-            Some(_) => return Err(Permanent(format!("{name} does not respond"))),
-            // This replica has only just become the leader.
-            None => return Err(Retryable(format!("{name} has not responded yet; retry shortly"))),
+        if !is_member_alive(&metrics, to) {
+            // A new leader has no acknowledgements yet, so it judges by its probes.
+            let failing_for = || self.peer_table.failing_since(to).map(|since| since.elapsed());
+            return Err(match time_since_ack(&metrics, to).or_else(failing_for) {
+                Some(silence) if silence >= ALIVE_FOR => {
+                    Permanent(format!("{name} does not respond"))
+                }
+                _ => Retryable(format!("{name} has not responded yet; retry shortly")),
+            });
         }
         // A leader that must step down accepts any successor.
         if cause == Cause::Requested && self.is_low_on_disk(to) {

@@ -69,6 +69,20 @@ async fn a_leader_is_elected_again_after_a_failed_transfer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_transfer_to_a_member_that_died_before_the_election_is_not_retried() {
+    let mut cluster = Cluster::new(THREE, 20_000).await;
+    let old = cluster.leader_among(THREE).await;
+    let node = cluster.replica(old).state().identity.node;
+    cluster.stop(old).await;
+    let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
+    let leader = cluster.replica(cluster.leader_among(&others).await);
+    let deadline = Instant::now() + WAIT_TIMEOUT;
+    let transfer = leader.change_members(MemberChange::TransferLeader(Some(node)), deadline);
+    let text = transfer.await.unwrap_err().to_string();
+    assert!(text.contains(&format!("{old} does not respond")), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_without_a_failed_push() {
     let cluster = Cluster::new(THREE, 20_000).await;
     for round in 0..5_u64 {
