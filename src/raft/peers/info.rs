@@ -72,8 +72,8 @@ pub(in crate::raft) struct PeerInfo {
     /// Whether its cluster may still yield to another one.
     pub(in crate::raft) is_provisional: bool,
 
-    pub(in crate::raft) has_leader: bool,
-    pub(in crate::raft) is_leader: bool,
+    /// The node id of the leader that it knows.
+    pub(in crate::raft) leader: Option<u64>,
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(in crate::raft) quorum_age: Duration,
     pub(in crate::raft) last_index: u64,
@@ -141,8 +141,7 @@ impl PeerInfo {
             is_fenced,
             is_provisional: pb.provisional || is_older && (!lineage.settled || lineage.unserved),
             lineage,
-            has_leader: pb.leader_id != 0,
-            is_leader: pb.leader_id == pb.node_id,
+            leader: Some(pb.leader_id).filter(|id| *id != 0),
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             last_index: pb.last_log_index,
             last_term: pb.last_log_term,
@@ -213,9 +212,13 @@ impl PeerInfo {
         members.map(|(node, it)| (*node, it.address.as_str())).filter(|it| !it.1.is_empty())
     }
 
+    pub(in crate::raft) fn is_leader(&self) -> bool {
+        self.leader == Some(self.node)
+    }
+
     /// Whether the replica knows a leader that a quorum has acknowledged within `time`.
     pub(in crate::raft) fn has_leader_within(&self, time: Duration) -> bool {
-        self.has_leader && self.quorum_age < time
+        self.leader.is_some() && self.quorum_age < time
     }
 
     /// Whether the replica knows a leader that a quorum has acknowledged within `LEADER_WITHIN`.

@@ -221,7 +221,7 @@ fn mark_contradictions(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> 
     let committed = round.me.committed.map_or(0, |newest| newest.id.index);
     for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
         // A leader has all committed entries, unless an old copy of a disk helped to elect it.
-        peer.contradicts |= peer.is_leader
+        peer.contradicts |= peer.is_leader()
             && peer.has_leader_within(CURRENT_LEADER_WITHIN)
             && peer.last_index < committed;
         if let Some(theirs) = peer.committed {

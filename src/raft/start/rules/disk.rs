@@ -103,22 +103,27 @@ pub(super) fn missing_entries(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
     Distrust::Outdated { last_index, known_index, peer: peer.member.name.clone() }
 }
 
-/// A peer whose committed entries conflict with this log, if most voters have a leader. The majority
-/// is needed because an old copy of a disk, from when the cluster was smaller, may lead by itself.
+/// A peer with a leader whose committed entries conflict with this log, if most voters conflict too or
+/// follow a leader that does. A single old copy of a disk may lead by itself, or follow the right leader.
 pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
-    let with_leader = input.round.responding_members().filter(|peer| peer.has_leader);
-    let other = with_leader.clone().find(|peer| peer.contradicts)?;
+    let with_leader = input.round.responding_members().filter(|peer| peer.leader.is_some());
+    let conflicting = with_leader.clone().filter(|peer| peer.contradicts);
+    let other = conflicting.clone().next()?;
     let voters: BTreeSet<u64> =
         input.me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
-    (with_leader.filter(|peer| voters.contains(&peer.node)).count() * 2 > voters.len())
-        .then_some(other)
+    let is_opposed = |peer: &&PeerInfo| {
+        peer.contradicts || conflicting.clone().any(|it| peer.leader == Some(it.node))
+    };
+    let opposed = with_leader.filter(is_opposed).filter(|peer| voters.contains(&peer.node));
+    (opposed.count() * 2 > voters.len()).then_some(other)
 }
 
 /// The members whose membership is at least as new as this replica's.
 fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.responding_members().filter(|peer| {
-        // A peer with a conflicting log may itself be the outdated one.
-        let has_all = peer.last_index >= input.me.last_index && !peer.contradicts;
+        // A peer that is fenced or has a conflicting log may itself be the outdated one.
+        let has_all =
+            peer.last_index >= input.me.last_index && !peer.contradicts && !peer.is_fenced;
         has_all && peer.membership.voter_ids().next().is_some()
     })
 }
@@ -126,7 +131,7 @@ fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
 /// The up-to-date peers that have a leader, and whose membership lacks this replica.
 pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     up_to_date(input)
-        .filter(|peer| peer.has_leader && peer.membership.get_node(&input.me.node).is_none())
+        .filter(|peer| peer.leader.is_some() && peer.membership.get_node(&input.me.node).is_none())
 }
 
 /// Returns the details if too few voters responded to form a majority with this replica.
@@ -152,7 +157,7 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
 pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate> {
     let (me, members) = (input.me, input.round.responding_members());
     let has_voters = |peer: &&PeerInfo| peer.membership.voter_ids().next().is_some();
-    let newest = members.clone().filter(has_voters).max_by_key(|peer| peer.last_index);
+    let newest = members.clone().filter(has_voters).max_by_key(|it| (!it.is_fenced, it.last_index));
     let membership = &newest.or_else(|| Some(me).filter(has_voters))?.membership;
     let is_mine_usable = me.initialized
         && input.state.metadata.distrust_reason.is_empty()

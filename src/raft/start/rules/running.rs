@@ -63,7 +63,7 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
         return Some(Distrust::Contradicted(name(peer)));
     }
     // The leader does not resend entries that it believes are here, so this replica would be stuck.
-    let mut leaders = input.round.responding_members().filter(|peer| peer.is_leader);
+    let mut leaders = input.round.responding_members().filter(|peer| peer.is_leader());
     let leader = leaders
         .find(|it| it.has_leader_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
     leader.map(|leader| missing_entries(me, leader))
@@ -73,7 +73,7 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
 fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let (conflicting, matching): (Vec<_>, Vec<_>) =
         input.round.responding_members().partition(|it| it.contradicts);
-    let leader = conflicting.iter().copied().find(|peer| peer.is_leader);
+    let leader = conflicting.iter().copied().find(|peer| peer.is_leader());
     leader.filter(|_| conflicting.len() > matching.len())
 }
 
@@ -83,7 +83,7 @@ fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let with_leader = input.round.responding_members().filter(|peer| peer.has_live_leader());
     // A leader's membership is authoritative, even if its log is shorter.
     let leaders = with_leader.clone().filter(|peer| {
-        peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
+        peer.is_leader() && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
     });
     let mut excluding = excluding_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
     // A peer whose state differs may run on an old copy of its disk.

@@ -99,7 +99,7 @@ impl World {
         let sees: BTreeSet<u64> = empty_nodes.collect();
         let response = |(other, info): &(NodeState, PeerInfo)| PeerInfo {
             known_index: other.known_index(state.identity.node),
-            has_leader: info.is_running() && led.contains(&info.cluster),
+            leader: SOME_LEADER.filter(|_| info.is_running() && led.contains(&info.cluster)),
             sees: sees.clone(),
             ..info.clone()
         };

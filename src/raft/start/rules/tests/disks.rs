@@ -88,7 +88,7 @@ fn an_old_copy_is_noticed_by_any_peer() {
     let later = PeerInfo { known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) };
     waits(&empty(4), action_of_node_4(&[4], &[later]), "gate-1 knows that entry 51");
     // An only voter may have acknowledged pushes since.
-    let led = [PeerInfo { has_leader: true, known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) }];
+    let led = [PeerInfo { leader: SOME_LEADER, known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) }];
     for (voters, redundant) in [(&[4][..], false), (&[1, 2, 4], true)] {
         let Action::Reset(Reset::Untrusted { is_redundant, .. }) = action_of_node_4(voters, &led)
         else {
@@ -108,7 +108,7 @@ fn the_newest_membership_counts() {
 
 #[test]
 fn only_a_peer_with_as_long_a_log_knows_of_a_removal() {
-    let removed = |last_index| [PeerInfo { has_leader: true, ..peer_at(1, last_index, THREE) }];
+    let removed = |last_index| [PeerInfo { leader: SOME_LEADER, ..peer_at(1, last_index, THREE) }];
     assert_eq!(
         action_of_node_4(&[1, 2, 4], &removed(50)),
         Action::Reset(Reset::Removed("gate-1".into()))
@@ -124,7 +124,7 @@ fn a_peer_with_a_different_state_is_no_evidence_of_a_removal() {
     let is_removed = |differs_from: &[u64]| {
         let mut round = ProbeRound::new(info(&me), me.since + LATE);
         round.me.differs_from.extend(differs_from);
-        round.add(PeerInfo { has_leader: true, ..peer_at(1, 50, &[1]) });
+        round.add(PeerInfo { leader: SOME_LEADER, ..peer_at(1, 50, &[1]) });
         let action = decide(&NodeState { disk: Disk::InUse, ..me.clone() }, &round);
         let Action::Continue(watchdog) = action else { panic!("{action:?}") };
         matches!(watchdog.problem, Some((Problem::Removed(_), _)))
@@ -138,7 +138,7 @@ fn a_peer_with_a_different_state_is_no_evidence_of_a_removal() {
 fn most_members_decide_which_entries_stay() {
     let all = &[1, 2, 4];
     let other = |node, voters| PeerInfo {
-        has_leader: true,
+        leader: SOME_LEADER,
         contradicts: true,
         ..peer_at(node, 60, voters)
     };
@@ -152,6 +152,27 @@ fn most_members_decide_which_entries_stay() {
     );
     me.irreplaceable = 3;
     waits(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
+}
+
+#[test]
+fn a_follower_is_on_the_side_of_its_leader() {
+    let all = &[1, 2, 4];
+    let with_leader = |leader| {
+        let peer = |node| PeerInfo { leader: Some(leader), ..peer_at(node, 60, all) };
+        action_of_node_4(all, &[PeerInfo { contradicts: true, ..peer(1) }, peer(2)])
+    };
+    assert_eq!(with_leader(2), Action::Resume);
+    assert_eq!(with_leader(4), Action::Resume);
+    let why = Distrust::Contradicted("gate-1".into());
+    assert_eq!(with_leader(1), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
+}
+
+/// Node 1 led alone on an old copy of its disk, so it has the longest log.
+#[test]
+fn the_membership_of_a_fenced_peer_does_not_count() {
+    let all = &[1, 2, 4];
+    let peers = [PeerInfo { is_fenced: true, ..peer_at(1, 90, &[1]) }, peer_at(2, 50, all)];
+    assert_eq!(action_of_node_4(all, &peers), Action::Resume);
 }
 
 #[test]

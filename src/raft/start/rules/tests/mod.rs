@@ -25,6 +25,8 @@ use crate::storage::{Identity, Lineage, NO_CLUSTER, NodeMetadata};
 /// The cluster id of nodes 1, 2 and 3.
 const OLD: [u8; 16] = [9; 16];
 const THREE: &[u64] = &[1, 2, 3];
+/// A leader that is none of the peers in a test.
+const SOME_LEADER: Option<u64> = Some(u64::MAX);
 /// Longer than every wait.
 const LATE: Duration = Duration::from_mins(1);
 
@@ -127,7 +129,7 @@ fn running(mut state: NodeState) -> NodeState {
 
 /// The description of this replica when it runs and has a leader.
 fn led(state: NodeState) -> PeerInfo {
-    PeerInfo { has_leader: true, ..info(&running(state)) }
+    PeerInfo { leader: SOME_LEADER, ..info(&running(state)) }
 }
 
 fn silent(node: u64) -> SilentAddress {
