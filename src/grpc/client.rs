@@ -97,6 +97,8 @@ impl Connection {
             Lane::Control => PEER_PING_TIMEOUT,
             Lane::Log | Lane::Snapshot | Lane::Check => PEER_BULK_PING_TIMEOUT,
         };
+        // A check has a timeout of its own, and would be followed by a ping each time.
+        let ping_interval = if lane == Lane::Check { ping_timeout } else { PEER_PING_INTERVAL };
         let is_socket = address.starts_with("unix:");
         let uri = if is_socket { address.to_owned() } else { format!("http://{address}") };
         let endpoint = match Endpoint::from_shared(uri) {
@@ -105,7 +107,7 @@ impl Connection {
         };
         let endpoint = endpoint
             .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
-            .http2_keep_alive_interval(PEER_PING_INTERVAL)
+            .http2_keep_alive_interval(ping_interval)
             .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(lane != Lane::Check)
             .initial_stream_window_size(PEER_WINDOW_BYTES)

@@ -13,6 +13,8 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::format::FormatSelector;
+use crate::raft::log::votes::Votes;
+use crate::raft::node::engine::Timing;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::store::Raft;
 
@@ -22,15 +24,17 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 /// Spawns the task that sends heartbeats while this replica is the leader.
 pub(in crate::raft) fn start(
     raft: Raft,
+    votes: Votes,
     formats: Arc<FormatSelector>,
     ticks: Ticks,
-    interval: Duration,
-    election_timeout: Duration,
+    timing: Timing,
 ) -> AbortHandle {
     let task = async move {
-        let mut pace = Pace::new(interval, election_timeout);
-        let mut timer = ticks.every(interval);
+        let mut pace = Pace::new(timing.heartbeat, timing.election);
+        let mut timer = ticks.every(timing.heartbeat);
         loop {
+            // A leader has voted for itself, so followers need no timer.
+            votes.until_for(*raft.node_id()).await;
             timer.tick().await;
             let (is_leader, last_index) = {
                 let metrics = raft.metrics();

@@ -133,10 +133,16 @@ impl DiskMonitor {
     }
 }
 
+/// Samples the free space while the log writes. An idle log does so with each probe.
 async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
     let (mut ticks, mut is_unknown) = (ticks.every(MONITOR_INTERVAL), false);
+    let mut sampled_at = None;
     loop {
         ticks.tick().await;
+        let (steps, is_busy) = log.write_progress();
+        if sampled_at.replace(steps) == Some(steps) && !is_busy {
+            continue;
+        }
         #[cfg(test)]
         if let Some(free) = crate::raft::tests::sim::free_bytes(log) {
             space.set_free(free);

@@ -55,6 +55,13 @@ impl Votes {
         }
     }
 
+    /// Waits until the newest vote is for `node`.
+    pub(in crate::raft) async fn until_for(&self, node: u64) {
+        let is_for = |_: &Write| self.newest().is_some_and(|vote| vote.leader_id.node_id == node);
+        // This cannot fail, because `self` holds the sender.
+        drop(self.write.subscribe().wait_for(is_for).await);
+    }
+
     /// Saves `vote`. `write` makes it durable.
     pub(super) async fn save(
         &self,

@@ -201,7 +201,7 @@ impl Running {
             autopilot::start(members.clone(), clean_up, ticks),
             step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
             campaign.start(),
-            heartbeat::start(raft.clone(), formats, ticks, timing.heartbeat, timing.election),
+            heartbeat::start(raft.clone(), votes.clone(), formats, ticks, timing),
             stall.start(raft.clone(), ticks),
             expiry::start(Arc::clone(&committer), proposer.clone(), ticks),
             upkeep::start(Arc::clone(&committer), proposer.clone(), ticks),
