@@ -20,6 +20,7 @@ use super::leader::contact::{self, LeaderContact};
 use super::log::backpressure::{WAITING_APPENDS_MAX, wait_for_capacity};
 use super::node::running::Running;
 use super::peers::followers::{QUORUM_AGE_UNKNOWN, has_quorum};
+use super::runtime::pipeline::pipelined;
 use super::state::store::Raft;
 use super::transport::{CallError, ResponseStream, Route};
 use super::types::{AppendRequest, AppendResult, TypeConfig, convert};
@@ -116,7 +117,7 @@ pub(super) fn append(
         Some((result, (requests, weak, guard)))
     });
     // Entries are applied before they are durable, so reading ahead keeps scrapes off a slow disk.
-    let results = Some(accepted.buffered(WAITING_APPENDS_MAX).boxed());
+    let results = Some(pipelined(accepted, WAITING_APPENDS_MAX).boxed());
     let responses = unfold(results, |mut results| async move {
         let result = results.as_mut()?.next().await?;
         let rest = results.filter(|_| matches!(result, Ok(Ok(_))));

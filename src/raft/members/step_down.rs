@@ -30,6 +30,7 @@ async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
     let (mut ticks, mut waited) = (ticks.every(MONITOR_INTERVAL), Duration::ZERO);
     loop {
         ticks.tick().await;
+        transfer.step_down_if_removed().await;
         let fault = transfer.leader_fault();
         waited = if fault.is_some() { waited + MONITOR_INTERVAL } else { Duration::ZERO };
         let due = fault.filter(|_| waited > REPORT_DELAY);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
@@ -116,6 +117,18 @@ impl LeaderTransfer {
         let links = has(Fault::Link).filter(|_| linked < faults.len().div_ceil(2));
         let lag = has(Fault::Lag).filter(|_| !faults.contains(&None));
         self.disk.fault().or(links).or(lag)
+    }
+
+    /// Ends the leadership of a replica that was elected during its own removal, once that is committed.
+    pub(super) async fn step_down_if_removed(&self) {
+        let server = self.raft.server_metrics().borrow_watched().clone();
+        let members = &server.membership_config;
+        let is_removed =
+            members.get_node(&self.me).is_none() && *members == server.committed_membership_config;
+        if is_removed && server.state.is_leader() {
+            // This fails only if Raft has stopped.
+            drop(self.raft.trigger().refresh_server_state(None, *members.log_id()).await);
+        }
     }
 
     /// The most up-to-date other voter that can exchange log entries with a quorum.

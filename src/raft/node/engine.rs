@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::{Config, SnapshotPolicy};
+use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 
 use crate::limits::SNAPSHOT_TIMEOUT;
 use crate::raft::error::Error;
@@ -77,6 +77,8 @@ fn config(timing: Timing) -> Config {
         api_channel_size: Some(8192),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
+        // `members::step_down` does this. openraft's task for it would wake with every entry.
+        removed_leader_step_down: StepDownPolicy::Never,
         ..Config::default()
     }
 }

@@ -6,8 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
-
 use crate::raft::error::Error;
 use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
@@ -17,7 +15,7 @@ use crate::raft::types::name_of;
 use crate::storage;
 
 /// How often to check that the data directory still exists.
-const INTERVAL: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Spawns a task that fails the replica on a fatal error of its Raft, and logs leader changes.
 pub(super) fn spawn_watcher(replica: &Replica) {
@@ -32,19 +30,21 @@ pub(super) fn spawn_watcher(replica: &Replica) {
     });
 }
 
-async fn wait_for_failure(running: &Running) -> Error {
-    // Unlike the full metrics, these do not change with every message. They close when Raft stops.
-    let mut server = running.raft.server_metrics();
+async fn wait_for_failure(running: &Arc<Running>) -> Error {
+    // Unlike the metrics, the vote does not change with every entry. Its channel closes when Raft stops.
+    let mut votes = running.raft.watch_vote_progress();
     let mut has_exited = false;
     let mut ticks = running.ticks.every(INTERVAL);
     let (mut leader, mut previous_term) = (None, None);
-    let check_dir =
-        || blocking::in_place(|| storage::check_present(&running.data_dir, &running.log));
+    let check_dir = async || {
+        let running = Arc::clone(running);
+        let check = move || storage::check_present(&running.data_dir, &running.log);
+        blocking::spawn_blocking(check).await.unwrap_or(Ok(()))
+    };
     loop {
-        let (current, term) = {
-            let server = server.borrow_watched();
-            (server.current_leader, server.vote.leader_id.term)
-        };
+        let vote = votes.get();
+        let current = vote.filter(|vote| vote.committed).map(|vote| vote.leader_id.node_id);
+        let term = vote.map_or(0, |vote| vote.leader_id.term);
         if current != leader {
             leader = current;
             record_leader_change(running, leader, term, previous_term);
@@ -53,17 +53,17 @@ async fn wait_for_failure(running: &Running) -> Error {
         let fatal = running.metrics().running_state.err().map(|fatal| fatal.to_string());
         // Raft does not learn of a failed probe write.
         if let Some(why) = fatal.or_else(|| running.log.failure()) {
-            return check_dir().map_or_else(Error::Storage, |()| Error::Raft(why));
+            return check_dir().await.map_or_else(Error::Storage, |()| Error::Raft(why));
         }
         if has_exited {
             return Error::Raft("the Raft task has exited".to_owned());
         }
         tokio::select! {
             biased;
-            _ = ticks.tick() => if let Err(err) = check_dir() {
+            _ = ticks.tick() => if let Err(err) = check_dir().await {
                 return Error::Storage(err);
             },
-            changed = server.changed() => has_exited = changed.is_err(),
+            changed = votes.changed() => has_exited = changed.is_err(),
         }
     }
 }

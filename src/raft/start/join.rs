@@ -58,11 +58,11 @@ impl Joiner<'_> {
             } else {
                 (!was_member).then_some("not a member of the cluster yet")
             };
+            let Some(why) = why else {
+                ticks.tick().await;
+                continue;
+            };
             let attempt = async {
-                let Some(why) = why else {
-                    ticks.tick().await;
-                    return;
-                };
                 self.request_join(why).await;
                 tokio::time::sleep(JOIN_INTERVAL).await;
             };

@@ -82,6 +82,18 @@ async fn a_transfer_to_a_member_that_died_before_the_election_is_not_retried() {
     assert!(text.contains(&format!("{old} does not respond")), "{text}");
 }
 
+/// A leader never proposes its own removal, but may inherit one from its predecessor.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_has_committed_its_own_removal_steps_down() {
+    let cluster = Cluster::new(THREE, 20_000).await;
+    let old = cluster.leader_among(THREE).await;
+    let raft = cluster.replica(old).running().unwrap().raft.clone();
+    let removal = openraft::ChangeMembers::RemoveVoters([*raft.node_id()].into());
+    raft.change_membership(removal, false).await.unwrap();
+    let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
+    cluster.push(cluster.leader_among(&others).await, 1, "job", 1.0).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_without_a_failed_push() {
     let cluster = Cluster::new(THREE, 20_000).await;
