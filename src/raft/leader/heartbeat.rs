@@ -12,26 +12,24 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use super::campaign::Campaign;
 use super::format::FormatSelector;
-use crate::raft::log::votes::Votes;
-use crate::raft::node::engine::Timing;
 use crate::raft::runtime::ticks::Ticks;
-use crate::raft::state::store::Raft;
 
 /// A replica is idle once its log has not grown for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Spawns the task that sends heartbeats while this replica is the leader.
 pub(in crate::raft) fn start(
-    raft: Raft,
-    votes: Votes,
+    Campaign { raft, votes, .. }: Campaign,
     formats: Arc<FormatSelector>,
     ticks: Ticks,
-    timing: Timing,
+    interval: Duration,
+    election_timeout: Duration,
 ) -> AbortHandle {
     let task = async move {
-        let mut pace = Pace::new(timing.heartbeat, timing.election);
-        let mut timer = ticks.every(timing.heartbeat);
+        let mut pace = Pace::new(interval, election_timeout);
+        let mut timer = ticks.every(interval);
         loop {
             // A leader has voted for itself, so followers need no timer.
             votes.until_for(*raft.node_id()).await;
