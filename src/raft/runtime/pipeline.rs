@@ -1,7 +1,7 @@
 //! Starts the futures of a stream ahead of time, and returns their results in order.
 //!
 //! `StreamExt::buffered` wakes its own task after starting a future, and tokio then wakes another
-//! thread. For each log entry, that costs more than the work.
+//! thread. A follower would pay for that with each log entry.
 
 use std::collections::VecDeque;
 use std::task::Poll;
