@@ -137,9 +137,8 @@ openmetrics-test: test-deps ## push the OpenMetrics specification's test bodies 
 	$(PYTHON) scripts/openmetrics-test $(BODIES)
 
 .PHONY: docs-test
-docs-test: test-deps ## run the shell examples of the manual, or of PAGES, and check its index and links
-	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
-	$(PYTHON) tests/docs $(PAGES)
+docs-test: test-deps $(if $(QUORUMGATE_BIN),,build-optimised) ## run the shell examples of the manual, or of PAGES, and check its index and links
+	QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" $(PYTHON) tests/docs $(PAGES)
 
 .PHONY: ctl-reference
 ctl-reference: test-deps ## regenerate the reference in docs/ctl.md from the help of the binary
