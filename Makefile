@@ -4,6 +4,8 @@ CARGO ?= cargo
 export CARGO_TERM_COLOR ?= auto
 # What is shipped and measured.
 RELEASE := --release --features jemalloc
+# The same for the long failure tests, compiled in half the time.
+UNDER_FAULTS := $(RELEASE) --config profile.release.package.quorumgate.codegen-units=4
 # Optimised less, and compiled sooner: for trying it out.
 QUICK := --profile quick
 # The same for tests under load, with the allocator that is shipped.
@@ -86,28 +88,28 @@ jepsen-short: test-deps ## break it for four minutes: the most productive faults
 
 .PHONY: jepsen
 jepsen: test-deps ## break it with every fault on its own, then by crashes at places in the code: 55 minutes
-	$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- each
-	$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- partial
-	QUORUMGATE_PLACE=loopback $(CARGO) test --quiet $(RELEASE) --test jepsen-like -- \
+	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- each
+	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- partial
+	QUORUMGATE_PLACE=loopback $(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- \
 		run --nemesis isolate-leader --workload mix --seconds 20
-	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- \
+	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- \
 		run --nemesis crash-places --workload mix --seconds 120
-	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- \
+	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- \
 		run --nemesis crash-in-change --workload mix --seconds 40
-	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- first-starts
+	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- first-starts
 
 .PHONY: jepsen-versions
 jepsen-versions: test-deps ## break it while this version and that of a git REF make one cluster (as root)
 	QUORUMGATE_OTHER=$$(scripts/build-other $(or $(REF),HEAD~1)) && export QUORUMGATE_OTHER && \
 	for workload in puts mix large; do \
-		$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- \
+		$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- \
 			run --nemesis mixed-versions --workload $$workload --seconds 60 || exit 1; \
 	done
 
 .PHONY: jepsen-ledger
 jepsen-ledger: test-deps ## break it on purpose: deliberate bugs, each of which must be noticed (as root)
-	scripts/test only $(RELEASE) --features trials --lib --test it trials
-	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- ledger
+	scripts/test only $(UNDER_FAULTS) --features trials --lib --test it trials
+	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- ledger
 
 .PHONY: chart-test
 chart-test: ## render the chart with every values file, and check what comes out
@@ -179,7 +181,7 @@ compose-test: ## build the image, run docker-compose.yml and break it (as root)
 
 .PHONY: simulate
 simulate: ## break the Raft layer in simulated time, with SIM_SEEDS fresh schedules
-	SIM_SEEDS=$(or $(SIM_SEEDS),2000) scripts/test only $(RELEASE) --lib sim:: -- --nocapture
+	SIM_SEEDS=$(or $(SIM_SEEDS),2000) scripts/test only $(UNDER_FAULTS) --lib sim:: -- --nocapture
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZ_SECONDS (600); needs a nightly compiler
@@ -187,7 +189,7 @@ fuzz: ## run each fuzz target for FUZZ_SECONDS (600); needs a nightly compiler
 
 .PHONY: soak
 soak: test-deps ## break it for HOURS with overlapping faults
-	$(CARGO) test --quiet $(RELEASE) --features trials --test jepsen-like -- soak --hours $(or $(HOURS),1) \
+	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- soak --hours $(or $(HOURS),1) \
 		--seconds $(or $(SECONDS),60)
 
 .PHONY: bench-deps
