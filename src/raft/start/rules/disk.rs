@@ -112,7 +112,9 @@ pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a Pee
     let voters: BTreeSet<u64> =
         input.me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
     let is_opposed = |peer: &&PeerInfo| {
-        peer.contradicts || conflicting.clone().any(|it| peer.leader == Some(it.node))
+        // A peer that has just started names the leader from before its restart.
+        let follows = |it: &PeerInfo| peer.leader == Some(it.node) && peer.has_live_leader();
+        peer.contradicts || conflicting.clone().any(follows)
     };
     let opposed = with_leader.filter(is_opposed).filter(|peer| voters.contains(&peer.node));
     (opposed.count() * 2 > voters.len()).then_some(other)

@@ -74,7 +74,9 @@ fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let (conflicting, matching): (Vec<_>, Vec<_>) =
         input.round.responding_members().partition(|it| it.contradicts);
     let leader = conflicting.iter().copied().find(|peer| peer.is_leader());
-    leader.filter(|_| conflicting.len() > matching.len())
+    // A leader of fewer voters may run on a copy of its disk from before the cluster grew.
+    let voters = |peer: &PeerInfo| peer.membership.voter_ids().count();
+    leader.filter(|it| conflicting.len() > matching.len() && voters(it) >= voters(input.me))
 }
 
 /// Why the replica cannot serve, if it was removed, has the wrong address or needs `recover`.

@@ -167,6 +167,24 @@ fn a_follower_is_on_the_side_of_its_leader() {
     assert_eq!(with_leader(1), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
 }
 
+/// Node 1 leads alone on an old copy of its disk, and was also the last leader of all three.
+#[test]
+fn a_leader_from_before_the_cluster_grew_does_not_displace_intact_disks() {
+    let all = &[1, 2, 4];
+    let leader = |voters| PeerInfo { leader: Some(1), contradicts: true, ..peer_at(1, 60, voters) };
+    let restarted = PeerInfo { leader: Some(1), quorum_age: LATE, ..peer_at(2, 50, all) };
+    assert_eq!(action_of_node_4(all, &[leader(&[1]), restarted]), Action::Resume);
+
+    let me = running(stopped(4, OLD, all));
+    let is_suspect = |voters| {
+        let action = action(&me, &[leader(voters)], &[2], LATE);
+        let Action::Continue(watchdog) = action else { panic!("{action:?}") };
+        watchdog.is_suspect
+    };
+    assert!(!is_suspect(&[1]));
+    assert!(is_suspect(all));
+}
+
 /// Node 1 led alone on an old copy of its disk, so it has the longest log.
 #[test]
 fn the_membership_of_a_fenced_peer_does_not_count() {
