@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::pb::v1;
 use crate::raft::fault::Fault;
 use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
-use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, matched};
+use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, matched, time_since_ack};
 use crate::raft::transport::Lane;
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
@@ -109,6 +111,9 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     let has_leader = running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
     let obstacle = match &report {
         _ if is_me => running.follow_error().and_then(reported),
+        Ok(report) if report.incarnation == 0 && has_acked_since_probe(running, metrics, id) => {
+            None
+        }
         Ok(report) => reported(report.cannot_follow.clone()),
         Err(why) => (!reachable).then(|| (Fault::from_call_error(why), why.clone())),
     };
@@ -151,6 +156,13 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
             Err(_) => String::new(),
         },
     })
+}
+
+/// Whether a member has acknowledged a heartbeat that is newer than its last probe. It then runs Raft,
+/// even if it did not at the probe.
+fn has_acked_since_probe(running: &Running, metrics: &Metrics, id: u64) -> bool {
+    let sent = time_since_ack(metrics, id).and_then(|age| Instant::now().checked_sub(age));
+    sent.is_some_and(|sent| !running.peer_table.has_responded_since(id, sent))
 }
 
 /// Describes the broken links between voters that are up.

@@ -33,6 +33,7 @@ pub(super) fn spawn_watcher(replica: &Replica) {
 async fn wait_for_failure(running: &Arc<Running>) -> Error {
     // Unlike the metrics, the vote does not change with every entry. Its channel closes when Raft stops.
     let mut votes = running.raft.watch_vote_progress();
+    let initial = votes.get();
     let mut has_exited = false;
     let mut ticks = running.ticks.every(INTERVAL);
     let (mut leader, mut previous_term) = (None, None);
@@ -44,6 +45,9 @@ async fn wait_for_failure(running: &Arc<Running>) -> Error {
     loop {
         let vote = votes.get();
         let current = vote.filter(|vote| vote.committed).map(|vote| vote.leader_id.node_id);
+        // The stored vote of a restarted leader still names it, although it no longer leads.
+        let current =
+            current.filter(|_| vote != initial || running.metrics().current_leader == current);
         let term = vote.map_or(0, |vote| vote.leader_id.term);
         if current != leader {
             leader = current;

@@ -7,8 +7,10 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
 use crate::raft::error::Unavailable;
+use crate::raft::fault::Fault;
+use crate::raft::peers::followers::is_member_alive;
 use crate::raft::read::Consistency;
-use crate::raft::replica::MemberChange;
+use crate::raft::replica::{MemberChange, Replica};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
@@ -124,4 +126,36 @@ async fn leadership_is_transferred_without_a_failed_push() {
         .await;
     }
     cluster.assert_converged(THREE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_acknowledge_heartbeats_do_not_count_as_stopped() {
+    let cluster = Cluster::new(THREE, 1000).await;
+    let is_heard_by = |replica: &&Replica| {
+        let metrics = replica.running().unwrap().metrics();
+        let mut others = metrics.membership_config.voter_ids().filter(|id| *id != metrics.id);
+        others.all(|id| is_member_alive(&metrics, id))
+    };
+    let replicas = || THREE.iter().map(|name| cluster.replica(name));
+    let leader = eventually("heartbeats", || replicas().find(is_heard_by)).await;
+    for member in leader.status().members {
+        assert_ne!(member.fault, Some(Fault::Stopped), "{member:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_leader_does_not_count_its_old_term_as_a_leader_change() {
+    let mut cluster = Cluster::new(THREE, 1000).await;
+    let leader = cluster.leader_among(THREE).await;
+    let term = |it: &Cluster| it.replica(leader).running().unwrap().metrics().current_term;
+    let before = term(&cluster);
+    for name in THREE.iter().filter(|name| **name != leader).chain([&leader]) {
+        cluster.stop(name).await;
+    }
+    for name in THREE {
+        cluster.start(name).await;
+    }
+    cluster.until_ready(THREE).await;
+    let changes = || Some(cluster.replica(leader).gauges().leader_changes).filter(|it| *it > 0);
+    assert!(eventually("a leader change", changes).await <= term(&cluster) - before);
 }
