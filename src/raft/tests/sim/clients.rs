@@ -62,6 +62,8 @@ pub(super) struct History {
     /// All completed requests, in order of completion.
     operations: Arc<Mutex<Vec<Operation>>>,
     increments: Arc<Mutex<Vec<Increment>>>,
+    /// The number of each increment that is being sent, once for each request.
+    pub(super) increments_in_flight: Arc<Mutex<Vec<u64>>>,
 }
 
 impl History {

@@ -85,7 +85,14 @@ impl Client {
         // Unlike TCP, the simulated network may deliver a rejected proposal again.
         let is_final = !self.world.net.duplicates_messages();
         let (id, change) = addition(number);
-        let answer = match self.push(at, id, change, timeout).await {
+        self.history.increments_in_flight.lock().push(number);
+        let response = self.push(at, id, change, timeout).await;
+        {
+            let mut in_flight = self.history.increments_in_flight.lock();
+            let at = in_flight.iter().position(|it| *it == number).unwrap();
+            in_flight.swap_remove(at);
+        }
+        let answer = match response {
             Some(Ok(Outcome::Applied)) => Answer::Acknowledged(self.world.tick()),
             None | Some(Err(Unavailable::Timeout(_) | Unavailable::Fatal(_))) => Answer::Unknown,
             Some(_) if is_final => return false,
@@ -101,7 +108,14 @@ impl Client {
 
 /// Checks the totals of all reads, ignoring the log. If `may_lose` is set, increments may be missing.
 pub(super) fn check(history: &History, may_lose: bool) -> Result<(), String> {
-    let (operations, increments) = (history.operations(), history.increments());
+    let (operations, mut increments) = (history.operations(), history.increments().clone());
+    // A request to a replica that has crashed may outlast the run.
+    for number in history.increments_in_flight.lock().iter() {
+        let answer = &mut increments[usize::try_from(*number).unwrap()].answer;
+        if *answer == Answer::Rejected {
+            *answer = Answer::Unknown;
+        }
+    }
     let read = |operation: &Operation| match &operation.response {
         Response::Read { at, groups, .. } => Some((*at, totals_of(groups))),
         Response::Pushed { .. } => None,
