@@ -26,14 +26,14 @@ mod reload;
 mod tls;
 
 mod raft;
+#[doc(hidden)]
+pub mod settings;
 
 mod api;
 mod grpc;
 mod http;
 
-pub mod cli;
 pub mod completion;
-pub mod config;
 pub mod ctl;
 pub mod drill;
 #[doc(hidden)]
@@ -41,6 +41,9 @@ pub mod harness;
 pub mod job;
 pub mod server;
 
+mod compat;
+
+pub use compat::{cli, config};
 #[doc(hidden)]
 #[deprecated(note = "use `harness::bench`")]
 pub use harness::bench;

@@ -6,12 +6,11 @@ use std::io::{ErrorKind, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use quorumgate::cli::{self, Command};
-use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
 use quorumgate::os::service_manager::{self, READY, STOPPING};
 use quorumgate::os::{signals, status_line, terminal};
 use quorumgate::server::{self, Error, Server};
+use quorumgate::settings::{self, Command, Settings};
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
 use quorumgate::{completion, drill, job};
 use tokio::signal::unix::{SignalKind, signal};
@@ -53,8 +52,8 @@ fn dispatch() -> ExitCode {
     if let Some(error) = completion::near_miss(std::env::args_os().skip(1)) {
         return print_output(&mut std::io::stdout(), &error);
     }
-    let (config, variables) = match cli::parse_with_environment(args, std::env::vars_os()) {
-        Ok((Command::Run(config), variables)) => (*config, variables),
+    let (settings, variables) = match settings::parse(args, std::env::vars_os()) {
+        Ok((Command::Run(settings), variables)) => (*settings, variables),
         Ok((Command::Print(out), _)) => {
             return print_output(&mut std::io::stdout(), &Answer { out, ..Answer::default() });
         }
@@ -63,7 +62,7 @@ fn dispatch() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    server::start_telemetry(&config.log);
+    server::start_telemetry(settings.log());
     log_variables(&variables);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
@@ -75,7 +74,7 @@ fn dispatch() -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    match run(config) {
+    match run(settings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(err) => {
             tracing::error!(err = %err, "quorumgate is exiting after a fatal error");
@@ -150,8 +149,8 @@ fn exit_on_signal() -> std::io::Result<()> {
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Logs the names of the environment variables that set a flag, and of those that did not.
-fn log_variables(report: &cli::VariableReport) {
-    let cli::VariableReport { applied, tools_only, unknown, .. } = report;
+fn log_variables(report: &settings::VariableReport) {
+    let settings::VariableReport { applied, tools_only, unknown, .. } = report;
     if !applied.is_empty() {
         tracing::info!(variables = applied.join(","), "environment variables set flags");
     }
@@ -168,7 +167,7 @@ fn log_variables(report: &cli::VariableReport) {
 }
 
 /// Runs the server until it stops or fails.
-fn run(config: Config) -> Result<(), Error> {
+fn run(settings: Settings) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // With a single worker, one long computation would block everything else.
         .worker_threads(std::thread::available_parallelism().map_or(2, usize::from).max(2))
@@ -180,7 +179,7 @@ fn run(config: Config) -> Result<(), Error> {
         let stop = stop_signal().map_err(|source| Error::Replica(Box::new(source)))?;
         tokio::pin!(stop);
         // A separate task, so that on abort its state is dropped on a worker, which may block on disk.
-        let mut binding = tokio::spawn(Server::bind(config));
+        let mut binding = tokio::spawn(Server::start(settings));
         let server = tokio::select! {
             bound = &mut binding => bound.map_err(|err| Error::Replica(Box::new(err)))??,
             () = &mut stop => {

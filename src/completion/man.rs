@@ -6,13 +6,13 @@ use std::path::Path;
 use clap::builder::{PossibleValue, StyledStr};
 use clap::{Arg, Command};
 
-use crate::cli;
-use crate::cli::manual::{Entry, Manual};
 use crate::ctl::{Answer, usage};
+use crate::settings;
+use crate::settings::manual::{Entry, Manual};
 
 /// Writes one file for the server, for each of `tools`, and for each of their subcommands.
 pub(super) fn write_pages(dir: &Path, tools: &[Command]) -> Answer {
-    let mut manuals = vec![cli::server_manual()];
+    let mut manuals = vec![settings::server_manual()];
     for tool in tools {
         collect(tool, tool.get_name(), &mut manuals);
     }

@@ -12,7 +12,7 @@ use clap_complete::Shell;
 use crate::ctl::usage::{self, CommandLine, footer, non_empty};
 use crate::ctl::{self, Answer, hints};
 use crate::os::escape;
-use crate::{cli, drill, job};
+use crate::{drill, job, settings};
 
 const EXIT_CODES: &[(u8, &str)] =
     &[(0, "success"), (1, "the output cannot be written"), (2, "invalid usage")];
@@ -88,8 +88,8 @@ fn tools() -> Vec<Command> {
 
 /// What the server prints for `flag`.
 fn server_output(flag: &str) -> Answer {
-    match cli::parse(std::iter::once(flag.into())) {
-        Ok(cli::Command::Print(out)) => Answer { out, ..Answer::default() },
+    match settings::parse(std::iter::once(flag.into()), std::iter::empty()) {
+        Ok((settings::Command::Print(out), _)) => Answer { out, ..Answer::default() },
         _ => Answer::error(1, &format!("the server prints nothing for {flag}")),
     }
 }
@@ -105,7 +105,7 @@ fn help(words: &[String]) -> Answer {
 }
 
 fn script(shell: Shell) -> Answer {
-    let server_flags = cli::all_flags().chain([("version", "Show the version", true)]);
+    let server_flags = settings::all_flags().chain([("version", "Show the version", true)]);
     let server_flags = server_flags.map(|(name, help, is_switch)| {
         let action = if is_switch { ArgAction::SetTrue } else { ArgAction::Append };
         Arg::new(name).long(name).help(help).action(action)

@@ -10,7 +10,7 @@ use rustls::pki_types::{DnsName, ServerName};
 
 use super::remote::Remote;
 use super::usage::non_empty;
-use crate::cli::parse_timeout;
+use crate::settings::parse_timeout;
 use crate::time::period;
 use crate::tls::issue::CA_DAYS;
 

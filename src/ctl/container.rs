@@ -8,9 +8,8 @@ use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 
 use super::credentials::Environment;
-use crate::cli::{self, Command};
-use crate::config::{Config, split_host_port};
 use crate::reload::Sources;
+use crate::settings::{self, Command, Settings, split_host_port};
 use crate::tls::files;
 use crate::tls::peers::{Mode, PeerCredentials};
 use crate::tls::pem::Pem;
@@ -49,18 +48,16 @@ struct WebCertificate {
 impl ContainerServer {
     /// Parses the contents of `/proc/1/cmdline`, skipping an init wrapper. `None` if it is no server.
     pub(super) fn from_cmdline(command_line: &[u8], own: &Environment) -> Option<ContainerServer> {
-        let config = parse_config(command_line, own)?;
-        let flag = |name| config.flags.get(name).filter(|value| !value.is_empty());
-        let tls = config.cluster.as_ref().and_then(|cluster| cluster.tls.clone());
+        let server = parse_settings(command_line, own)?;
+        let tls = server.cluster.and_then(|cluster| cluster.tls);
         Some(ContainerServer {
-            url: local_address(config.web.listen_addresses.first()?)? + &config.web.route_prefix,
+            url: local_address(server.listen_addresses.first()?)? + &server.route_prefix,
             is_internal: false,
             peer_credentials: tls
                 .filter(|tls| tls.mode != Mode::Accept)
                 .map(|tls| tls.credentials.resolve_in(Path::new(PID1_CWD))),
-            internal_url: flag("web.internal-listen-address")
-                .and_then(|address| local_address(address)),
-            web_file: flag("web.config.file").map(|file| Path::new(PID1_CWD).join(file)),
+            internal_url: server.internal_address.as_deref().and_then(local_address),
+            web_file: server.web_config_file.map(|file| Path::new(PID1_CWD).join(file)),
         })
     }
 
@@ -91,7 +88,7 @@ impl ContainerServer {
     }
 }
 
-fn parse_config(command_line: &[u8], own: &Environment) -> Option<Box<Config>> {
+fn parse_settings(command_line: &[u8], own: &Environment) -> Option<Box<Settings>> {
     let mut words = command_line.split(|byte| *byte == 0).map(OsStr::from_bytes);
     words.find(|word| {
         let name = Path::new(word).file_name();
@@ -103,10 +100,10 @@ fn parse_config(command_line: &[u8], own: &Environment) -> Option<Box<Config>> {
     // This process has the container's variables too, but not those of an entrypoint script.
     let variables = pid1_variables(command_line).unwrap_or_else(|| {
         let with_value = |name: String| Some((name.clone().into(), own.get(&name).ok()??.into()));
-        cli::all_variables().filter_map(with_value).collect()
+        settings::all_variables().filter_map(with_value).collect()
     });
-    match cli::parse_with_environment(flags.into_iter(), variables.into_iter()) {
-        Ok((Command::Run(config), _)) => Some(config),
+    match settings::parse(flags.into_iter(), variables.into_iter()) {
+        Ok((Command::Run(server), _)) => Some(server),
         _ => None,
     }
 }

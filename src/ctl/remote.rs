@@ -9,7 +9,7 @@ use super::container::ContainerServer;
 use super::credentials::{Credentials, Environment};
 use super::endpoint::Endpoint;
 use super::selection::Selection;
-use crate::cli::parse_timeout;
+use crate::settings::parse_timeout;
 
 /// The value of one `--endpoint`. The alias keeps clap from treating the list as repeated flags.
 pub(crate) type EndpointList = Vec<Endpoint>;

@@ -7,11 +7,11 @@ use clap::builder::{PossibleValuesParser, RangedU64ValueParser, TypedValueParser
 use clap::{Args, Parser, value_parser};
 
 use super::fault::{Fault, Target};
-use crate::cli::parse_timeout;
 use crate::ctl::credentials::{Credentials, VARIABLES_HELP};
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::remote::EndpointList;
 use crate::ctl::usage;
+use crate::settings::parse_timeout;
 
 const EXAMPLES: &[&str] = &[
     "quorumgate drill --local 3 --fault kill --rounds 10 --html drill.html",

@@ -25,7 +25,6 @@ mod change;
 mod check;
 mod chunked;
 mod combine;
-mod deprecated;
 mod model;
 mod render;
 mod render_cache;

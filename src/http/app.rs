@@ -25,6 +25,7 @@ use super::routing::{self, RouteSpec};
 use super::state::{AppState, RequestContext, SharedState};
 use crate::limits::OTLP_TIMEOUT;
 use crate::raft::Replica;
+use crate::settings::Settings;
 use crate::telemetry::Metrics;
 
 /// Serves HTTP requests. Cheap to clone.
@@ -47,7 +48,7 @@ impl App {
         metrics: Metrics,
         quit: CancellationToken,
     ) -> App {
-        let connections = options.limits.connections.min(Semaphore::MAX_PERMITS);
+        let connections = options.settings.limits.connections.min(Semaphore::MAX_PERMITS);
         if options.otlp.is_some() {
             // Export each counter at 0, or `increase()` would miss its first increment.
             metrics.count_otlp_points(0, 0, 0);
@@ -55,7 +56,7 @@ impl App {
         let state = Arc::new(AppState::new(options, replica, metrics, quit));
         App(Arc::new(Inner {
             router: router(&state),
-            bodies: Arc::new(BodyResources::new(&state.options.limits)),
+            bodies: Arc::new(BodyResources::new(&state.settings().limits)),
             addresses: ConnectionCounts::default(),
             connections: Arc::new(Semaphore::new(connections)),
             state,
@@ -68,7 +69,7 @@ impl App {
         peer: Peer,
     ) -> Option<(OwnedSemaphorePermit, CountedConnection)> {
         let Inner { state, addresses, connections, .. } = &*self.0;
-        let counted = addresses.admit(peer, state.options.limits.connections_per_address)?;
+        let counted = addresses.admit(peer, state.settings().limits.connections_per_address)?;
         Some((Arc::clone(connections).try_acquire_owned().ok()?, counted))
     }
 
@@ -88,7 +89,7 @@ impl App {
         let mut normalized = routing::normalized(request.uri().path());
         if normalized.is_some()
             && let Some(uri) = routing::without_doubled_slash(
-                &state.options.route_prefix,
+                &state.settings().route_prefix,
                 request.method(),
                 request.uri(),
             )
@@ -96,8 +97,12 @@ impl App {
             normalized = routing::normalized(uri.path());
             *request.uri_mut() = uri;
         }
-        let Options { route_prefix, limits, otlp, .. } = &state.options;
-        let otlp = otlp.as_ref().and_then(|_| otlp::response_encoding(route_prefix, &request));
+        let Settings { route_prefix, limits, .. } = state.settings();
+        let otlp = state
+            .options
+            .otlp
+            .as_ref()
+            .and_then(|_| otlp::response_encoding(route_prefix, &request));
         let timeout = limits.request_timeout.min(otlp.map_or(Duration::MAX, |_| OTLP_TIMEOUT));
         let exchange = Arc::new(Exchange {
             peer,
@@ -124,11 +129,11 @@ impl App {
 }
 
 fn router(state: &Arc<AppState>) -> axum::Router {
-    let Options { route_prefix, telemetry_path, enable_admin_api, add, otlp, .. } = &state.options;
+    let settings @ Settings { route_prefix, telemetry_path, .. } = state.settings();
     let optional = routes::Optional {
-        admin_api: *enable_admin_api,
-        default_job: add.default_job.is_some(),
-        otlp: otlp.is_some(),
+        admin_api: settings.enable_admin_api,
+        default_job: settings.add_default_job.is_some(),
+        otlp: settings.otlp_enable,
     };
     let table = routes::table(route_prefix, telemetry_path, optional);
     let paths = Arc::new(routing::paths(route_prefix, &table));

@@ -30,7 +30,7 @@ use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 
 /// Serves the internal listener until `shutdown` is cancelled.
 pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: CancellationToken) {
-    let limits = &app.state().options.limits;
+    let limits = &app.state().options.settings.limits;
     let timeout = limits.header_timeout.saturating_add(limits.request_timeout);
     let (router, mut connections) = (router(app.state()), JoinSet::new());
     let mut oldest_first = VecDeque::<AbortHandle>::new();
@@ -68,7 +68,7 @@ fn router(state: &Arc<AppState>) -> Router {
     let healthy = async |State(state): SharedState| lifecycle::healthy(&state.replica.health());
     let ready =
         async |State(state): SharedState, uri: Uri| lifecycle::readiness(&state, uri.query());
-    let prefix = &state.options.route_prefix;
+    let prefix = &state.settings().route_prefix;
     let mut router = Router::new();
     for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
         router = router

@@ -2,8 +2,6 @@
 //!
 //! The leader's limits travel in each log entry. Other replicas use theirs only for reporting.
 
-use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 
 use serde::de::Error as _;
@@ -13,6 +11,7 @@ use super::job_pattern::JobPattern;
 use super::job_rules::{JobRule, Rules, RulesFile};
 use crate::group::{JobLimit, JobQuota, JobUsage};
 use crate::raft::QuotaLookup;
+use crate::settings::Settings;
 use crate::telemetry::Metrics;
 
 /// What a limit counts.
@@ -81,17 +80,12 @@ pub(crate) struct JobLimitRules {
 }
 
 impl JobLimitRules {
-    /// Reads the validated flags, loads the file if there is one, and watches it for changes.
-    pub(crate) fn open(
-        flags: &BTreeMap<String, String>,
-        metrics: &Metrics,
-    ) -> Result<JobLimitRules, String> {
-        let number = |flag: &str| flags.get(flag).and_then(|text| text.parse().ok()).unwrap_or(0);
-        let path = flags.get("limits.config.file").filter(|path| !path.is_empty()).map(Path::new);
-        let file = RulesFile::open("limits", path, metrics);
+    /// Loads the file, if there is one, and watches it for changes.
+    pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<JobLimitRules, String> {
+        let file = RulesFile::open("limits", settings.limits_config_file.as_deref(), metrics);
         Ok(JobLimitRules {
-            groups: number("limits.groups-per-job"),
-            series: number("limits.series-per-job"),
+            groups: settings.groups_per_job,
+            series: settings.series_per_job,
             file: file.map_err(|error| format!("{error} (--limits.config.file)"))?,
         })
     }

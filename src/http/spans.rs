@@ -31,7 +31,7 @@ pub(super) fn start_request(
     let Some(sampled) = parent.sample() else { return parent.unsampled().into() };
     let route = if spec.has_group() {
         let mode = options.group_path(path).map_or("", |group| group.kind.prefix());
-        Some(format!("{}{mode}/metrics/{{group}}", options.route_prefix))
+        Some(format!("{}{mode}/metrics/{{group}}", options.settings.route_prefix))
     } else if spec.traced {
         Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned())
     } else if head.method().is_safe() && !parent.is_sampled() {

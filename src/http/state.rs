@@ -24,6 +24,7 @@ use super::scrape_history::ScrapeHistory;
 use crate::group::shorten;
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::raft::{Applied, ReadResult, Replica};
+use crate::settings::Settings;
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Metrics, audit};
 
@@ -133,6 +134,10 @@ impl LogPosition {
 }
 
 impl AppState {
+    pub(super) fn settings(&self) -> &Settings {
+        &self.options.settings
+    }
+
     pub(super) fn new(
         options: Options,
         replica: Replica,
@@ -142,7 +147,7 @@ impl AppState {
         let parsers = std::thread::available_parallelism().map_or(1, usize::from);
         AppState {
             scrape_history: ScrapeHistory::default(),
-            response_budget: MemoryBudget::for_responses(&options.limits),
+            response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),
             options,
             replica,
@@ -178,7 +183,7 @@ impl AppState {
 
     /// The deadline for a read that starts now, less the time that the request was queued.
     pub(super) fn read_deadline(&self, ctx: &RequestContext) -> Instant {
-        let timeout = read_timeout(&ctx.head.headers, self.options.read_timeout);
+        let timeout = read_timeout(&ctx.head.headers, self.options.settings.read_timeout);
         Instant::now() + timeout.saturating_sub(ctx.waited)
     }
 }

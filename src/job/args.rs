@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
 
-use crate::cli;
 use crate::ctl::Answer;
 use crate::ctl::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::usage::{self, non_empty};
+use crate::settings;
 use crate::time::period;
 
 const PUSH_HELP: &str = "\
@@ -175,7 +175,7 @@ pub(super) struct GatewayArgs {
     #[arg(long = "endpoint", value_name = "URL")]
     pub(super) endpoints: Vec<String>,
     /// How long to retry the push
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = cli::parse_timeout)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = settings::parse_timeout)]
     pub(super) timeout: Duration,
     #[command(flatten)]
     pub(super) credentials: ClientCredentials,

@@ -6,9 +6,9 @@ use socket2::SockRef;
 use tokio::net::TcpListener;
 
 use super::{Error, inherited};
-use crate::config::WebConfig;
 use crate::http::Listener;
 use crate::limits::ACCEPT_QUEUE_LEN;
+use crate::settings::Settings;
 
 /// The HTTP listeners.
 pub(super) struct Listeners {
@@ -18,16 +18,16 @@ pub(super) struct Listeners {
 }
 
 impl Listeners {
-    pub(super) async fn open(web: &WebConfig) -> Result<Listeners, Error> {
+    pub(super) async fn open(settings: &Settings) -> Result<Listeners, Error> {
         let mut clients = Vec::new();
-        if web.systemd_socket {
+        if settings.systemd_socket {
             clients = inherited::listeners().map_err(Error::Inherited)?;
         } else {
-            for address in &web.listen_addresses {
+            for address in &settings.listen_addresses {
                 clients.push(listen(address, "--web.listen-address").await?);
             }
         }
-        let internal = match &web.internal_listen_address {
+        let internal = match &settings.internal_address {
             Some(address) => Some(listen(address, "--web.internal-listen-address").await?),
             None => None,
         };

@@ -23,14 +23,11 @@ use tokio_util::sync::CancellationToken;
 use self::drain::Drain;
 use self::listen::{Listeners, bind};
 pub use self::telemetry::start_telemetry;
-use crate::config::{
-    ClusterConfig, Config, PushConfig, ReadConfig, SelfMetrics, StorageConfig, WebConfig,
-    split_host_port,
-};
-use crate::limits::{FILES_RESERVED, Limits};
+use crate::limits::FILES_RESERVED;
 use crate::raft::{self, Replica};
+use crate::settings::{Settings, split_host_port};
 use crate::telemetry::{BuildInfo, Metrics, trace};
-use crate::time::clock::{Clock, UnixNanos};
+use crate::time::clock::Clock;
 use crate::{grpc, http};
 
 /// The name of the Unix socket for `ctl`, in the data directory.
@@ -147,74 +144,46 @@ impl PeerServer {
 }
 
 impl Server {
-    /// Binds every listener and starts the replica from disk. A standalone replica is ready when
-    /// this returns; a clustered one reports not ready until it has reached its peers.
-    pub async fn bind(config: Config) -> Result<Server, Error> {
-        Server::bind_boxed(config).await
-    }
-
-    /// Boxed for the same reason as [`Server::serve`].
+    /// Like [`Server::bind`]. Boxed for the same reason as [`Server::serve`].
+    #[doc(hidden)]
     #[inline(never)]
-    fn bind_boxed(config: Config) -> BoxFuture<'static, Result<Server, Error>> {
-        Box::pin(Server::assemble(config))
+    pub fn start(settings: Settings) -> BoxFuture<'static, Result<Server, Error>> {
+        Box::pin(Server::assemble(settings))
     }
 
-    async fn assemble(config: Config) -> Result<Server, Error> {
-        let Config {
-            web,
-            push,
-            storage,
-            cluster,
-            name,
-            read,
-            mut limits,
-            log: _,
-            audit,
-            flags,
-            notes,
-        } = config;
-        for note in notes {
+    async fn assemble(mut settings: Settings) -> Result<Server, Error> {
+        for note in &settings.notes {
             tracing::info!(detail = note, "note on the persistence flags");
         }
-        limits.connections = cap_connections(raise_open_file_limit(), limits.connections);
-        let metrics = Metrics::new();
-        let guard =
-            http::AccessGuard::open(web.config_file.clone(), web.auth_file.clone(), &metrics)
-                .map_err(Error::Access)?;
-        let listeners = Listeners::open(&web).await?;
-        let peer_listener = match &cluster {
-            Some(cluster) => Some(bind(&cluster.listen_address, "--cluster.listen-address").await?),
+        let connections = &mut settings.limits.connections;
+        *connections = cap_connections(raise_open_file_limit(), *connections);
+        let (settings, metrics) = (Arc::new(settings), Metrics::new());
+        let mut http = http_options(&settings, &metrics)?;
+        let listeners = Listeners::open(&settings).await?;
+        let peer_listener = match settings.cluster {
+            Some(_) => {
+                Some(bind(&settings.cluster_listen_address, "--cluster.listen-address").await?)
+            }
             None => None,
         };
-        let started = Clock::System.now();
-        let mut http = http_options(web, &push, read, flags, limits.clone(), started);
-        http.ttl = http::TtlRules::open(push.ttl_default, push.ttl_file.as_deref(), &metrics)
-            .map_err(Error::TtlRules)?;
-        http.job_limits =
-            http::JobLimitRules::open(&http.flags, &metrics).map_err(Error::Access)?;
-        http.otlp = http::OtlpRules::from_flags(&http.flags).map_err(Error::Access)?;
-        http.guard = guard;
-        let data_dir = storage.path.clone();
-        let drain = Drain::new(cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay));
-        let configured_name = name.clone();
-        let name = name.unwrap_or_else(host_name);
-        let tls = cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
+        let drain = Drain::new(
+            settings.cluster.as_ref().map_or(Duration::ZERO, |_| settings.cluster_shutdown_delay),
+        );
+        let name = settings.cluster_name.clone().unwrap_or_else(host_name);
+        let tls = settings.cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
         let security = grpc::PeerSecurity::for_replica(tls, &metrics).map_err(Error::PeerTls)?;
-        import_pushgateway_file(&storage, &name)?;
-        let cluster = cluster.map(|cluster| {
-            let port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
-            (advertised_address(&cluster, port), cluster)
-        });
-        let mut options = replica_options(storage, cluster, name, limits, &metrics, &security);
+        import_pushgateway_file(&settings, &name)?;
+        let peer_port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
+        let mut options = replica_options(&settings, name, peer_port, &metrics, &security);
         options.run.job_limits = http.job_limits.lookup();
         let (replica, resume) = Replica::prepare(options).await?;
-        warn_on_name_mismatch(&replica, configured_name, &data_dir);
+        warn_on_name_mismatch(&replica, &settings);
         trace::set_replica_name(replica.name());
-        audit::start(&audit, replica.name())?;
+        audit::start(&settings.audit, replica.name())?;
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
             Some(listener) => Some(PeerServer::serve_tcp(listener, security, service)),
-            None => PeerServer::serve_unix(&data_dir, service),
+            None => PeerServer::serve_unix(&settings.storage_path, service),
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());
         resume.await?;
@@ -247,7 +216,7 @@ impl Server {
     async fn serve_until(self, quit: CancellationToken) -> Result<(), Error> {
         let Server { listeners, replica, peers, http: options, metrics, drain } = self;
         let stop = CancellationToken::new();
-        let limits = options.limits.clone();
+        let limits = options.settings.limits.clone();
         let app = http::App::new(options, replica.clone(), metrics, quit.clone());
 
         let mut serving = JoinSet::new();
@@ -308,11 +277,11 @@ fn cap_connections(open_files: u64, configured: usize) -> usize {
 }
 
 /// Warns if the name stored in the data directory differs from `--cluster.name`.
-fn warn_on_name_mismatch(replica: &Replica, configured: Option<String>, data_dir: &Path) {
+fn warn_on_name_mismatch(replica: &Replica, settings: &Settings) {
     let stored = replica.name();
-    if let Some(configured) = configured.filter(|configured| *configured != stored) {
+    if let Some(configured) = settings.cluster_name.as_ref().filter(|name| **name != stored) {
         tracing::warn!(
-            path = %data_dir.display(),
+            path = %settings.storage_path.display(),
             %configured,
             %stored,
             "ignoring --cluster.name: the data directory stores another name; volumes may be swapped, \
@@ -322,12 +291,13 @@ fn warn_on_name_mismatch(replica: &Replica, configured: Option<String>, data_dir
 }
 
 /// Imports the Pushgateway's persistence file, if one is configured and the data directory is new.
-fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Error> {
-    let Some(file) = &storage.persistence_file else { return Ok(()) };
-    if storage.path.is_file() && storage.path.parent() == file.parent() {
-        return Err(Error::FolderIsFile(storage.path.clone()));
+fn import_pushgateway_file(settings: &Settings, name: &str) -> Result<(), Error> {
+    let Some(file) = &settings.persistence_file else { return Ok(()) };
+    let data_dir = &settings.storage_path;
+    if data_dir.is_file() && data_dir.parent() == file.parent() {
+        return Err(Error::FolderIsFile(data_dir.clone()));
     }
-    let import = || raft::offline::import_persistence_file(file, &storage.path, name);
+    let import = || raft::offline::import_persistence_file(file, data_dir, name);
     let imported = tokio::task::block_in_place(import);
     if let Some(imported) = imported.map_err(|err| Error::Replica(Box::new(err)))? {
         let (groups, series) = (imported.summary.groups, imported.summary.series);
@@ -343,11 +313,11 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
 }
 
 /// Returns the address at which other replicas reach this one.
-fn advertised_address(cluster: &ClusterConfig, port: u16) -> String {
-    if !cluster.advertise_address.is_empty() {
-        return cluster.advertise_address.clone();
+fn advertised_address(settings: &Settings, port: u16) -> String {
+    if !settings.cluster_advertise_address.is_empty() {
+        return settings.cluster_advertise_address.clone();
     }
-    let host = match split_host_port(&cluster.listen_address) {
+    let host = match split_host_port(&settings.cluster_listen_address) {
         Ok((host, _)) if !["", "0.0.0.0", "::"].contains(&host) => host.to_owned(),
         _ => host_name(),
     };
@@ -358,51 +328,53 @@ fn advertised_address(cluster: &ClusterConfig, port: u16) -> String {
 const STANDALONE_TIMING: raft::Timing =
     raft::Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
 
-/// Builds the Raft options. `cluster` holds the advertised address and the cluster settings.
+/// Builds the Raft options. `peer_port` is the one that was bound, if the replica has one.
 fn replica_options(
-    storage: StorageConfig,
-    cluster: Option<(String, ClusterConfig)>,
+    settings: &Settings,
     name: String,
-    limits: Limits,
+    peer_port: u16,
     metrics: &Metrics,
     security: &grpc::PeerSecurity,
 ) -> raft::Options {
-    let StorageConfig { path, snapshot_entries, snapshot_bytes, downgrade_window, .. } = storage;
-    let timing = cluster.as_ref().map_or(STANDALONE_TIMING, |(_, cluster)| raft::Timing {
-        heartbeat: cluster.heartbeat_interval,
-        election: cluster.election_timeout,
+    let cluster = settings.cluster.as_ref();
+    let timing = cluster.map_or(STANDALONE_TIMING, |_| raft::Timing {
+        heartbeat: settings.cluster_heartbeat_interval,
+        election: settings.cluster_election_timeout,
     });
-    let voters = cluster.as_ref().map(|(_, cluster)| raft::VoterPolicy {
-        expect: cluster.voters_expect,
-        replace_after: Some(cluster.replace_after).filter(|after| !after.is_zero()),
+    let voters = cluster.map(|_| raft::VoterPolicy {
+        expect: settings.cluster_bootstrap_expect,
+        replace_after: Some(settings.cluster_replace_after).filter(|after| !after.is_zero()),
     });
-    let clean_up = cluster.as_ref().map(|(_, cluster)| raft::CleanUp {
-        after: cluster.dead_member_timeout,
-        voters_min: cluster.voters_min,
+    let clean_up = cluster.map(|_| raft::CleanUp {
+        after: settings.cluster_dead_member_timeout,
+        voters_min: settings.cluster_voters_min,
     });
     raft::Options {
         storage: raft::StorageOptions {
-            path,
+            path: settings.storage_path.clone(),
             name,
-            disk_free_min: limits.disk_free_bytes,
+            disk_free_min: settings.limits.disk_free_bytes,
             #[cfg(test)]
             log_driver: None,
         },
-        cluster: cluster.map(|(address, cluster)| raft::ClusterOptions {
-            address,
-            join: cluster.join,
+        cluster: cluster.map(|cluster| raft::ClusterOptions {
+            address: advertised_address(settings, peer_port),
+            join: settings.cluster_join.clone(),
             expect: cluster.bootstrap_expect,
-            rejoin: cluster.rejoin,
-            label: cluster.label,
+            rejoin: settings.cluster_rejoin,
+            label: settings.cluster_label.clone(),
         }),
         run: raft::RunOptions {
             transport: Arc::new(grpc::TcpTransport::new(security.clone())),
             timing,
             voters: voters.unwrap_or_default(),
             clean_up: clean_up.filter(|clean_up| !clean_up.after.is_zero()),
-            snapshots: raft::SnapshotPolicy { entries: snapshot_entries, bytes: snapshot_bytes },
-            downgrade_window,
-            limits,
+            snapshots: raft::SnapshotPolicy {
+                entries: settings.snapshot_entries,
+                bytes: settings.snapshot_bytes,
+            },
+            downgrade_window: settings.downgrade_window,
+            limits: settings.limits.clone(),
             job_limits: None,
             clock: Clock::System,
             metrics: metrics.clone(),
@@ -415,53 +387,19 @@ fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-fn http_options(
-    web: WebConfig,
-    push: &PushConfig,
-    read: ReadConfig,
-    flags: std::collections::BTreeMap<String, String>,
-    limits: Limits,
-    started: UnixNanos,
-) -> http::Options {
-    let WebConfig {
-        listen_addresses: _,
-        config_file: _,
-        auth_file: _,
-        systemd_socket: _,
-        internal_listen_address: _,
-        telemetry_path,
-        external_url,
-        route_prefix,
-        enable_lifecycle,
-        enable_admin_api,
-        self_metrics,
-    } = web;
-    let PushConfig { check_consistency, utf8_names, .. } = *push;
-    // `PushConfig` is public and exhaustive, so newer flags are read from their values.
-    let is_set = |flag: &str, value: &str| flags.get(flag).is_some_and(|set| set == value);
-    http::Options {
-        telemetry_path,
-        route_prefix,
-        external_url,
-        enable_lifecycle,
-        enable_admin_api,
-        utf8_names,
-        openmetrics: is_set("push.openmetrics", "true"),
-        strip_timestamps: is_set("push.timestamps", "strip"),
-        add: http::AddRules::from_flags(&flags, &limits),
-        otlp: None,
-        consistency_check: check_consistency,
-        inline_self_metrics: self_metrics == SelfMetrics::Inline,
-        stale_reads: read.stale,
-        max_staleness: read.max_staleness,
-        read_timeout: read.timeout,
-        guard: None,
+/// Loads the configuration files of the client port.
+fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Options, Error> {
+    let (web_file, auth_file) =
+        (settings.web_config_file.clone(), settings.auth_config_file.clone());
+    Ok(http::Options {
+        guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
+        add: http::AddRules::new(settings),
+        ttl: http::TtlRules::open(settings, metrics).map_err(Error::TtlRules)?,
+        job_limits: http::JobLimitRules::open(settings, metrics).map_err(Error::Access)?,
+        otlp: http::OtlpRules::new(settings).map_err(Error::Access)?,
         socket: None,
-        ttl: http::TtlRules::default(),
-        flags,
         build: BuildInfo::current(),
-        started,
-        limits,
-        job_limits: http::JobLimitRules::default(),
-    }
+        started: Clock::System.now(),
+        settings: Arc::clone(settings),
+    })
 }

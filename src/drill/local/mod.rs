@@ -17,8 +17,8 @@ use self::net::Net;
 use self::volume::Volume;
 use super::fault::Fault;
 use super::settings::Settings;
-use crate::cli;
 use crate::ctl::endpoint::Endpoint;
+use crate::settings;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.
 pub(super) struct LocalCluster {
@@ -132,7 +132,7 @@ impl LocalCluster {
         let dir = self.dir.join(&replica.name);
         let dir = replica.volume.as_ref().map_or(dir, Volume::mount_point);
         // The caller's variables may describe a real replica, with its files and addresses.
-        for variable in cli::all_variables() {
+        for variable in settings::all_variables() {
             command.env_remove(variable);
         }
         command

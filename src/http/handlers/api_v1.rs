@@ -22,7 +22,7 @@ use crate::time::clock::{UnixNanos, rfc3339};
 pub(crate) async fn status(State(state): SharedState) -> Reply {
     json_response(json::success(&ServerStatus {
         build_information: state.options.build.api_fields().into(),
-        flags: state.options.flags.clone(),
+        flags: state.settings().shown.clone(),
         start_time: rfc3339(state.options.started),
     }))
 }

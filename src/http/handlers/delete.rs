@@ -27,7 +27,7 @@ pub(crate) async fn delete(
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
-    let labels = PathLabels::parse(&route, state.options.utf8_names)?;
+    let labels = PathLabels::parse(&route, state.settings().utf8_names)?;
     let Ok(key) = labels.into_key() else {
         // No group can have such a key, so there is nothing to delete.
         return Ok(reply::empty(StatusCode::ACCEPTED));

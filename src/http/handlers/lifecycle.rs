@@ -78,7 +78,7 @@ fn ok() -> Reply {
 
 /// Shuts down the process if `--web.enable-lifecycle` is set.
 pub(crate) async fn quit(State(state): SharedState, ctx: RequestContext) -> Reply {
-    let enabled = state.options.enable_lifecycle;
+    let enabled = state.settings().enable_lifecycle;
     if enabled {
         tracing::warn!(logged_source = %ctx.exchange.peer, "received termination request via web service, exiting gracefully");
         state.quit.cancel();

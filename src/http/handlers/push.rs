@@ -31,9 +31,9 @@ pub(crate) async fn push(
     mut ctx: RequestContext,
 ) -> ApiResult<Reply> {
     let options = &state.options;
-    let labels = PathLabels::parse(&route, options.utf8_names)?;
-    labels.check_limits(&options.limits)?;
-    let escaped_name = labels.escaped_name(options.utf8_names);
+    let labels = PathLabels::parse(&route, options.settings.utf8_names)?;
+    labels.check_limits(&options.settings.limits)?;
+    let escaped_name = labels.escaped_name(options.settings.utf8_names);
     let mut schedule = schedule::from_headers(&ctx.head.headers)?;
     let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
     let add_mode = options.add.mode(&route, &ctx.head.headers);
@@ -88,7 +88,7 @@ fn respond(
     applied: Applied,
     Notes { mut warnings, stripped_timestamps }: Notes,
 ) -> Reply {
-    let is_checked = state.options.consistency_check;
+    let is_checked = !state.settings().disable_consistency_check;
     let success = if is_checked { StatusCode::OK } else { StatusCode::ACCEPTED };
     // Without a key, only the replica's own retry can repeat a request id.
     let is_repeated = applied.repeat

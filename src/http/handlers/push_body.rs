@@ -152,10 +152,10 @@ impl PendingPush {
             key,
             action,
             format: body_format(headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok())),
-            rules: ParseRules::new(&options.limits, options.utf8_names),
+            rules: ParseRules::new(&options.settings.limits, options.settings.utf8_names),
             options: options.parse_options(),
-            limits: options.limits.clone(),
-            inline_self_metrics: options.inline_self_metrics,
+            limits: options.settings.limits.clone(),
+            inline_self_metrics: options.settings.inline_self_metrics,
             audit: LineHandle::current(),
         }
     }

@@ -23,7 +23,7 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
     let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
     let reading = state.read(&ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
-    let self_metrics = if state.options.inline_self_metrics {
+    let self_metrics = if state.settings().inline_self_metrics {
         let mut self_metrics = state.metrics.gather(&gauges(&state).await?);
         // Behind a load balancer, each scrape may reach a different replica.
         if state.replica.has_peers() {

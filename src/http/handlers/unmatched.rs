@@ -21,7 +21,7 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
         }
         reply
     };
-    let no_route = |status, text: &str| match no_route_cause(&state.options.route_prefix, ctx) {
+    let no_route = |status, text: &str| match no_route_cause(&state.settings().route_prefix, ctx) {
         Some(cause) => ApiError::NoRoute(status, format!("{text}\ncause: {cause}")).into_response(),
         None => reply::text_line(status, text),
     };
@@ -78,7 +78,7 @@ fn misspelled_path(
     raw_path: &str,
     location: &str,
 ) -> ApiError {
-    let prefix = &state.options.route_prefix;
+    let prefix = &state.settings().route_prefix;
     let is_for_group = group.is_some() || location.contains("/metrics/job");
     if is_for_group {
         state.metrics.observe_redirected_change();

@@ -97,7 +97,7 @@ fn are_limits_enforced(state: &AppState) -> bool {
 /// The replica's state gauges, including those of the largest jobs and of those nearest to a limit.
 pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
-    let (count, limits) = (state.options.limits.usage_jobs, state.options.job_limits.current());
+    let (count, limits) = (state.settings().limits.usage_jobs, state.options.job_limits.current());
     gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));
     offload(view.job_count() > HEAVY_SERIES, move || {
         for job in ranked(view.jobs(), |job| job.bytes, false, (0, count)) {

@@ -75,7 +75,7 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
     line.set_method(request.method().as_str());
     if let Some(group) = group
         && let Ok(Ok(key)) =
-            PathLabels::parse(&group, route.state.options.utf8_names).map(PathLabels::into_key)
+            PathLabels::parse(&group, route.state.settings().utf8_names).map(PathLabels::into_key)
     {
         add_schedule(&mut line, request);
         line.set_group(key.labels());

@@ -26,7 +26,7 @@ pub(super) async fn authorize(
 ) -> Reply {
     let Some(guard) = &route.state.options.guard else { return next.run(request).await };
     let ((mut head, body), options) = (request.into_parts(), &route.state.options);
-    let (timeout, external_url) = (exchange.timeout, options.external_url.as_deref());
+    let (timeout, external_url) = (exchange.timeout, options.settings.external_url.as_deref());
     let required_access = || required_access(&route, &head.uri);
     let start = exchange.otlp.map(|_| Instant::now());
     let (caller, verdict) =

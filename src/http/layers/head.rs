@@ -10,7 +10,7 @@ use crate::telemetry::RejectReason;
 
 /// The error response for a request head that is malformed or too large; `None` if it is valid.
 pub(super) fn rejection(state: &AppState, head: &Request) -> Option<Reply> {
-    if head_bytes(head) > state.options.limits.header_bytes as u64 {
+    if head_bytes(head) > state.settings().limits.header_bytes as u64 {
         state.metrics.observe_rejection(RejectReason::Header);
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Some(reply::text_and_close(status, "431 Request Header Fields Too Large"));

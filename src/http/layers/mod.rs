@@ -30,7 +30,7 @@ pub(super) struct Layers {
 
 impl Layers {
     pub(super) fn new(state: &Arc<AppState>, paths: &Arc<Paths>) -> Layers {
-        let slots = Arc::new(ConcurrencyLimit::new(&state.options.limits));
+        let slots = Arc::new(ConcurrencyLimit::new(&state.settings().limits));
         Layers { state: Arc::clone(state), paths: Arc::clone(paths), slots }
     }
 

@@ -1,7 +1,5 @@
 //! Decides whether a push adds to the stored values, from its path and the `--add.*` flags.
 
-use std::collections::BTreeMap;
-
 use http::HeaderMap;
 
 use super::import::IMPORT;
@@ -9,26 +7,21 @@ use super::path::decoded_job;
 use crate::group::{AddLimits, AddMode, AddOptions};
 use crate::http::job_pattern::JobPattern;
 use crate::http::routing::{GroupPath, PathKind};
-use crate::limits::{ADDED_FAMILY_SERIES_DEFAULT, Limits};
+use crate::settings::{Settings, list_items};
 
 /// The `--add.*` flags, and the limits of an addition.
 #[derive(Debug, Clone)]
 pub(crate) struct AddRules {
     /// `--add.jobs`.
     jobs: Vec<JobPattern>,
-    /// `--add.default-job`.
-    pub(in crate::http) default_job: Option<String>,
     /// `--add.gauges=sum`.
     sum_gauges: bool,
     pub(in crate::http) limits: AddLimits,
 }
 
 impl AddRules {
-    /// Reads the validated values of all flags.
-    pub(crate) fn from_flags(flags: &BTreeMap<String, String>, limits: &Limits) -> AddRules {
-        let flag = |name: &str| flags.get(name).map_or("", String::as_str);
-        let patterns = flag("add.jobs").split(',').map(str::trim).filter(|it| !it.is_empty());
-        let jobs: Vec<_> = patterns.map(JobPattern::from).collect();
+    pub(crate) fn new(settings: &Settings) -> AddRules {
+        let jobs: Vec<_> = list_items(&settings.add_jobs).map(JobPattern::from).collect();
         for pattern in jobs.iter().filter(|pattern| pattern.looks_like_regex()) {
             tracing::warn!(
                 %pattern,
@@ -36,14 +29,12 @@ impl AddRules {
                  instead of ci-.* in --add.jobs"
             );
         }
-        let family_series = flag("limits.series-per-added-family").parse();
         AddRules {
             jobs,
-            default_job: Some(flag("add.default-job").to_owned()).filter(|job| !job.is_empty()),
-            sum_gauges: flag("add.gauges") == "sum",
+            sum_gauges: settings.sum_gauges,
             limits: AddLimits {
-                family_series: family_series.unwrap_or(ADDED_FAMILY_SERIES_DEFAULT),
-                buckets: limits.buckets_per_series as u64,
+                family_series: settings.series_per_added_family,
+                buckets: settings.limits.buckets_per_series as u64,
             },
         }
     }

@@ -1,7 +1,5 @@
 //! The `--otlp.*` flags, and what the head of a request to the OTLP path says about its body.
 
-use std::collections::BTreeMap;
-
 use axum::extract::Request;
 use http::HeaderMap;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
@@ -10,6 +8,7 @@ use super::body::ContentEncoding;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::url;
 use crate::otlp::{Encoding, GroupBy};
+use crate::settings::{Settings, list_items};
 
 /// The path of the OTLP route, after the route prefix.
 pub(in crate::http) const OTLP_PATH: &str = "/v1/metrics";
@@ -21,13 +20,12 @@ pub(crate) struct OtlpRules {
 }
 
 impl OtlpRules {
-    /// Reads the values of all flags. Returns `None` without `--otlp.enable`.
-    pub(crate) fn from_flags(flags: &BTreeMap<String, String>) -> Result<Option<Self>, String> {
-        let flag = |name: &str| flags.get(name).map_or("", String::as_str);
-        let names = flag("otlp.group-by").split(',').map(str::trim).filter(|it| !it.is_empty());
+    /// Returns `None` without `--otlp.enable`.
+    pub(crate) fn new(settings: &Settings) -> Result<Option<Self>, String> {
+        let names = list_items(&settings.otlp_group_by);
         let group_by = GroupBy::new(&names.map(str::to_owned).collect::<Vec<_>>())
             .map_err(|why| format!("invalid value for --otlp.group-by: {why}"))?;
-        Ok((flag("otlp.enable") == "true").then_some(OtlpRules { group_by }))
+        Ok(settings.otlp_enable.then_some(OtlpRules { group_by }))
     }
 }
 

@@ -1,6 +1,5 @@
 //! The TTL and expected push interval of a group, from request headers and the operator's rules.
 
-use std::path::Path;
 use std::time::Duration;
 
 use http::HeaderMap;
@@ -11,6 +10,7 @@ use crate::group::Schedule;
 use crate::http::job_pattern::JobPattern;
 use crate::http::job_rules::{JobRule, RulesFile};
 use crate::http::response::error::{ApiError, ApiResult};
+use crate::settings::Settings;
 use crate::telemetry::Metrics;
 use crate::time::period;
 
@@ -61,12 +61,9 @@ fn ttl<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
 
 impl TtlRules {
     /// Loads the rules file, if there is one, and watches it for changes.
-    pub(crate) fn open(
-        default: Duration,
-        file: Option<&Path>,
-        metrics: &Metrics,
-    ) -> Result<TtlRules, String> {
-        Ok(TtlRules { default, file: RulesFile::open("ttl", file, metrics)? })
+    pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<TtlRules, String> {
+        let file = RulesFile::open("ttl", settings.ttl_config_file.as_deref(), metrics)?;
+        Ok(TtlRules { default: settings.ttl_default, file })
     }
 
     /// The TTL of the first matching rule, or else the default. Zero means no expiry.

@@ -42,7 +42,7 @@ impl BodyParser for PendingExport {
     type Parsed = Translated;
 
     fn limits(&self) -> &Limits {
-        &self.state.options.limits
+        &self.state.settings().limits
     }
 
     fn try_parse(
@@ -54,13 +54,13 @@ impl BodyParser for PendingExport {
         if !may_be_slow {
             return Ok(ControlFlow::Continue((self, body)));
         }
-        let (start, settings) = (Instant::now(), &self.state.options);
+        let (start, settings) = (Instant::now(), self.state.settings());
         let options = otlp::Options {
             group_by: self.group_by,
             rules: ParseRules::new(&settings.limits, settings.utf8_names),
             decoded_bytes_max: settings.limits.decoded_body_bytes,
             own: RESERVED_FAMILIES,
-            limits: settings.add.limits,
+            limits: self.state.options.add.limits,
         };
         let translated = otlp::translate(&body, self.encoding, &options, reserve);
         let resources = translated.map_err(|error| match error {

@@ -25,6 +25,6 @@ pub(super) fn status(page: &PageContext<'_>) -> ApiResult<Content> {
 }
 
 pub(super) fn help(page: &PageContext<'_>) -> ApiResult<Content> {
-    let scrape_path = page.options.telemetry_path.trim_matches('/');
+    let scrape_path = page.options.settings.telemetry_path.trim_matches('/');
     Content::render("Help", &Help { base: &page.base, scrape_path })
 }

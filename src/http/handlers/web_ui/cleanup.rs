@@ -43,7 +43,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let is_scheduled = |group: &Group| is_scheduled(group, &page.options.ttl);
     let (groups, mut budget) = (matching_groups.unwrap_or_default(), PageBudget::new());
     let row = |group: &&Group| {
-        let summary = |budget| GroupSummary::new(group, budget, page.options.utf8_names, page.now);
+        let summary =
+            |budget| GroupSummary::new(group, budget, page.options.settings.utf8_names, page.now);
         budget.has_remaining().then(|| (summary(&mut budget), is_scheduled(group)))
     };
     let rows: Vec<_> = groups.iter().take(PAGE_ROWS_MAX).map_while(row).collect();

@@ -8,8 +8,8 @@ use crate::http::options::Options;
 /// The gateway's base URL with a trailing slash, safe to use inside single quotes in a shell.
 pub(super) fn base(options: &Options, host: Option<&str>) -> String {
     let host = host.unwrap_or("localhost:9091");
-    let from_request = || format!("{}://{host}{}", options.scheme(), options.route_prefix);
-    let url = options.external_url.clone().unwrap_or_else(from_request);
+    let from_request = || format!("{}://{host}{}", options.scheme(), options.settings.route_prefix);
+    let url = options.settings.external_url.clone().unwrap_or_else(from_request);
     format!("{}/", url.trim_end_matches('/').replace('\'', "%27"))
 }
 

@@ -8,34 +8,27 @@ use crate::group::{
 };
 use crate::http::options::Options;
 use crate::limits::{Limits, PAGE_BYTES_MAX, PAGE_SERIES_MAX};
+use crate::settings::Settings;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::UnixNanos;
 
 fn options() -> Options {
-    Options {
-        telemetry_path: "/metrics".to_owned(),
-        route_prefix: String::new(),
+    let settings = Settings {
         external_url: Some("http://<outside>/".to_owned()),
-        guard: None,
-        enable_lifecycle: false,
-        enable_admin_api: false,
         utf8_names: true,
-        openmetrics: false,
-        strip_timestamps: false,
-        add: crate::http::AddRules::from_flags(&BTreeMap::new(), &Limits::default()),
+        shown: BTreeMap::from([("log.level".to_owned(), "<info>".to_owned())]),
+        ..Settings::default()
+    };
+    Options {
+        guard: None,
+        add: crate::http::AddRules::new(&settings),
         otlp: None,
         ttl: crate::http::TtlRules::default(),
-        consistency_check: true,
-        inline_self_metrics: false,
-        stale_reads: false,
-        max_staleness: std::time::Duration::from_secs(1),
-        read_timeout: std::time::Duration::from_secs(1),
         socket: None,
-        flags: BTreeMap::from([("log.level".to_owned(), "<info>".to_owned())]),
         build: BuildInfo::current(),
         started: UnixNanos(1_700_000_000_500_000_000),
-        limits: Limits::default(),
         job_limits: crate::http::JobLimitRules::default(),
+        settings: settings.into(),
     }
 }
 
@@ -117,7 +110,8 @@ fn shows_a_group_with_its_families() {
 fn offers_to_wipe_with_the_admin_api_only() {
     let pushed = view(&[(&[("job", "a")], "")]);
     for enable_admin_api in [false, true] {
-        let page = render_page(&pushed, "", &Options { enable_admin_api, ..options() }).unwrap();
+        let settings = Settings { enable_admin_api, ..Settings::default() }.into();
+        let page = render_page(&pushed, "", &Options { settings, ..options() }).unwrap();
         assert_eq!(page.html.contains("data-action=\"wipe\""), enable_admin_api);
     }
 }

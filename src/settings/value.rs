@@ -1,9 +1,10 @@
 //! The types of flag values, and how each is parsed and formatted.
 
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::config::SelfMetrics;
+use super::address::{mask_password, url_path};
 use crate::telemetry::{LogFormat, LogLevel};
 use crate::time::go_duration::{
     GoDuration, format_duration, parse_duration, parse_duration_with_days,
@@ -14,11 +15,16 @@ use crate::time::period;
 pub(super) enum Slot<'a> {
     Bool(&'a mut bool),
     Text(&'a mut String),
+    /// A text that is unset when empty.
+    Optional(&'a mut Option<String>),
+    Path(&'a mut PathBuf),
+    /// A path that is unset when empty.
+    File(&'a mut Option<PathBuf>),
     /// A repeatable flag: each use adds a value, and the first replaces the default.
     Texts(&'a mut Vec<String>),
-    Url(&'a mut String),
-    /// One of the listed words.
-    Choice(&'a mut &'static str, &'static [&'static str]),
+    Url(&'a mut Option<String>),
+    /// One of two words, for false and for true.
+    Either(&'a mut bool, [&'static str; 2]),
     /// Any Go duration, including negative ones; for the Pushgateway's flag.
     GoDuration(&'a mut GoDuration),
     /// A duration above zero and up to 24 hours.
@@ -33,9 +39,6 @@ pub(super) enum Slot<'a> {
     Bytes(Number<'a>, RangeInclusive<u64>),
     Level(&'a mut LogLevel),
     Format(&'a mut LogFormat),
-    SelfMetrics(&'a mut SelfMetrics),
-    /// The read consistency: true for `stale`, false for `linearizable`.
-    Stale(&'a mut bool),
 }
 
 /// A mutable reference to a `usize` or `u64` setting.
@@ -92,9 +95,13 @@ impl Slot<'_> {
     /// Parses `value` into the setting. `first` is false if the flag has occurred before.
     pub(super) fn set(&mut self, flag: &str, value: &str, first: bool) -> Result<(), String> {
         let invalid = |why: String| format!("invalid value {value:?} for --{flag}: {why}");
+        let optional = Some(value).filter(|value| !value.is_empty());
         match self {
             Slot::Bool(target) => **target = value == "true",
             Slot::Text(target) => value.clone_into(target),
+            Slot::Optional(target) => **target = optional.map(str::to_owned),
+            Slot::Path(target) => **target = value.into(),
+            Slot::File(target) => **target = optional.map(PathBuf::from),
             Slot::Texts(target) => {
                 if first {
                     target.clear();
@@ -102,13 +109,14 @@ impl Slot<'_> {
                 target.push(value.to_owned());
             }
             Slot::Url(target) => {
-                crate::config::url_path(value).map_err(|why| format!("invalid URL: {why}"))?;
-                value.clone_into(target);
+                url_path(value).map_err(|why| format!("invalid URL: {why}"))?;
+                **target = optional.map(str::to_owned);
             }
-            Slot::Choice(target, words) => {
-                let expected = || invalid(format!("expected {}", words.join(" or ")));
-                **target =
-                    words.iter().copied().find(|word| *word == value).ok_or_else(expected)?;
+            Slot::Either(target, [no, yes]) => {
+                if value != *no && value != *yes {
+                    return Err(invalid(format!("expected {no} or {yes}")));
+                }
+                **target = value == *yes;
             }
             Slot::GoDuration(target) => **target = parse_duration(value)?,
             Slot::Delay(target) | Slot::Period(target)
@@ -121,13 +129,6 @@ impl Slot<'_> {
             }
             Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(invalid)?,
             Slot::Ttl(target) => **target = period::parse_or_never(value).map_err(invalid)?,
-            Slot::Stale(target) => {
-                **target = match value {
-                    "linearizable" => false,
-                    "stale" => true,
-                    _ => return Err(invalid("expected linearizable or stale".to_owned())),
-                };
-            }
             Slot::Count(target, range) => {
                 let number = value.parse().map_err(|_| invalid("expected a number".to_owned()))?;
                 target.set(number, range).map_err(invalid)?;
@@ -144,13 +145,6 @@ impl Slot<'_> {
                 **target = LogFormat::from_name(value)
                     .ok_or_else(|| format!("unrecognized log format {value}"))?;
             }
-            Slot::SelfMetrics(target) => {
-                **target = match value {
-                    "separate" => SelfMetrics::Separate,
-                    "inline" => SelfMetrics::Inline,
-                    _ => return Err(invalid("expected separate or inline".to_owned())),
-                };
-            }
         }
         Ok(())
     }
@@ -160,14 +154,16 @@ impl Slot<'_> {
         match self {
             Slot::Bool(target) => target.to_string(),
             Slot::Text(target) => (**target).clone(),
-            Slot::Url(target) => crate::config::mask_password(target),
-            Slot::Choice(target, _) => (**target).to_owned(),
+            Slot::Optional(None) | Slot::File(None) | Slot::Url(None) => String::new(),
+            Slot::Optional(Some(text)) => text.clone(),
+            Slot::Path(path) => path.display().to_string(),
+            Slot::File(Some(path)) => path.display().to_string(),
+            Slot::Url(Some(url)) => mask_password(url),
+            Slot::Either(target, [no, yes]) => (*if **target { yes } else { no }).to_owned(),
             Slot::Texts(target) => target.join(","),
             Slot::GoDuration(target) => format_duration(**target),
             Slot::Ttl(target) if target.is_zero() => "never".to_owned(),
             Slot::Ttl(target) => period::format(**target),
-            Slot::Stale(true) => "stale".to_owned(),
-            Slot::Stale(false) => "linearizable".to_owned(),
             Slot::Timeout(target) | Slot::Delay(target) | Slot::Period(target) => {
                 format_duration(GoDuration(i64::try_from(target.as_nanos()).unwrap_or(i64::MAX)))
             }
@@ -175,8 +171,6 @@ impl Slot<'_> {
             Slot::Bytes(target, _) => format_bytes(target.get()),
             Slot::Level(target) => target.name().to_owned(),
             Slot::Format(target) => target.name().to_owned(),
-            Slot::SelfMetrics(SelfMetrics::Separate) => "separate".to_owned(),
-            Slot::SelfMetrics(SelfMetrics::Inline) => "inline".to_owned(),
         }
     }
 }

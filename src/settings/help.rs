@@ -2,9 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::flags::{FLAGS, Flag, TOPICS};
 use super::manual::Manual;
-use super::settings::Settings;
+use super::table::{FLAGS, Flag, Settings, TOPICS};
 use super::value::Slot;
 use super::variables::name_for;
 
@@ -87,7 +86,7 @@ pub(super) fn help() -> String {
 }
 
 /// The reference of all flags as Markdown, with a table for each topic.
-pub(super) fn markdown() -> String {
+pub(crate) fn markdown() -> String {
     let section = |(topic, flags)| {
         let mut text = format!("## {topic}\n\n| flag | default | meaning |\n|---|---|---|\n");
         for flag in flags {
@@ -108,18 +107,20 @@ fn push_row(text: &mut String, flag: &Flag) {
 
 /// Formats a flag with its default, as in `--log.level=info` and `--[no-]web.enable-lifecycle`.
 fn synopsis(flag: &Flag) -> String {
-    let mut settings = Settings::defaults();
+    let mut settings = Settings::default();
     let slot = (flag.slot)(&mut settings);
     match slot {
         Slot::Bool(_) => format!("--[no-]{}", flag.name),
-        Slot::Text(_) => format!("--{}={:?}", flag.name, slot.show()),
+        Slot::Text(_) | Slot::Optional(_) | Slot::Path(_) | Slot::File(_) => {
+            format!("--{}={:?}", flag.name, slot.show())
+        }
         Slot::Texts(_) => format!("--{}={} ...", flag.name, slot.show()),
         _ => format!("--{}={}", flag.name, default_value(flag)),
     }
 }
 
 fn default_value(flag: &Flag) -> String {
-    let mut settings = Settings::defaults();
+    let mut settings = Settings::default();
     let slot = (flag.slot)(&mut settings);
     let shown = slot.show();
     match slot {

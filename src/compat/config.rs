@@ -1,20 +1,12 @@
-//! The validated configuration of the server.
-//!
-//! A `Config` is built only from consistent settings and contains every default, so that no other
-//! module needs one. It has no `Default`, so a new setting must be given a value at every
-//! construction site. This module never reads a file, the environment or a clock.
-
-mod address;
+//! The server's configuration as released. Its structs cannot gain fields, so the server uses
+//! its own settings, and a flag without a field here travels in [`Config::flags`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use self::address::split_host_port;
-pub(crate) use self::address::{
-    check_path, mask_password, route_prefix, url_path, without_userinfo,
-};
 use crate::limits::Limits;
+pub use crate::settings::split_host_port;
 use crate::telemetry::{AuditConfig, LogConfig};
 
 /// All settings, grouped by subsystem.

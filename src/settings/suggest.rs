@@ -1,6 +1,6 @@
 //! Finds the flag that an unknown one was probably meant to be.
 
-use super::flags::FLAGS;
+use super::table::FLAGS;
 
 /// Words in the flags with which forks of the Pushgateway expire groups.
 const TTL_WORDS: [&str; 6] =

@@ -1,7 +1,7 @@
 //! Valid command lines and the configuration that they produce.
 
 use super::*;
-use crate::config::{ReadConfig, SelfMetrics};
+use crate::config::{PushConfig, ReadConfig, SelfMetrics, WebConfig};
 use crate::limits::Limits;
 use crate::telemetry::{LogFormat, LogLevel};
 
@@ -32,6 +32,31 @@ fn every_flag_has_its_default_and_takes_a_value() {
             assert_eq!(flags.iter().find(others), None, "{args:?}");
         }
     }
+}
+
+/// A program that passes the result of `cli::parse` to `Server::bind` loses no flag.
+#[test]
+fn the_released_config_carries_every_setting() {
+    let flag = |(name, _, value, _): &(&str, &str, &str, &str)| match *value {
+        "true" => format!("--{name}"),
+        "false" => format!("--no-{name}"),
+        value => format!("--{name}={value}"),
+    };
+    // An empty list reads back as one empty item, which means the same.
+    let text = |settings: &Settings| {
+        format!("{settings:#?}").replace(['\n', ' '], "").replace("[\"\",]", "[]")
+    };
+    let parsed =
+        super::super::parse(FLAG_TABLE.iter().map(flag).map(OsString::from), std::iter::empty());
+    let Ok((super::super::Command::Run(settings), _)) = parsed else { panic!("{parsed:?}") };
+    let mut config = Config::from_settings((*settings).clone());
+    assert_eq!(text(&config.clone().into_settings()), text(&settings));
+
+    config.cluster = None;
+    config.push.utf8_names = false;
+    config.flags.remove("add.gauges");
+    let changed = config.into_settings();
+    assert!(changed.cluster.is_none() && !changed.utf8_names && !changed.sum_gauges);
 }
 
 #[test]
@@ -80,11 +105,11 @@ fn every_limit_has_a_flag() {
     let args: Vec<String> = FLAGS
         .iter()
         .filter(|flag| flag.name.starts_with("limits."))
-        // The limits per job and per added family are read from `Config::flags`.
+        // The limits per job and per added family are no part of `Limits`.
         .filter(|flag| !flag.name.ends_with("-per-job") && flag.name != "limits.config.file")
         .filter(|flag| flag.name != "limits.series-per-added-family")
         .enumerate()
-        .map(|(i, flag)| match (flag.slot)(&mut Settings::defaults()) {
+        .map(|(i, flag)| match (flag.slot)(&mut Settings::default()) {
             value::Slot::Timeout(_) => format!("--{}={}ns", flag.name, 10_000 + i),
             _ => format!("--{}={}", flag.name, 10_000 + i),
         })

@@ -82,7 +82,7 @@ The server ignores these five if it has no peer port, or if its flags already na
 Otherwise they enable [TLS between replicas](security/replicas.md).
 ";
 
-/// `WRITE_FLAGS_DOC=1 cargo test --lib cli::` regenerates the page.
+/// `WRITE_FLAGS_DOC=1 cargo test --lib settings::` regenerates the page.
 #[test]
 fn the_reference_in_the_documentation_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/flags.md");
@@ -95,13 +95,13 @@ fn the_reference_in_the_documentation_is_up_to_date() {
          and in [compatibility.md](compatibility.md).\n\n\
          {VARIABLES}\n\
          {}\n\
-         This page is generated from the table in `src/cli/flags.rs`: \
-         `WRITE_FLAGS_DOC=1 cargo test --lib cli::` regenerates it.\n",
+         This page is generated from the table in `src/settings/table.rs`: \
+         `WRITE_FLAGS_DOC=1 cargo test --lib settings::` regenerates it.\n",
         reference()
     );
     if std::env::var_os("WRITE_FLAGS_DOC").is_some() {
         std::fs::write(&path, &page).unwrap();
     }
     let written = std::fs::read_to_string(&path).unwrap();
-    assert_eq!(written, page, "run WRITE_FLAGS_DOC=1 cargo test --lib cli::");
+    assert_eq!(written, page, "run WRITE_FLAGS_DOC=1 cargo test --lib settings::");
 }

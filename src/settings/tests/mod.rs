@@ -5,7 +5,12 @@ mod errors;
 mod help;
 mod variables;
 
+use std::path::Path;
+use std::time::Duration;
+
 use super::*;
+use crate::cli::{Command, parse, parse_with_environment, reference};
+use crate::config::Config;
 
 fn parse_args(args: &[&str]) -> Result<Command, UsageError> {
     parse(args.iter().map(OsString::from))

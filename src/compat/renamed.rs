@@ -1,6 +1,6 @@
-//! Former names of public items.
+//! Former names of public methods.
 
-use super::{Change, GroupStore, RemovedGroups, Schedule, Selector};
+use crate::group::{Change, GroupStore, RemovedGroups, Schedule, Selector};
 use crate::time::clock::UnixNanos;
 
 impl Change {

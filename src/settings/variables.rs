@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 
-use super::flags::{FLAGS, Flag};
-use super::settings::Settings;
 use super::suggest;
+use super::table::{FLAGS, Flag, Settings};
 use super::value::Slot;
 
 const PREFIX: &str = "QUORUMGATE_";

@@ -7,8 +7,8 @@
 
 use std::collections::VecDeque;
 
-use super::flags::{FLAGS, Flag};
 use super::suggest::did_you_mean;
+use super::table::{FLAGS, Flag};
 
 /// One flag from the command line.
 pub(super) enum ParsedFlag {

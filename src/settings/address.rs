@@ -24,7 +24,7 @@ pub fn split_host_port(address: &str) -> Result<(&str, u16), String> {
 /// Returns the prefix of all routes: `configured` if set, else the path of the external URL.
 ///
 /// The result is empty, or begins with `/`; one trailing `/` is dropped.
-pub(crate) fn route_prefix(configured: &str, external_path: &str) -> String {
+pub(super) fn route_prefix(configured: &str, external_path: &str) -> String {
     let prefix = if configured.is_empty() { external_path } else { configured };
     if prefix.is_empty() || prefix == "/" {
         return String::new();
@@ -35,7 +35,7 @@ pub(crate) fn route_prefix(configured: &str, external_path: &str) -> String {
 
 /// Checks that a path can be a route. Request paths are normalized before routing, so a path that is
 /// not normalized would never match; and some characters are special in routes.
-pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
+pub(super) fn check_path(path: &str) -> Result<(), &'static str> {
     let Some(rest) = path.strip_prefix('/') else {
         return Err("must begin with \"/\"");
     };
@@ -49,14 +49,14 @@ pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
 }
 
 /// Replaces the password in a valid URL.
-pub(crate) fn mask_password(url: &str) -> String {
+pub(super) fn mask_password(url: &str) -> String {
     let (scheme, rest) = split_scheme(url);
     let (authority, rest) = split_authority(rest);
     format!("{scheme}{}{rest}", mask_userinfo(authority))
 }
 
 /// Removes the user name and the password from a valid URL.
-pub(crate) fn without_userinfo(url: &str) -> String {
+pub(super) fn without_userinfo(url: &str) -> String {
     let (scheme, rest) = split_scheme(url);
     let (authority, rest) = split_authority(rest);
     format!("{scheme}{}{rest}", authority.rsplit('@').next().unwrap_or_default())
@@ -82,7 +82,7 @@ fn mask_userinfo(text: &str) -> String {
 
 /// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`, which never
 /// quotes a password.
-pub(crate) fn url_path(url: &str) -> Result<String, String> {
+pub(super) fn url_path(url: &str) -> Result<String, String> {
     parse_path(url).map_err(|_| {
         // In an invalid URL, a password may extend past a `/`, `?` or `#`.
         let (scheme, rest) = split_scheme(url);

@@ -1,0 +1,139 @@
+//! The server's settings, from the command line and the environment: the Pushgateway's flags, with
+//! its names and parsing rules, and our own.
+//!
+//! An accepted flag means what it means to the Pushgateway; an unsupported one is rejected, never
+//! ignored. An error is one line that names the flag and the reason. This module never prints,
+//! exits or reads the environment: the caller passes in the variables.
+
+mod address;
+mod args;
+mod help;
+pub(crate) mod manual;
+mod suggest;
+mod table;
+#[cfg(test)]
+mod tests;
+mod validate;
+mod value;
+mod variables;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ffi::OsString;
+
+pub use address::split_host_port;
+use args::ParsedFlag;
+pub(crate) use help::{markdown, server_manual};
+pub(crate) use table::Cluster;
+use table::FLAGS;
+pub use table::Settings;
+pub(crate) use value::parse_timeout;
+pub use variables::VariableReport;
+use variables::Variables;
+
+use crate::telemetry::{BuildInfo, LogConfig};
+
+/// The action that the command line requests.
+#[derive(Debug)]
+pub enum Command {
+    /// Run the server with these settings.
+    Run(Box<Settings>),
+    /// Write this to standard output and exit with success.
+    Print(String),
+}
+
+/// An invalid command line. Its `Display` is the complete line for standard error.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("quorumgate: error: {}, try --help", one_line(.0))]
+pub struct UsageError(String);
+
+impl Settings {
+    /// The log level and format.
+    pub fn log(&self) -> &LogConfig {
+        &self.log
+    }
+
+    /// Reads [`Settings::shown`] back. A flag that is missing or invalid keeps its default.
+    pub(crate) fn from_shown(shown: BTreeMap<String, String>) -> Settings {
+        let mut settings = Settings::default();
+        for flag in FLAGS {
+            if let Some(value) = shown.get(flag.name) {
+                let _invalid = (flag.slot)(&mut settings).set(flag.name, value, true);
+            }
+        }
+        Settings { shown, ..settings }
+    }
+}
+
+/// Parses the command line, without the program name. `QUORUMGATE_*` variables set the flags that it lacks.
+pub fn parse(
+    args: impl Iterator<Item = OsString>,
+    environment: impl Iterator<Item = (OsString, OsString)>,
+) -> Result<(Command, VariableReport), UsageError> {
+    let not_utf8 = |arg: OsString| format!("argument \"{}\" is not valid UTF-8", arg.display());
+    let args: Result<_, _> = args.map(|arg| arg.into_string().map_err(not_utf8)).collect();
+    args.and_then(|args| parse_command(args, &Variables::new(environment))).map_err(UsageError)
+}
+
+/// The items of a repeatable flag whose values are comma-separated lists.
+pub(crate) fn list_items(values: &[String]) -> impl Iterator<Item = &str> {
+    values.iter().flat_map(|list| list.split(',')).map(str::trim).filter(|item| !item.is_empty())
+}
+
+/// Returns each flag's name, its help text, and whether it is a switch.
+pub(crate) fn all_flags() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
+    FLAGS.iter().map(|flag| (flag.name, flag.help, flag.is_switch()))
+}
+
+/// Returns the name of each flag's environment variable.
+pub(crate) fn all_variables() -> impl Iterator<Item = String> {
+    FLAGS.iter().map(|flag| variables::name_for(flag.name))
+}
+
+fn parse_command(
+    args: VecDeque<String>,
+    variables: &Variables,
+) -> Result<(Command, VariableReport), String> {
+    let print = |text| Ok((Command::Print(text), VariableReport::default()));
+    // The Pushgateway handles a leading --version before it parses anything else.
+    if args.front().is_some_and(|first| first == "--version") {
+        return print(BuildInfo::current().version_text());
+    }
+    let parsed = args::split(args)?;
+    if parsed.iter().any(|arg| matches!(arg, ParsedFlag::Help)) {
+        return print(help::help());
+    }
+    let mut settings = Settings::default();
+    let mut given = BTreeSet::new();
+    for arg in &parsed {
+        if let ParsedFlag::Flag(flag, value) = arg {
+            let first = given.insert(flag.name);
+            let mut slot = (flag.slot)(&mut settings);
+            if !first && !slot.is_repeatable() {
+                return Err(format!("flag '{}' cannot be repeated", flag.name));
+            }
+            slot.set(flag.name, value, first)?;
+        }
+    }
+    for arg in &parsed {
+        match arg {
+            ParsedFlag::ManPage => return print(server_manual().man_page()),
+            ParsedFlag::Version => return print(BuildInfo::current().version_text()),
+            ParsedFlag::Help | ParsedFlag::Flag(..) => {}
+        }
+    }
+    let report = variables.apply(&mut settings, &mut given)?;
+    validate::validate(&mut settings, given.contains("storage.path"))
+        .map_err(|error| report.annotate(error))?;
+    Ok((Command::Run(Box::new(settings)), report))
+}
+
+/// Escapes control characters, so that an error stays on one line whatever the user typed.
+fn one_line(text: &str) -> String {
+    text.chars()
+        .flat_map(|c| {
+            let escape = c.is_control().then(|| c.escape_default());
+            let plain = escape.is_none().then_some(c);
+            escape.into_iter().flatten().chain(plain)
+        })
+        .collect()
+}

@@ -1,0 +1,153 @@
+//! Checks the settings against each other, and derives those that follow from several flags.
+
+use std::time::Duration;
+
+use super::address::{check_path, route_prefix, split_host_port, url_path, without_userinfo};
+use super::list_items;
+use super::table::{Cluster, FLAGS, PERSISTENCE_INTERVAL, Settings};
+
+/// Validates the settings and brings them into the form that the server uses.
+pub(super) fn validate(settings: &mut Settings, storage_path_given: bool) -> Result<(), String> {
+    check_listen_addresses(settings)?;
+    // This cannot fail: the URL was validated when the flag was parsed.
+    let external_path = url_path(settings.external_url.as_deref().unwrap_or(""))?;
+    let prefix = route_prefix(&settings.route_prefix, &external_path);
+    if !prefix.is_empty() {
+        check_path(&prefix).map_err(|why| format!("the route prefix {prefix:?} {why}"))?;
+    }
+    let telemetry_path = telemetry_path(&settings.telemetry_path)?;
+    if settings.storage_path.as_os_str().is_empty() {
+        return Err("invalid value \"\" for --storage.path: must not be empty".to_owned());
+    }
+    let join: Vec<String> = list_items(&settings.cluster_join).map(str::to_owned).collect();
+    settings.cluster = cluster(settings, &join)?;
+    if settings.audit.required && settings.audit.log.is_empty() {
+        return Err("--audit.required needs --audit.log".to_owned());
+    }
+
+    // Like the Pushgateway, show the computed prefix, not the flag's value.
+    settings.route_prefix = prefix;
+    // The subdirectory keeps our files apart from whatever else is stored there.
+    let beside_file = settings.persistence_file.as_ref().and_then(|file| file.parent());
+    if let Some(dir) = beside_file.filter(|_| !storage_path_given) {
+        settings.storage_path = dir.join("quorumgate");
+    }
+    let shown = FLAGS.iter().map(|flag| (flag.name.to_owned(), (flag.slot)(settings).show()));
+    settings.shown = shown.collect();
+
+    // A joining replica skips the import: a cluster can keep the initial state of only one replica.
+    let joins = join.iter().any(|peer| *peer != settings.cluster_advertise_address);
+    settings.notes = persistence_notes(settings, storage_path_given, joins);
+    settings.persistence_file.take_if(|_| joins);
+    settings.external_url = settings.external_url.as_deref().map(without_userinfo);
+    settings.telemetry_path = telemetry_path;
+    settings.cluster_join = join;
+    Ok(())
+}
+
+fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
+    if let Some(address) = settings.listen_addresses.iter().find(|a| a.starts_with("vsock:")) {
+        return Err(format!(
+            "this version does not support vsock, as in --web.listen-address={address}; use host:port"
+        ));
+    }
+    let clients = settings.listen_addresses.iter().map(|address| ("listen-address", address));
+    let internal =
+        settings.internal_address.iter().map(|address| ("internal-listen-address", address));
+    for (flag, address) in clients.chain(internal) {
+        split_host_port(address)
+            .map_err(|why| format!("invalid value {address:?} for --web.{flag}: {why}"))?;
+    }
+    Ok(())
+}
+
+/// Validates the `--cluster.*` flags. Returns `None` for a standalone replica.
+fn cluster(settings: &Settings, join: &[String]) -> Result<Option<Cluster>, String> {
+    let addresses = [
+        ("cluster.listen-address", &settings.cluster_listen_address),
+        ("cluster.advertise-address", &settings.cluster_advertise_address),
+    ];
+    let addresses = addresses.into_iter().filter(|(_, address)| !address.is_empty());
+    for (flag, address) in addresses.chain(join.iter().map(|target| ("cluster.join", target))) {
+        let invalid = |why: &str| format!("invalid value {address:?} for --{flag}: {why}");
+        let (host, port) = split_host_port(address).map_err(|why| invalid(&why))?;
+        if flag != "cluster.listen-address" && (host.is_empty() || port == 0) {
+            return Err(invalid(
+                "replicas connect to it, so it needs a host and a port, as in gate-1:9092",
+            ));
+        }
+    }
+    let (heartbeat, election) =
+        (settings.cluster_heartbeat_interval, settings.cluster_election_timeout);
+    if election < 3 * heartbeat || heartbeat < Duration::from_millis(5) {
+        return Err("--cluster.heartbeat-interval must be at least 5ms, and \
+                    --cluster.election-timeout at least three times as long"
+            .to_owned());
+    }
+    let tls = settings.cluster_tls.validate()?;
+    if settings.cluster_listen_address.is_empty() {
+        if tls.is_some() {
+            return Err("TLS between replicas needs --cluster.listen-address".to_owned());
+        }
+        if join.is_empty() && settings.cluster_bootstrap_expect < 2 {
+            return Ok(None);
+        }
+        return Err("--cluster.join and --cluster.bootstrap-expect need \
+                    --cluster.listen-address, where the other replicas reach this one"
+            .to_owned());
+    }
+    let bootstrap_expect = match settings.cluster_bootstrap_expect {
+        0 if join.is_empty() => 1,
+        expect => expect,
+    };
+    if bootstrap_expect > 1 && join.is_empty() {
+        return Err("--cluster.bootstrap-expect needs --cluster.join, with the addresses of the \
+                    other replicas"
+            .to_owned());
+    }
+    Ok(Some(Cluster { bootstrap_expect, tls }))
+}
+
+/// Routes that the telemetry path must not shadow.
+const FIXED_ROUTES: [&str; 6] =
+    ["/status", "/-/healthy", "/-/ready", "/-/quit", "/-/metrics", "/api/v1"];
+/// Path prefixes under which other routes handle GET.
+const FIXED_PREFIXES: [&str; 2] = ["/api/v1/", "/static/"];
+
+/// Validates the telemetry path and, like the Pushgateway, drops its trailing slash.
+fn telemetry_path(value: &str) -> Result<String, String> {
+    let invalid = |why: &str| format!("invalid value {value:?} for --web.telemetry-path: {why}");
+    let path = value.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(value);
+    check_path(path).map_err(invalid)?;
+    let is_reserved = FIXED_ROUTES.contains(&path)
+        || FIXED_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
+    if is_reserved { Err(invalid("another route has this path")) } else { Ok(path.to_owned()) }
+}
+
+/// Returns the start-up log messages that explain how the `--persistence.*` flags are treated.
+fn persistence_notes(settings: &Settings, storage_path_given: bool, joins: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    if settings.persistence_file.is_some() {
+        let usage = if joins {
+            "not read by a replica that joins a cluster: see `quorumgate ctl snapshot restore`"
+        } else {
+            "never written, and is imported only into a new data directory"
+        };
+        let dir = settings.storage_path.display();
+        notes.push(if storage_path_given {
+            format!("every push is durable in {dir}; --persistence.file is {usage}")
+        } else {
+            format!(
+                "every push is durable in {dir}; this path is derived from --persistence.file, so \
+                 keep that flag or replace it with --storage.path={dir}; the file itself is {usage}"
+            )
+        });
+    }
+    if settings.persistence_interval != PERSISTENCE_INTERVAL {
+        notes.push(
+            "--persistence.interval has no effect: every push is on disk before it is acknowledged"
+                .to_owned(),
+        );
+    }
+    notes
+}
