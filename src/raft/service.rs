@@ -53,7 +53,7 @@ impl Service {
     fn admit_any(&self, route: Route) -> Result<Arc<Running>, CallError> {
         let table = self.replica.peer_table();
         if !table.admits(route.process) {
-            let text = "the caller has not identified itself as a replica of this cluster";
+            let text = "the caller has not identified itself as a replica of this cluster, or its log conflicts";
             return Err(CallError::Refused(text.to_owned()));
         }
         let running = self.replica.running().map_err(|_| {
@@ -158,6 +158,10 @@ impl Service {
         chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
     ) -> Result<v1::InstallSnapshotResponse, CallError> {
         let running = self.admit(route)?;
+        // An only voter has every committed entry, so this disk is an old copy. It is set aside instead.
+        if running.is_only_voter() {
+            return Err(CallError::Refused("this replica is the only voter of its log".to_owned()));
+        }
         let reserve =
             |bytes| running.disk_space.try_reserve(bytes).map_err(|full| full.to_string());
         let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;

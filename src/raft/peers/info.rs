@@ -169,8 +169,7 @@ impl PeerInfo {
             Some(Mismatch::ClusterId)
         } else {
             // A diverged log at unchanged addresses is an outdated disk, which `start::rules` repairs.
-            let has_diverged =
-                self.history.diverges_from(&me.history) && self.has_other_addresses(me);
+            let has_diverged = self.has_diverged_from(me) && self.has_other_addresses(me);
             // A replica at a new address may be an old copy of a member's disk, unless the logs conflict.
             let has_left = |clone: &PeerInfo, source: &PeerInfo| {
                 clone.moved_from(source).is_some() && (!source.has_moved() || self.contradicts)
@@ -189,6 +188,24 @@ impl PeerInfo {
         });
         let index = self.history.continues(&source.history)?;
         (moved.count() * 2 > voters.len() && is_replaced).then_some(index)
+    }
+
+    /// Whether the two have one cluster id, and have committed different memberships at one index.
+    pub(in crate::raft) fn has_diverged_from(&self, other: &PeerInfo) -> bool {
+        self.cluster == other.cluster && self.history.diverges_from(&other.history)
+    }
+
+    /// Whether this replica has committed a change of the newest membership that `other` has.
+    pub(in crate::raft) fn has_replaced_members_of(&self, other: &PeerInfo) -> bool {
+        self.history.continues(&other.history).is_some()
+    }
+
+    /// The voters whose majority decides a conflict between the two. A membership that has been
+    /// replaced has no say: its quorum may consist of removed members and old copies of disks.
+    pub(in crate::raft) fn deciding_voters(&self, other: &PeerInfo) -> BTreeSet<u64> {
+        let sides = [(self, other), (other, self)].into_iter();
+        let current = sides.filter(|(side, rival)| !rival.has_replaced_members_of(side));
+        current.flat_map(|(side, _)| side.membership.voter_ids()).collect()
     }
 
     /// Whether the advertised address differs from the one in the replica's own membership.

@@ -26,6 +26,14 @@ struct Process {
     info: PeerInfo,
     last_seen: Instant,
     mismatch: Option<Mismatch>,
+    has_diverged: bool,
+}
+
+impl Process {
+    fn compare_with(&mut self, me: &PeerInfo) {
+        self.mismatch = self.info.mismatch(me);
+        self.has_diverged = self.info.has_diverged_from(me);
+    }
 }
 
 #[derive(Default)]
@@ -69,7 +77,7 @@ impl PeerTable {
     /// Updates this replica's description, and each peer's mismatch with it.
     pub(in crate::raft) fn set_local(&self, me: &PeerInfo) {
         let mut entries = self.lock();
-        entries.processes.values_mut().for_each(|known| known.mismatch = known.info.mismatch(me));
+        entries.processes.values_mut().for_each(|known| known.compare_with(me));
         entries.local = me.clone();
     }
 
@@ -80,8 +88,10 @@ impl PeerTable {
         }
         // The oldest version has no process id.
         let key = if info.process == 0 { info.node } else { info.process };
-        let mismatch = info.mismatch(&entries.local);
-        entries.processes.insert(key, Process { info, last_seen: Instant::now(), mismatch });
+        let mut process =
+            Process { info, last_seen: Instant::now(), mismatch: None, has_diverged: false };
+        process.compare_with(&entries.local);
+        entries.processes.insert(key, process);
         if entries.processes.len() > PROCESSES_MAX {
             let oldest = entries.processes.iter().min_by_key(|(_, known)| known.last_seen);
             let oldest = oldest.map_or(key, |(oldest, _)| *oldest);
@@ -129,7 +139,7 @@ impl PeerTable {
     /// Adds the recent callers to a round, and records the round's listed peers.
     pub(super) fn complete(&self, round: &mut ProbeRound) {
         let mut entries = self.lock();
-        for Process { info, last_seen, mismatch } in entries.processes.values() {
+        for Process { info, last_seen, mismatch, .. } in entries.processes.values() {
             if info.contact != Contact::Called || last_seen.elapsed() >= CALL_WAIT {
                 continue;
             }
@@ -156,12 +166,13 @@ impl PeerTable {
         (entries.listed.clone(), entries.empty.clone())
     }
 
-    /// Whether a caller has identified itself, and has neither another label nor a cloned cluster.
+    /// Whether a caller has identified itself, and has no other label, cloned cluster or diverged log.
     /// Tools and older versions have no process id, and are checked by their cluster id alone.
     pub(in crate::raft) fn admits(&self, process: u64) -> bool {
-        let entries = self.lock();
-        let mismatch = entries.processes.get(&process).map(|known| known.mismatch);
-        process == 0 || matches!(mismatch, Some(None | Some(Mismatch::ClusterId)))
+        let is_admitted = |known: &Process| {
+            matches!(known.mismatch, None | Some(Mismatch::ClusterId)) && !known.has_diverged
+        };
+        process == 0 || self.lock().processes.get(&process).is_some_and(is_admitted)
     }
 
     /// The node id and last incarnation of each process that belongs to a cloned cluster.
@@ -192,10 +203,11 @@ impl PeerTable {
     /// The recently seen, initialized and unfenced peers of this replica's cluster.
     pub(in crate::raft) fn cluster_peers(&self) -> Vec<PeerInfo> {
         let entries = self.lock();
-        let recent = entries.processes.values().filter(|Process { info, last_seen, mismatch }| {
-            let is_usable = mismatch.is_none() && info.initialized && !info.is_fenced;
-            is_usable && info.node != entries.local.node && last_seen.elapsed() < CALL_WAIT
-        });
+        let recent =
+            entries.processes.values().filter(|Process { info, last_seen, mismatch, .. }| {
+                let is_usable = mismatch.is_none() && info.initialized && !info.is_fenced;
+                is_usable && info.node != entries.local.node && last_seen.elapsed() < CALL_WAIT
+            });
         recent.map(|known| known.info.clone()).collect()
     }
 }

@@ -216,10 +216,16 @@ fn log_store_error(throttle: &LogThrottle, result: Result<(), storage::Error>) {
     }
 }
 
-/// Marks the peers whose committed entries conflict with the uncompacted part of this log.
+/// Marks the peers whose committed entries conflict with this log. Of its compacted part, only the
+/// memberships can be compared.
 fn mark_contradictions(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> {
-    let committed = round.me.committed.map_or(0, |newest| newest.id.index);
-    for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
+    let me = &round.me;
+    let committed = me.committed.map_or(0, |newest| newest.id.index);
+    for peer in round.peers.values_mut().filter(|peer| peer.cluster == me.cluster) {
+        // No membership replaces that of an only voter unless its own log has the entry.
+        let is_missing = |index: u64| me.is_only_voter() && index > me.last_index;
+        peer.contradicts |= peer.has_diverged_from(me)
+            || peer.history.continues(&me.history).is_some_and(is_missing);
         // A leader has all committed entries, unless an old copy of a disk helped to elect it.
         peer.contradicts |= peer.is_leader()
             && peer.has_leader_within(CURRENT_LEADER_WITHIN)

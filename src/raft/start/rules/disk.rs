@@ -78,7 +78,7 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
 /// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
 fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
-    let conflicts = |peer: &PeerInfo| peer.contradicts || peer.history.diverges_from(&me.history);
+    let conflicts = |peer: &PeerInfo| peer.contradicts || peer.has_diverged_from(me);
     input.state.metadata.distrust_reason.is_empty()
         && !me.is_only_voter()
         && !input.round.responding_members().any(conflicts)
@@ -109,8 +109,7 @@ pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a Pee
     let with_leader = input.round.responding_members().filter(|peer| peer.leader.is_some());
     let conflicting = with_leader.clone().filter(|peer| peer.contradicts);
     let other = conflicting.clone().next()?;
-    let voters: BTreeSet<u64> =
-        input.me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
+    let voters = input.me.deciding_voters(other);
     let is_opposed = |peer: &&PeerInfo| {
         // A peer that has just started names the leader from before its restart.
         let follows = |it: &PeerInfo| peer.leader == Some(it.node) && peer.has_live_leader();
@@ -139,9 +138,9 @@ pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a
 /// Returns the details if too few voters responded to form a majority with this replica.
 fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed> {
     let (me, round) = (input.me, input.round);
-    // A fenced peer's disk may be an old copy, which cannot confirm anything.
-    let present: BTreeSet<u64> =
-        round.responding_members().filter(|p| !p.is_fenced).map(|p| p.node).collect();
+    // A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
+    let trusted = round.responding_members().filter(|peer| !peer.is_fenced && !peer.contradicts);
+    let present: BTreeSet<u64> = trusted.map(|peer| peer.node).collect();
     let count = |voters: &BTreeSet<u64>| {
         let needed = voters.len() / 2 + usize::from(!voters.contains(&me.node));
         (voters.intersection(&present).count(), needed)

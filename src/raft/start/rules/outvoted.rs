@@ -3,8 +3,6 @@
 //! Raft notices neither faulty memory nor an entry id that an old copy of a leader's disk has reused.
 //! If no quorum agrees, no replica gives up its disk, because otherwise all of them might.
 
-use std::collections::BTreeSet;
-
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::round::ProbeRound;
 
@@ -16,9 +14,7 @@ pub(super) fn outvoted(round: &ProbeRound) -> Option<&PeerInfo> {
         |node: &u64| round.peers.get(node).is_some_and(|it| it.differs_from.contains(&me.node));
     let differs = |node: &u64| me.differs_from.contains(node) || reports_difference(node);
     let has_quorum = |other: &&PeerInfo| {
-        // An old copy of a disk may consider itself the entire cluster, so count both voter sets.
-        let voters: BTreeSet<u64> =
-            me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
+        let voters = me.deciding_voters(other);
         let agrees = |node: &u64| *node == other.node || other.agrees_with.contains(node);
         // A replica that lags behind the point of divergence agrees with both sides.
         voters.iter().filter(|node| agrees(node) && differs(node)).count() * 2 > voters.len()

@@ -76,7 +76,9 @@ fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let leader = conflicting.iter().copied().find(|peer| peer.is_leader());
     // A leader of fewer voters may run on a copy of its disk from before the cluster grew.
     let voters = |peer: &PeerInfo| peer.membership.voter_ids().count();
-    leader.filter(|it| conflicting.len() > matching.len() && voters(it) >= voters(input.me))
+    let is_outdated =
+        |it: &PeerInfo| voters(it) < voters(input.me) || input.me.has_replaced_members_of(it);
+    leader.filter(|it| conflicting.len() > matching.len() && !is_outdated(it))
 }
 
 /// Why the replica cannot serve, if it was removed, has the wrong address or needs `recover`.

@@ -185,6 +185,33 @@ fn a_leader_from_before_the_cluster_grew_does_not_displace_intact_disks() {
     assert!(is_suspect(all));
 }
 
+/// Nodes 5 and 6 were down when they were removed, and form a quorum with an old copy of node 1.
+#[test]
+fn a_replaced_membership_does_not_displace_intact_disks() {
+    let (old, new) = (&[1, 2, 4, 5, 6], &[1, 2, 4]);
+    let mut me = stopped(4, OLD, new);
+    change_log(&mut me, |log| {
+        log.history.add(0, 19, &membership(old));
+        log.history.add(20, 50, &membership(new));
+    });
+    let fork = [1, 5, 6].map(|node| {
+        let mut peer = PeerInfo { leader: Some(1), contradicts: true, ..peer_at(node, 60, old) };
+        peer.history.add(0, 60, &membership(old));
+        peer
+    });
+    let starting = action(&me, &fork, &[2], LATE);
+    assert!(matches!(starting, Action::Wait(Reason::Unconfirmed(_))), "{starting:?}");
+
+    let mut round = ProbeRound::new(info(&me), me.since + LATE);
+    for peer in fork {
+        let (agrees_with, differs_from) = ([1, 5, 6].into(), [4].into());
+        round.add(PeerInfo { agrees_with, differs_from, ..peer });
+    }
+    round.is_full = true;
+    let action = decide(&NodeState { disk: Disk::InUse, ..running(me) }, &round);
+    assert!(matches!(action, Action::Continue(Watchdog { is_suspect: false, .. })), "{action:?}");
+}
+
 /// Node 1 led alone on an old copy of its disk, so it has the longest log.
 #[test]
 fn the_membership_of_a_fenced_peer_does_not_count() {
