@@ -8,7 +8,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{ArgAction, Args};
 use rustls::pki_types::{DnsName, ServerName};
 
-use super::remote::Remote;
+use super::remote::flags::Remote;
 use super::usage::non_empty;
 use crate::settings::parse_timeout;
 use crate::time::period;

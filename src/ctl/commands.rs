@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use clap::{Parser, Subcommand};
 
 use super::args;
-use super::credentials::VARIABLES_HELP;
-use super::remote::Remote;
+use super::remote::credentials::VARIABLES_HELP;
+use super::remote::flags::Remote;
 use super::usage::{self, non_empty};
 
 /// The exit codes of every subcommand.

@@ -6,46 +6,21 @@
 //! never deleted, and a file is renamed into place only once it is complete and durable. This module
 //! never exits by itself, prints nothing but progress, and reads only the environment that it is given.
 
-pub(crate) mod access;
 mod args;
 mod backup;
-mod certs;
-mod change;
-pub(crate) mod client;
-mod cluster;
 mod commands;
-mod container;
-pub(crate) mod credentials;
-pub(crate) mod digest;
-pub(crate) mod endpoint;
 mod groups;
 pub(crate) mod hints;
-mod import;
-mod job_usage;
-mod keep;
 mod local_path;
-pub(crate) mod members;
-mod migration;
-mod overwrite;
+pub(crate) mod membership;
 mod parse;
-mod peers;
-mod probes;
 mod progress;
-mod recover;
 pub(crate) mod remote;
-mod removal;
-mod rollout;
-mod secrets;
-pub(crate) mod selection;
-mod snapshot;
-mod survey;
+mod security;
+pub(crate) mod status;
 pub(crate) mod table;
-mod target;
 #[cfg(test)]
 mod tests;
-mod timestamped;
-mod unfence;
-mod upgrade;
 pub(crate) mod usage;
 
 use std::ffi::{OsStr, OsString};
@@ -53,10 +28,16 @@ use std::io::{self, Write};
 
 use clap::CommandFactory as _;
 
+pub use self::backup::target::drop_unfinished;
+pub(crate) use self::backup::target::is_stdout;
+use self::backup::{recover, save, snapshot};
 use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
-pub use self::credentials::Environment;
-pub use self::target::drop_unfinished;
-pub(crate) use self::target::is_stdout;
+use self::groups::{import, job_usage, manage};
+use self::membership::{change, keep, members, migration, rollout, unfence, upgrade};
+use self::remote::container;
+pub use self::remote::credentials::Environment;
+use self::security::{certs, secrets};
+use self::status::{cluster, digest, probes};
 use crate::os::escape;
 use crate::raft::offline;
 
@@ -175,10 +156,10 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
         Ctl::Upgrade(Upgrade::Finish(args)) => upgrade::finish(args).await,
         Ctl::Unfence(args) => unfence::unfence(args).await,
         Ctl::Recover(args) => recover::recover_running(args).await,
-        Ctl::Group(Group::List(args)) => groups::list(args).await,
-        Ctl::Group(Group::Delete { args, dry_run }) => groups::delete(args, *dry_run).await,
+        Ctl::Group(Group::List(args)) => manage::list(args).await,
+        Ctl::Group(Group::Delete { args, dry_run }) => manage::delete(args, *dry_run).await,
         Ctl::Group(Group::Import(args)) => import::import(args).await,
-        Ctl::Snapshot(Snapshot::Save(args)) => backup::save(args, out).await,
+        Ctl::Snapshot(Snapshot::Save(args)) => save::save(args, out).await,
         Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
         Ctl::Snapshot(Snapshot::Restore(args)) => snapshot::restore(args),
         Ctl::Digest(args) => digest::digest(args).await,

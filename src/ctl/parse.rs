@@ -7,9 +7,9 @@ use clap::CommandFactory as _;
 use super::Answer;
 use super::args::Metrics;
 use super::commands::{Ctl, Rollout};
-use super::container::ContainerServer;
-use super::credentials::Environment;
-use super::rollout::HOOK_VARIABLE;
+use super::membership::rollout::HOOK_VARIABLE;
+use super::remote::container::ContainerServer;
+use super::remote::credentials::Environment;
 use super::usage::{self, CommandLine};
 
 /// Parses `args`, which start with `ctl`. The error is the help or a usage error.

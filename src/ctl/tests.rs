@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::digest::{Samples, Verdict};
-use super::endpoint::Endpoint;
 use super::parse::parse;
+use super::remote::endpoint::Endpoint;
+use super::status::digest::{Samples, Verdict};
 use super::*;
 use crate::api::cluster::{ClusterInfo, Member, StateDigest};
 
@@ -19,7 +19,8 @@ fn run_line(line: &str) -> Answer {
 #[test]
 fn a_peer_variable_may_end_in_a_newline() {
     let variables = [("QUORUMGATE_CLUSTER_SECRET_FILE".into(), "secret\n".into())];
-    let flags = credentials::Credentials::default().peer_flags(&variables.into_iter().collect());
+    let flags =
+        remote::credentials::Credentials::default().peer_flags(&variables.into_iter().collect());
     assert_eq!(flags.unwrap().secret_file, "secret");
 }
 

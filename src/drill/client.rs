@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use super::record::{GroupValues, Outcome};
 use crate::api::error::{Effect, ErrorHeader};
-use crate::ctl::client::{Client, RequestError, Response};
+use crate::ctl::remote::client::{Client, RequestError, Response};
 
 /// The `job` label of every group that a drill pushes.
 pub(super) const JOB: &str = "quorumgate_drill";

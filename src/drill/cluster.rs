@@ -7,9 +7,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::ServerStatus;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::ctl::client::{Client, Response, fetch};
-use crate::ctl::digest::{Samples, Verdict};
-use crate::ctl::endpoint::Endpoint;
+use crate::ctl::remote::client::{Client, Response, fetch};
+use crate::ctl::remote::endpoint::Endpoint;
+use crate::ctl::status::digest::{Samples, Verdict};
 use crate::ctl::table::or_dash;
 use crate::time::go_duration::parse_duration;
 

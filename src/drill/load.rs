@@ -12,8 +12,8 @@ use tokio_util::sync::CancellationToken;
 use super::client::parse_group_values;
 use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
-use crate::ctl::client::Client;
-use crate::ctl::endpoint::Endpoint;
+use crate::ctl::remote::client::Client;
+use crate::ctl::remote::endpoint::Endpoint;
 
 /// A running load generator.
 pub(super) struct Load {

@@ -15,8 +15,8 @@ use super::cluster::{HealthyCluster, check_healthy};
 use super::health::{HealthSignal, SignalEvent, from_metrics, from_readiness, from_status};
 use super::record::Ledger;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::ctl::client::{Client, RequestError, Response};
-use crate::ctl::endpoint::Endpoint;
+use crate::ctl::remote::client::{Client, RequestError, Response};
+use crate::ctl::remote::endpoint::Endpoint;
 
 /// The pause between two probes of a replica. Each probe makes three requests.
 const PROBE_INTERVAL: Duration = Duration::from_millis(400);

@@ -16,9 +16,9 @@ use super::local::LocalCluster;
 use super::monitor::HealthMonitor;
 use super::progress::Progress;
 use super::settings::Settings;
-use crate::ctl::client::Client;
-use crate::ctl::endpoint::Endpoint;
-use crate::ctl::members;
+use crate::ctl::membership::members;
+use crate::ctl::remote::client::Client;
+use crate::ctl::remote::endpoint::Endpoint;
 
 /// Runs the rounds of a drill against one cluster.
 pub(super) struct Runner {

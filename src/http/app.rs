@@ -10,12 +10,12 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::concurrency::{ConnectionCounts, CountedConnection};
-use super::connection::InProgress;
+use super::capacity::concurrency::{ConnectionCounts, CountedConnection};
+use super::connection::listener::Peer;
+use super::connection::timeouts::InProgress;
 use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
 use super::layers::Layers;
-use super::listener::Peer;
 use super::options::Options;
 use super::request::body::{BodyReader, BodyResources};
 use super::request::otlp;

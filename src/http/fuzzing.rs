@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use http::{Method, Uri};
 
-use super::budget::MemoryBudget;
+use super::capacity::budget::MemoryBudget;
 use super::handlers::{api_v1, web_ui};
 pub(crate) use super::request::cost::label_bytes;
 use super::request::cost::parsed_bytes;

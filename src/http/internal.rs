@@ -20,8 +20,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
+use super::connection::listener::{Listener, Socket};
 use super::handlers::{lifecycle, scrape};
-use super::listener::{Listener, Socket};
 use super::response::reply::{self, Reply};
 use super::routing::url;
 use super::state::{AppState, SharedState};

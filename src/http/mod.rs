@@ -11,23 +11,16 @@
 
 mod access;
 mod app;
-mod budget;
-mod client_log;
-mod concurrency;
+mod capacity;
 mod connection;
 mod exchange;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod handlers;
 mod internal;
-mod job_limits;
-mod job_pattern;
-mod job_rules;
+mod jobs;
 mod layers;
-mod listener;
 mod options;
-mod parsers;
-mod quotes;
 mod request;
 mod response;
 mod routes;
@@ -39,9 +32,9 @@ mod state;
 
 pub(crate) use access::AccessGuard;
 pub(crate) use app::App;
+pub(crate) use connection::listener::Listener;
 pub(crate) use internal::serve_internal;
-pub(crate) use job_limits::JobLimitRules;
-pub(crate) use listener::Listener;
+pub(crate) use jobs::limits::JobLimitRules;
 pub(crate) use options::Options;
 pub(crate) use request::adding::AddRules;
 pub(crate) use request::otlp::OtlpRules;

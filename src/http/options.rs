@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::access::AccessGuard;
-use super::job_limits::JobLimitRules;
+use super::jobs::limits::JobLimitRules;
 use super::request::adding::AddRules;
 use super::request::consistency;
 use super::request::otlp::OtlpRules;

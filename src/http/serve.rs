@@ -14,10 +14,10 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
-use super::client_log::{self, warn_about_client};
-use super::connection::{Activity, TimeoutIo};
-use super::listener::{Listener, Peer, Socket};
-use super::quotes::QuoteEscaper;
+use super::connection::client_log::{self, warn_about_client};
+use super::connection::listener::{Listener, Peer, Socket};
+use super::connection::quotes::QuoteEscaper;
+use super::connection::timeouts::{Activity, TimeoutIo};
 use crate::limits::Limits;
 use crate::telemetry::RejectReason;
 

@@ -11,11 +11,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::access::Caller;
-use super::budget::{Lease, MemoryBudget};
-use super::client_log::warn_about_client;
+use super::capacity::budget::{Lease, MemoryBudget};
+use super::capacity::parsers::ParserPool;
+use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
 use super::options::Options;
-use super::parsers::ParserPool;
 use super::request::consistency::read_timeout;
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use super::args::{GatewayArgs, Mode};
 use super::retry::{self, Request};
-use crate::ctl::client::Response;
-use crate::ctl::endpoint::Endpoint;
-use crate::ctl::selection::Selection;
+use crate::ctl::remote::client::Response;
+use crate::ctl::remote::endpoint::Endpoint;
+use crate::ctl::remote::selection::Selection;
 use crate::ctl::{Environment, one_line};
 use crate::exposition::name::path_label_name;
 use crate::time::period;

@@ -13,8 +13,8 @@ use http::{HeaderMap, Method, StatusCode};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::ctl::client::{Client, Response};
-use crate::ctl::endpoint::Endpoint;
+use crate::ctl::remote::client::{Client, Response};
+use crate::ctl::remote::endpoint::Endpoint;
 use crate::time::clock::{self, Clock, UnixNanos};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");

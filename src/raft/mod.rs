@@ -6,12 +6,12 @@
 //!
 //! Never: exposes openraft to other layers, or blocks the async runtime on disk I/O.
 //!
-//! The files beside this one are the interface to the rest of the program. Each directory below uses
-//! only those listed after it:
+//! The files beside this one are shared by all. Each directory uses only those listed after it:
 //!
 //! | directory | purpose |
 //! |---|---|
-//! | `start` | startup, bootstrap and fencing |
+//! | `start`, `service` | startup, bootstrap and fencing; responses to peers |
+//! | `replica` | the handle that the rest of the program uses |
 //! | `health` | health issues, their remedies, and readiness |
 //! | `node` | the local node's state and its running Raft instance |
 //! | `members`, `requests` | membership changes; client writes and reads |
@@ -19,6 +19,7 @@
 //! | `peers` | connections to other replicas, and their status |
 //! | `offline`, `recovery` | offline tools for a data directory; loading it at startup |
 //! | `state`, `log` | the state machine and snapshots; the Raft log |
+//! | `transport` | the network interface, and name resolution |
 //! | `types`, `runtime` | openraft's type configuration; async helpers |
 //!
 //! ```text
@@ -27,38 +28,28 @@
 //! ```
 
 mod error;
-mod export;
 mod fault;
-mod follower;
 mod health;
 mod leader;
-mod local;
 mod log;
 mod members;
 mod node;
 pub(crate) mod offline;
 mod peers;
-mod quorum_wait;
-mod read;
 mod recovery;
 mod replica;
 mod requests;
-mod resolver;
 mod runtime;
-mod selected;
 mod service;
 mod start;
 mod state;
-mod status;
 #[cfg(test)]
 mod tests;
-mod timeouts;
 mod timings;
 mod transport;
 mod types;
 
 pub(crate) use error::{Error, Unavailable};
-pub(crate) use export::SnapshotExport;
 pub(crate) use fault::Fault;
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
@@ -70,16 +61,17 @@ pub(crate) use node::engine::Timing;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;
-pub(crate) use read::{Consistency, ReadResult};
 pub(crate) use recovery::data_dir::Options as StorageOptions;
+pub(crate) use replica::export::SnapshotExport;
+pub(crate) use replica::read::{Consistency, ReadResult};
+pub(crate) use replica::status::ClusterStatus;
 pub(crate) use replica::{MemberChange, Replica};
 pub(crate) use requests::attempt::Applied;
 pub(crate) use requests::job_limits::QuotaLookup;
-pub(crate) use resolver::Resolver;
 pub(crate) use runtime::log_throttle::LogThrottle;
 pub(crate) use service::Service;
 pub(crate) use start::options::Options;
-pub(crate) use status::ClusterStatus;
+pub(crate) use transport::resolver::Resolver;
 pub(crate) use transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };

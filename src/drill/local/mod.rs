@@ -17,7 +17,7 @@ use self::net::Net;
 use self::volume::Volume;
 use super::fault::Fault;
 use super::settings::Settings;
-use crate::ctl::endpoint::Endpoint;
+use crate::ctl::remote::endpoint::Endpoint;
 use crate::settings;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::principal::{ANONYMOUS, Caller, Principal, Rejection};
 use super::rights::{Grant, Verb};
-use crate::http::job_pattern::JobPattern;
+use crate::http::jobs::pattern::JobPattern;
 use crate::reload::{Sources, list, with_path};
 
 #[derive(Deserialize)]

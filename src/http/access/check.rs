@@ -13,7 +13,7 @@ use super::principal::Rejection;
 use super::rights::{RequiredAccess, Verb};
 use super::web_file::WebFile;
 use super::{AccessGuard, Caller, Principal, TlsInfo, cross_site};
-use crate::http::listener::Peer;
+use crate::http::connection::listener::Peer;
 use crate::http::response::denial::Denial;
 use crate::http::response::reply::Reply;
 use crate::reload::Reloaded;

@@ -11,8 +11,8 @@ use tokio_rustls::server::TlsStream;
 
 use super::AccessGuard;
 use super::auth_file::Credential;
-use crate::http::client_log::warn_about_client;
-use crate::http::listener::Peer;
+use crate::http::connection::client_log::warn_about_client;
+use crate::http::connection::listener::Peer;
 use crate::http::response::denial::HANDSHAKE;
 use crate::limits::{BODY_LINGER, Limits};
 use crate::reload::Reloaded;

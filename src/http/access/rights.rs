@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::http::job_pattern::JobPattern;
+use crate::http::jobs::pattern::JobPattern;
 
 /// An action that a rule of `--auth.config.file` can allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]

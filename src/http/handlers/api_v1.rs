@@ -9,7 +9,7 @@ use http::StatusCode;
 use crate::api::{ServerStatus, json};
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily, View};
-use crate::http::budget::{Exhausted, Lease};
+use crate::http::capacity::budget::{Exhausted, Lease};
 use crate::http::response::document::json_response;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::gojson::JsonWriter;
@@ -124,7 +124,7 @@ mod tests {
         Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushedFamily, RequestId,
         StateLimits,
     };
-    use crate::http::budget::MemoryBudget;
+    use crate::http::capacity::budget::MemoryBudget;
     use crate::limits::Limits;
     use crate::pb::client::MetricType;
     use crate::time::clock::UnixNanos;

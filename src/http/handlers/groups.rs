@@ -9,7 +9,7 @@ use crate::api::SuccessBody;
 use crate::api::groups::{GroupEntry, GroupList, Summary};
 use crate::api::json::{self, LazyList};
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
-use crate::http::budget::Lease;
+use crate::http::capacity::budget::Lease;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;

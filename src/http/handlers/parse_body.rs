@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::exposition::ReserveMemory;
-use crate::http::budget::Lease;
+use crate::http::capacity::budget::Lease;
 use crate::http::request::body::{Decoded, Encoded};
 use crate::http::response::error::ApiResult;
 use crate::http::spans;

@@ -5,7 +5,7 @@ use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, LOCATION};
 
 use crate::group::shorten;
-use crate::http::client_log::warn_about_client;
+use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};

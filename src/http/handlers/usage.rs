@@ -8,7 +8,7 @@ use super::groups::leased_response;
 use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, Totals, Usage};
 use crate::group::{BatchFormat, JobUsage, View};
-use crate::http::job_limits::{CurrentLimits, Resource};
+use crate::http::jobs::limits::{CurrentLimits, Resource};
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::ApiResult;
 use crate::http::response::ranking::ranked;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::Uri;
 
-use crate::http::concurrency::ConcurrencyLimit;
+use crate::http::capacity::concurrency::ConcurrencyLimit;
 use crate::http::routing::{GroupPath, Paths, RouteSpec};
 use crate::http::state::AppState;
 

@@ -17,7 +17,7 @@ use tower::ServiceBuilder;
 
 use self::context::RouteContext;
 use self::from_fn::{Next, from_fn};
-use super::concurrency::ConcurrencyLimit;
+use super::capacity::concurrency::ConcurrencyLimit;
 use super::routing::{ErasedHandler, Paths, RouteSpec};
 use super::state::AppState;
 

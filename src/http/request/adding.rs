@@ -5,7 +5,7 @@ use http::HeaderMap;
 use super::import::IMPORT;
 use super::path::decoded_job;
 use crate::group::{AddLimits, AddMode, AddOptions};
-use crate::http::job_pattern::JobPattern;
+use crate::http::jobs::pattern::JobPattern;
 use crate::http::routing::{GroupPath, PathKind};
 use crate::settings::{Settings, list_items};
 

@@ -7,8 +7,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
-use crate::http::job_pattern::JobPattern;
-use crate::http::job_rules::{JobRule, RulesFile};
+use crate::http::jobs::pattern::JobPattern;
+use crate::http::jobs::rules::{JobRule, RulesFile};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::settings::Settings;
 use crate::telemetry::Metrics;

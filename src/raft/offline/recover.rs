@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
-use crate::raft::export::SnapshotExport;
 use crate::raft::log::store::known_committed;
 use crate::raft::recovery::content::{Checkpoint, DiskContent, repair_point};
+use crate::raft::replica::export::SnapshotExport;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog};

@@ -10,9 +10,9 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
-use crate::raft::resolver::{KnownAddresses, Resolver};
 use crate::raft::state::machine::Machine;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
+use crate::raft::transport::resolver::{KnownAddresses, Resolver};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
 use crate::raft::types::{Membership, convert};
 use crate::time::clock::Clock;

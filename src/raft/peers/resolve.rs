@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::raft::resolver::Resolver;
+use crate::raft::transport::resolver::Resolver;
 
 use super::info::PeerInfo;
 

@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
-use crate::raft::resolver::KnownAddresses;
+use crate::raft::transport::resolver::KnownAddresses;
 
 /// Formats one line per address. `me` is this replica's advertised address.
 pub(super) fn encode(known: &KnownAddresses, me: &str) -> String {

@@ -170,7 +170,7 @@ async fn update_target_voters(replica: &Replica, running: &Running) {
         tokio::time::sleep(PROBE_INTERVAL).await;
     }
     // If this fails, the next start sends the change again.
-    if let Err(err) = replica.update_metadata(|meta| meta.bootstrap_expect = expect) {
+    if let Err(err) = replica.local().update_metadata(|meta| meta.bootstrap_expect = expect) {
         tracing::warn!(err = %err, "cannot store the target voter count; retrying at the next start");
     }
 }

@@ -14,7 +14,6 @@ use crate::raft::peers::prober::{Probe, Prober, RaftParts};
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::recovered::{Recovered, unreadable_entry};
 use crate::raft::replica::Replica;
-use crate::raft::resolver::KnownAddresses;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::state::history::History;
@@ -22,6 +21,7 @@ use crate::raft::timings::{
     CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL,
     URGENT_PROBE_INTERVAL,
 };
+use crate::raft::transport::resolver::KnownAddresses;
 use crate::storage::{self, Lineage, PeerDurableIndexes, RaftLog};
 
 use super::address_hints;
@@ -118,7 +118,7 @@ impl Monitor {
         }
         match running {
             Some(running) => self.observe(running, &round),
-            None => self.replica.refresh_set_aside_count(),
+            None => self.replica.local().refresh_set_aside_count(),
         }
         Ok(round)
     }
@@ -146,7 +146,7 @@ impl Monitor {
         let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
             return;
         };
-        let changed = self.replica.update_metadata(|meta| {
+        let changed = self.replica.local().update_metadata(|meta| {
             meta.lineage = meta.lineage.clone().merge(theirs.clone());
             meta.unserved_since = meta.unserved_since.filter(|_| !has_served);
         });
@@ -182,7 +182,8 @@ impl Monitor {
                 let written = known.map_or(Ok(()), |it| data_dir.write_peer_durable_indexes(&it));
                 log_store_error(&throttle, written);
                 if let Some(History(spans)) = history {
-                    let written = replica.update_metadata(|it| it.memberships.clone_from(&spans));
+                    let written =
+                        replica.local().update_metadata(|it| it.memberships.clone_from(&spans));
                     log_store_error(&throttle, written);
                 }
             }

@@ -10,10 +10,10 @@ use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::format::new_cluster_id;
 use crate::raft::node::engine::raft_error;
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase};
-use crate::raft::read::Consistency;
 use crate::raft::recovery::data_dir;
 use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::replica::Replica;
+use crate::raft::replica::read::Consistency;
 use crate::raft::runtime::random::random;
 use crate::raft::types::Member;
 use crate::storage::{NO_CLUSTER, PeerDurableIndexes};
@@ -101,7 +101,9 @@ async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
     let mut identity = starting.stored_identity()?;
     if identity.cluster == NO_CLUSTER {
         identity.cluster = new_cluster_id();
-        replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
+        replica
+            .local()
+            .replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
     }
     let recovered = starting.recover(&identity).await?;
     let persisted = PersistedMemberState::read(&recovered)?;

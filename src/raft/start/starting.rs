@@ -50,7 +50,7 @@ impl Starting {
     pub(super) async fn wait_for_space(&self, err: &Error) {
         let free = || in_place(|| self.data_dir.free_bytes().ok());
         let before = free();
-        self.replica.change_state(|state| state.phase = DISK_FULL);
+        self.replica.local().change_state(|state| state.phase = DISK_FULL);
         tracing::error!(err = %err, "disk full; the replica starts by itself once there is space");
         for _ in 0..SPACE_CHECKS_MAX {
             tokio::time::sleep(SPACE_CHECK_INTERVAL).await;
@@ -74,7 +74,7 @@ impl Starting {
             None => data_dir::new_identity(&state.identity.name),
         };
         let store = || if stored.is_some() { Ok(()) } else { dir.initialise(&identity) };
-        self.replica.replace_identity(identity.clone(), store)?;
+        self.replica.local().replace_identity(identity.clone(), store)?;
         Ok(identity)
     }
 
@@ -99,7 +99,7 @@ impl Starting {
         if let Some(index) = state.metadata.unserved_after()
             && recovered.has_client_change_after(index)?
         {
-            self.replica.update_metadata(NodeMetadata::mark_served)?;
+            self.replica.local().update_metadata(NodeMetadata::mark_served)?;
         }
         let persisted = PersistedMemberState::read(recovered)?;
         let may_be_ranked = state.metadata.join_hash != state.options.join_hash();
@@ -142,7 +142,7 @@ impl Starting {
             let watchdog =
                 Watchdog { is_suspect: false, was_member, last_contact: now, problem: None };
             let phase = Phase::Running(watchdog);
-            replica.change_state(|state| {
+            replica.local().change_state(|state| {
                 (state.disk, state.phase, state.since) = (Disk::InUse, phase, now);
             });
             failure::spawn_watcher(&replica);

@@ -7,7 +7,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::raft::error::Error;
 use crate::raft::leader::format::new_cluster_id;
-use crate::raft::local::RecoveryRequest;
 use crate::raft::node::engine::raft_error;
 use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::node::state::{Disk, Phase};
@@ -16,6 +15,7 @@ use crate::raft::peers::incarnations;
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::data_dir;
 use crate::raft::recovery::recovered::Recovered;
+use crate::raft::replica::local::RecoveryRequest;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
@@ -62,6 +62,7 @@ impl Supervisor {
         }
         self.starting
             .replica
+            .local()
             .change_state(|state| (state.disk, state.phase) = (Disk::Unread(known), DISK_FULL));
         if let Some(recovered) = self.recovered.take() {
             close(recovered).await?;
@@ -104,14 +105,14 @@ impl Supervisor {
         match action {
             Action::Hold => Ok(()),
             Action::Continue(watchdog) => {
-                replica.change_state(|state| state.phase = Phase::Running(watchdog));
+                replica.local().change_state(|state| state.phase = Phase::Running(watchdog));
                 Ok(())
             }
             Action::Wait(reason) => self.wait_in(Phase::Discovering(reason)).await,
             Action::Fence(reason) => {
                 if let Reason::Stored(fence) = &reason {
                     // An operator may have lifted the fence since the decision.
-                    replica.update_metadata(|meta| {
+                    replica.local().update_metadata(|meta| {
                         if !meta.lineage.overridden.contains(&fence.by.cluster) {
                             meta.fence = Some(fence.clone());
                         }
@@ -120,7 +121,7 @@ impl Supervisor {
                 self.wait_in(Phase::Fenced { reason, confirmed: round.started_at }).await
             }
             Action::Distrust(why) => {
-                replica.update_metadata(|meta| meta.distrust_reason = why.to_string())?;
+                replica.local().update_metadata(|meta| meta.distrust_reason = why.to_string())?;
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
@@ -148,7 +149,7 @@ impl Supervisor {
         let replica = &self.starting.replica;
         let before = replica.state();
         let is_fenced = matches!(phase, Phase::Fenced { .. });
-        replica.change_state(|state| state.phase = phase);
+        replica.local().change_state(|state| state.phase = phase);
         let detail = replica.state().wait_reason();
         if before.watchdog().is_some() {
             tracing::warn!(reason = detail, "stopping Raft");
@@ -167,7 +168,7 @@ impl Supervisor {
         self.announcing = None;
         let replica = &self.starting.replica;
         let disk = Disk::Unread(replica.peer_table().known_indexes());
-        replica.change_state(|state| (state.disk, state.phase) = (disk, Phase::Loading));
+        replica.local().change_state(|state| (state.disk, state.phase) = (disk, Phase::Loading));
         replica.stop_raft().await
     }
 
@@ -191,7 +192,7 @@ impl Supervisor {
                 }
             },
         };
-        starting.replica.change_state(|state| {
+        starting.replica.local().change_state(|state| {
             (state.disk, state.phase, state.since) = (disk, Phase::Loading, Instant::now());
         });
         Ok(())
@@ -207,12 +208,12 @@ impl Supervisor {
         let state = replica.state();
         let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
         let identity = data_dir::new_identity(name);
-        let moved_to = replica.replace_identity(identity.clone(), || {
+        let moved_to = replica.local().replace_identity(identity.clone(), || {
             let moved_to = data_dir.set_aside()?;
             data_dir.initialise(&identity)?;
             Ok(moved_to)
         })?;
-        replica.change_state(|state| {
+        replica.local().change_state(|state| {
             (state.disk, state.phase, state.since) = (Disk::Empty, Phase::Loading, Instant::now());
         });
         let (node, path) = (NodeId(identity.node), moved_to.display());
@@ -245,12 +246,12 @@ impl Supervisor {
                 return Ok(Err(err.to_string()));
             }
         };
-        let moved_to = replica.replace_identity(identity, || {
+        let moved_to = replica.local().replace_identity(identity, || {
             let moved_to = data_dir.set_aside()?;
             data_dir.commit_staging(staged)?;
             Ok(moved_to)
         })?;
-        replica.change_state(|state| state.disk = Disk::Unread(PeerDurableIndexes::new()));
+        replica.local().change_state(|state| state.disk = Disk::Unread(PeerDurableIndexes::new()));
         tracing::warn!(aside = %moved_to.display(), "an operator has forced a new cluster");
         Ok(Ok(()))
     }
@@ -277,7 +278,9 @@ impl Supervisor {
     ) -> Result<(), Error> {
         let Starting { replica, data_dir, .. } = &self.starting;
         let identity = Identity { cluster, ..replica.state().identity.clone() };
-        replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
+        replica
+            .local()
+            .replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
         self.monitor.learn_addresses(round, cluster);
         self.record_start(lineage, round)?;
         let recovered = self.starting.recover(&identity).await?;
@@ -292,12 +295,12 @@ impl Supervisor {
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
         let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
-        replica.update_metadata(|meta| {
+        replica.local().update_metadata(|meta| {
             (meta.incarnation, meta.fence) = (incarnation, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
         })?;
-        replica.change_state(|state| state.phase = Phase::Joining);
+        replica.local().change_state(|state| state.phase = Phase::Joining);
         Ok(())
     }
 

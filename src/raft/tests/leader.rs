@@ -9,7 +9,7 @@ use super::{id, push, soon};
 use crate::raft::error::Unavailable;
 use crate::raft::fault::Fault;
 use crate::raft::peers::followers::is_member_alive;
-use crate::raft::read::Consistency;
+use crate::raft::replica::read::Consistency;
 use crate::raft::replica::{MemberChange, Replica};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,8 +15,8 @@ use crate::raft::members::error::MembershipError;
 use crate::raft::members::lag::{LAG_MAX, lag_reason};
 use crate::raft::node::engine::Timing;
 use crate::raft::peers::followers;
-use crate::raft::read::Consistency;
 use crate::raft::replica::MemberChange;
+use crate::raft::replica::read::Consistency;
 
 /// The status of the member `name`, as reported by the replica `at`.
 fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {
@@ -44,7 +44,7 @@ async fn members_come_and_go() {
     cluster.until_ready(&["b"]).await;
     cluster.until_voters("a", THREE).await;
     let after = cluster.replica("a").status();
-    let id_of = |status: &crate::raft::status::ClusterStatus, name: &str| {
+    let id_of = |status: &crate::raft::replica::status::ClusterStatus, name: &str| {
         status.members.iter().find(|m| m.name == name).unwrap().id
     };
     assert_ne!(id_of(&before, "b"), id_of(&after, "b"));

@@ -6,7 +6,7 @@ use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon, start};
 use crate::group::Outcome;
 use crate::raft::health::members::Role;
-use crate::raft::read::ReadResult;
+use crate::raft::replica::read::ReadResult;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_pushes_share_log_entries() {

@@ -7,7 +7,7 @@ use super::{id, push, soon};
 use crate::group::GroupStore;
 use crate::raft::error::Unavailable;
 use crate::raft::node::engine::Timing;
-use crate::raft::read::Consistency;
+use crate::raft::replica::read::Consistency;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::transport::Lane;
 

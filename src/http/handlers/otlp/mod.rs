@@ -15,7 +15,7 @@ use self::body::{PendingExport, Translated};
 use self::tally::{Failure, Rejection, Tally};
 use super::parse_body::parse_body;
 use crate::group::{Change, GroupingKey, INSTANCE, Mutation, Schedule, shorten};
-use crate::http::client_log::warn_about_client;
+use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;
 use crate::http::request::schedule::{self, TtlRules};

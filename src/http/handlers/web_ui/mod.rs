@@ -12,7 +12,7 @@ use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
 use super::groups::run_in_parser_slot;
-use crate::http::budget::Exhausted;
+use crate::http::capacity::budget::Exhausted;
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, HTML, Reply};

@@ -15,8 +15,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use self::min_rate::{MinRate, is_fragmented};
-use crate::http::budget::{Lease, MemoryBudget};
-use crate::http::concurrency::ConcurrencyLimit;
+use crate::http::capacity::budget::{Lease, MemoryBudget};
+use crate::http::capacity::concurrency::ConcurrencyLimit;
 use crate::http::request::decode::gzip::Header;
 use crate::http::request::decode::{DecodeError, gzip, snappy};
 use crate::http::response::error::{ApiError, ApiResult};

@@ -3,7 +3,7 @@
 use flate2::{Decompress, FlushDecompress, Status};
 
 use super::{DecodeError, DecodeResult, Output, UNEXPECTED_EOF, corrupt};
-use crate::http::budget::Lease;
+use crate::http::capacity::budget::Lease;
 
 const INVALID_HEADER: &str = "gzip: invalid header";
 const INVALID_CHECKSUM: &str = "gzip: invalid checksum";
@@ -143,7 +143,7 @@ fn consumed_bytes(inflater: &Decompress) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::budget::MemoryBudget;
+    use crate::http::capacity::budget::MemoryBudget;
     use crate::limits::Limits;
     use flate2::Compression;
     use flate2::write::GzEncoder;

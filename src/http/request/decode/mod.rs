@@ -2,7 +2,7 @@
 //!
 //! Clients see the error messages, so they match those of the Pushgateway's Go libraries.
 
-use crate::http::budget::Lease;
+use crate::http::capacity::budget::Lease;
 
 pub(crate) mod gzip;
 pub(crate) mod snappy;

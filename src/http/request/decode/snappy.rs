@@ -5,7 +5,7 @@ use std::io::Read as _;
 use snap::read::FrameDecoder;
 
 use super::{DecodeResult, Output, corrupt};
-use crate::http::budget::Lease;
+use crate::http::capacity::budget::Lease;
 
 const CORRUPT: &str = "snappy: corrupt input";
 const UNSUPPORTED: &str = "snappy: unsupported input";
@@ -42,7 +42,7 @@ fn go_error_text(error: &std::io::Error) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::budget::MemoryBudget;
+    use crate::http::capacity::budget::MemoryBudget;
     use crate::http::request::decode::DecodeError;
     use crate::limits::Limits;
     use proptest::prelude::*;

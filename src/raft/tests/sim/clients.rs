@@ -15,8 +15,8 @@ use super::totals::Increment;
 use super::world::{NODES, World};
 use crate::group::{Change, GroupingKey, Outcome, RequestId, Schedule, Selection, Selector, View};
 use crate::raft::error::Unavailable;
-use crate::raft::read::Consistency;
 use crate::raft::replica::Replica;
+use crate::raft::replica::read::Consistency;
 use crate::time::clock::UnixNanos;
 
 /// The clients' request timeout.

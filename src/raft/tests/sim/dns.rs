@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::raft::resolver::{Done, Resolver};
+use crate::raft::transport::resolver::{Done, Resolver};
 
 const LOOKUP_TIME: Duration = Duration::from_millis(2);
 /// How often a hung lookup checks whether DNS works again.

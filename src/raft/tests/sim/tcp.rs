@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::disk::Process;
 use crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT;
-use crate::raft::resolver::Resolver;
 use crate::raft::transport::CallError;
+use crate::raft::transport::resolver::Resolver;
 
 const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(200);
 

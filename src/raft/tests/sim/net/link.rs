@@ -14,8 +14,8 @@ use super::super::tcp::{Connection, Direction};
 use super::SimNet;
 use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::pb::v1;
-use crate::raft::resolver::Resolver;
 use crate::raft::service::Service;
+use crate::raft::transport::resolver::Resolver;
 use crate::raft::transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };

@@ -155,7 +155,7 @@ fn unfence_clones(world: &World) {
     for (replica, _) in (0..world.count()).filter_map(|index| world.replica(index)) {
         if replica.state().metadata.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Duplicate)
         {
-            log_event(format!("{} is unfenced: {:?}", replica.name(), replica.unfence()));
+            log_event(format!("{} is unfenced: {:?}", replica.name(), replica.local().unfence()));
         }
     }
 }

@@ -22,7 +22,7 @@ use super::actions::newest_snapshot;
 use super::{INTERVAL, REQUEST_TIMEOUT, contains_push};
 use crate::group::RequestId;
 use crate::raft::offline::{RestoreOptions, restore};
-use crate::raft::read::Consistency;
+use crate::raft::replica::read::Consistency;
 use crate::raft::tests::{id, push};
 use crate::storage::power::CrashKind;
 use crate::storage::testing::copy_dir;

@@ -1,0 +1,113 @@
+//! The files that `ctl snapshot save` replaces or deletes, and the checks that protect backups.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use serde_json::{Value, json};
+
+use super::{snapshot, timestamped};
+use crate::ctl::args::Save;
+use crate::ctl::{DRY_RUN, Output, table};
+use crate::raft::offline::{self, InspectedSnapshot, StateSummary};
+
+/// The existing files that a new snapshot displaces.
+#[derive(Default)]
+pub(in crate::ctl) struct Overwrite {
+    replace: Option<PathBuf>,
+    /// Old backups that `--keep` deletes.
+    delete: Vec<PathBuf>,
+    /// How many backups `--keep` does not delete, because they are protected.
+    spared: usize,
+}
+
+impl Overwrite {
+    /// Plans to save to `target`, which is in `dir` if the operator named one.
+    pub(in crate::ctl) fn plan(args: &Save, target: &Path, dir: Option<&Path>) -> io::Result<Self> {
+        if !args.force && offline::is_pushgateway_file(target) {
+            return Err(not_replaced("it is the persistence file of a Pushgateway"));
+        }
+        let delete = match dir.zip(args.keep.map(usize::from)) {
+            Some((dir, count)) => timestamped::surplus(dir, target, count)?,
+            None => Vec::new(),
+        };
+        Ok(Overwrite { replace: target.exists().then(|| target.to_path_buf()), delete, spared: 0 })
+    }
+
+    /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
+    /// data. Fails if the `new` snapshot would replace such a backup, and exempts it from `--keep`.
+    pub(super) fn protect_backups(&mut self, new: &StateSummary) -> io::Result<()> {
+        let is_protected = |path: &Path| {
+            new.groups == 0
+                && offline::inspect(path)
+                    .is_ok_and(|old| old.summary.groups > 0 && old.summary.cluster != new.cluster)
+        };
+        if self.replace.as_deref().is_some_and(is_protected) {
+            return Err(not_replaced(
+                "it holds groups of another cluster, and the new snapshot is empty",
+            ));
+        }
+        let planned = self.delete.len();
+        self.delete.retain(|path| !is_protected(path));
+        self.spared = planned - self.delete.len();
+        Ok(())
+    }
+
+    pub(super) fn delete_old(&self) -> io::Result<()> {
+        self.delete.iter().try_for_each(fs::remove_file)
+    }
+
+    /// The result of `--dry-run`.
+    pub(in crate::ctl) fn dry_run(&self, args: &Save, target: &Path) -> Output {
+        let file = target.display().to_string();
+        if args.output.json {
+            return Output::ok(self.json(json!({ "dry_run": true, "file": file })));
+        }
+        let lines = self.lines("would replace", "would delete");
+        Output::ok(format!("would write {file}\n{lines}{DRY_RUN}\n"))
+    }
+
+    /// The result of a real run.
+    pub(in crate::ctl) fn done(
+        &self,
+        args: &Save,
+        target: &Path,
+        new: &InspectedSnapshot,
+    ) -> Output {
+        let out = if args.output.json {
+            self.json(snapshot::file_document(target, new))
+        } else {
+            let lines = self.lines("replaced", "deleted");
+            let gap = if lines.is_empty() { "" } else { "\n" };
+            format!("{}{gap}{lines}", snapshot::file_table(target, new))
+        };
+        if self.spared == 0 {
+            return Output::ok(out);
+        }
+        let (count, noun) = (self.spared, if self.spared == 1 { "backup" } else { "backups" });
+        let why = format!(
+            "the new snapshot is empty, so --keep did not delete {count} {noun} with groups of \
+             another cluster; --force deletes them"
+        );
+        Output::with_notice(out, 0, &why)
+    }
+
+    /// A line for each displaced file, which starts with the verb `replace` or `delete`.
+    fn lines(&self, replace: &str, delete: &str) -> String {
+        let replaced = self.replace.iter().map(|path| (replace, path));
+        let all = replaced.chain(self.delete.iter().map(|path| (delete, path)));
+        all.map(|(verb, path)| format!("{verb} {}\n", path.display())).collect::<Vec<_>>().concat()
+    }
+
+    /// Formats `document` with the displaced files added as `plan`.
+    fn json(&self, document: Value) -> String {
+        let delete: Vec<_> = self.delete.iter().map(|path| path.display().to_string()).collect();
+        let plan = json!({ "replace": self.replace.is_some(), "delete": delete });
+        table::json(&table::with_fields(document, [("plan", plan)]))
+    }
+}
+
+fn not_replaced(why: &str) -> io::Error {
+    io::Error::other(format!(
+        "not replaced: {why}; to load the file use `ctl snapshot restore`, to replace it use --force"
+    ))
+}

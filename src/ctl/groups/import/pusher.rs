@@ -1,0 +1,147 @@
+//! Pushes imported groups one at a time, with retries and failover.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
+use http::{Method, StatusCode};
+use tokio::time::{Instant, sleep};
+
+use super::Outcome;
+use crate::ctl::args::Import;
+use crate::ctl::remote::client::{Client, Response};
+use crate::ctl::remote::endpoint::Endpoint;
+use crate::exposition::FamilyHeader;
+use crate::exposition::name::Escaping;
+use crate::exposition::negotiate::{Encoding, Format};
+use crate::exposition::protobuf::write_delimited;
+use crate::exposition::wire::{MetricsIter, encode_metrics};
+use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
+use crate::time::clock::Clock;
+use crate::time::period;
+
+/// The delay between two attempts.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
+const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
+const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
+/// The only format that preserves all stored data: the text format has no native histograms.
+const PROTOBUF: Format =
+    Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
+
+/// One import worker. Pushes to the first endpoint until that fails, then to the next.
+pub(super) struct Pusher {
+    /// Endpoint URLs and their clients. The first is the one in use.
+    clients: Vec<(String, Client)>,
+    /// The time limit for one group, including retries.
+    timeout: Duration,
+    /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
+    /// run would get this run's cached responses and not restore a group deleted in between.
+    key: String,
+    /// The value of [`IMPORT`] for an ordinary group.
+    mode: &'static str,
+    /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
+    is_upgrading: bool,
+    /// Whether an older replica handled an import as an ordinary push.
+    pub(super) used_older_replica: bool,
+}
+
+impl Pusher {
+    pub(super) fn new(args: &Import) -> Pusher {
+        let client = |endpoint: &Endpoint| (endpoint.url.clone(), Client::new(endpoint.clone()));
+        Pusher {
+            clients: args.remote.endpoints.iter().map(client).collect(),
+            timeout: args.remote.timeout,
+            key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
+            mode: if args.replace { "replace" } else { "if-absent" },
+            is_upgrading: false,
+            used_older_replica: false,
+        }
+    }
+
+    /// Pushes a group. Fails only if no endpoint accepts pushes within the timeout.
+    pub(super) async fn push(
+        &mut self,
+        group: &Group,
+        utf8_names: bool,
+    ) -> Result<Outcome, String> {
+        let path = format!("/{}", group.key().push_path(utf8_names));
+        let (body, content_type) = (Bytes::from(encode_body(group)), PROTOBUF.content_type());
+        let mode = [self.mode, if group.is_aggregated() { ";aggregated" } else { "" }].concat();
+        let mut headers =
+            vec![(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key), (IMPORT, &*mode)];
+        let Deadlines { ttl, expected, .. } = group.deadlines();
+        let (ttl, every) =
+            (ttl.map(period::format), expected.map(|push| period::format(push.every)));
+        headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
+        headers.extend(every.as_deref().map(|every| (EXPECT_EVERY, every)));
+        let deadline = Instant::now() + self.timeout;
+        // Split the timeout, so that a hanging endpoint leaves time for the others.
+        let attempt_timeout =
+            self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
+        loop {
+            let Some((endpoint, client)) = self.clients.first_mut() else {
+                return Err("no endpoint".to_owned());
+            };
+            let until = deadline.min(Instant::now() + attempt_timeout);
+            let response = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
+            let is_late = Instant::now() + RETRY_PAUSE >= deadline;
+            let why = match response {
+                Ok(response) if response.status.is_success() => {
+                    self.used_older_replica |= !response.headers.contains_key(IMPORT);
+                    return Ok(Outcome::Imported);
+                }
+                Ok(response) if response.status == StatusCode::PRECONDITION_FAILED => {
+                    return Ok(Outcome::EXISTS);
+                }
+                Ok(response) if is_permanent_rejection(&response) => {
+                    return Ok(Outcome::Rejected(response.summary()));
+                }
+                // Groups that need no newer log format can be imported meanwhile.
+                Ok(response)
+                    if response.status == StatusCode::CONFLICT
+                        && (is_late || self.is_upgrading) =>
+                {
+                    self.is_upgrading = true;
+                    return Ok(Outcome::Postponed(format!("{endpoint}: {}", response.summary())));
+                }
+                Ok(response) => response.summary(),
+                Err(err) => err.to_string(),
+            };
+            if is_late {
+                return Err(format!("{endpoint}: {why}"));
+            }
+            self.clients.rotate_left(1);
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+/// Whether an error is permanent and specific to the group, so that a retry cannot help.
+fn is_permanent_rejection(response: &Response) -> bool {
+    let is_permanent = matches!(
+        response.status,
+        StatusCode::BAD_REQUEST
+            | StatusCode::FORBIDDEN
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::URI_TOO_LONG
+            | StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE
+            | StatusCode::INSUFFICIENT_STORAGE
+    );
+    is_permanent && !response.headers.contains_key(RETRY_AFTER)
+}
+
+/// Encodes all pushed metrics of a group as one push body.
+pub(super) fn encode_body(group: &Group) -> Vec<u8> {
+    let mut body = Vec::new();
+    let pushed = |name: &str| ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&name);
+    for family in group.families().filter(|family| pushed(family.name())) {
+        let header = FamilyHeader { name: family.name(), help: family.help(), kind: family.kind() };
+        let stored = family.metrics();
+        let mut metrics: Vec<_> = MetricsIter::new(&stored).filter_map(|m| m.decode()).collect();
+        metrics.iter_mut().for_each(drop_repeated_bounds);
+        write_delimited(&mut body, header, &encode_metrics(&metrics), PROTOBUF.escaping);
+    }
+    body
+}

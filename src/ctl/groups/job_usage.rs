@@ -1,0 +1,52 @@
+//! `ctl usage`: the jobs that store or push the most, and their limits.
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::api::usage::{JobEntry, Usage};
+use crate::ctl::remote::client;
+use crate::ctl::{Failure, Output, args, table};
+
+const NOT_ENFORCED: &str =
+    "limits per job are not enforced until the upgrade has ended; see `quorumgate ctl status`";
+
+pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Output, Failure> {
+    let job =
+        args.job.as_ref().map(|job| format!("&job={}", utf8_percent_encode(job, NON_ALPHANUMERIC)));
+    let (sort, limit, job) = (&args.sort, args.limit, job.unwrap_or_default());
+    let path = format!("/api/v1/usage?sort={sort}&limit={limit}{job}");
+    let stream = client::get(&args.remote, &path, &[]).await?;
+    let response = stream.read().await.map_err(Failure::NoResponse)?;
+    if args.output.json {
+        return Ok(Output::ok(table::json(&response.data()?)));
+    }
+    let usage: Usage<Vec<JobEntry<'_>>> = response.data()?;
+    let rows: Vec<_> = usage.jobs.iter().map(row).collect();
+    let out = table::columns(&["JOB", "GROUPS", "SERIES", "BYTES", "PUSHES", "REFUSED"], &rows);
+    let is_partial = args.job.is_none() && (rows.len() as u64) < usage.total.jobs;
+    let notices = [
+        is_partial
+            .then(|| format!("{} of {} jobs; --limit lists more", rows.len(), usage.total.jobs)),
+        (usage.limits_enforced == Some(false)).then(|| NOT_ENFORCED.to_owned()),
+    ];
+    let notice = notices.into_iter().flatten().collect::<Vec<_>>().join("; ");
+    Ok(if notice.is_empty() { Output::ok(out) } else { Output::with_notice(out, 0, &notice) })
+}
+
+fn row(job: &JobEntry<'_>) -> Vec<String> {
+    let of_limit = |used: u64, limit: Option<u64>| match limit {
+        Some(limit) => format!("{used}/{limit}"),
+        None => used.to_string(),
+    };
+    let aggregated = match job.aggregated_groups {
+        0 => String::new(),
+        count => format!(" ({count} aggregated)"),
+    };
+    vec![
+        table::or_dash(&job.job),
+        of_limit(job.groups, job.groups_limit) + &aggregated,
+        of_limit(job.series, job.series_limit),
+        job.bytes.to_string(),
+        job.pushes.to_string(),
+        job.refused.to_string(),
+    ]
+}

@@ -1,0 +1,131 @@
+//! `ctl group list` and `ctl group delete`.
+
+use http::{Method, StatusCode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::api::ErrorBody;
+use crate::api::groups::{GroupEntry, GroupList};
+use crate::ctl::args::Groups;
+use crate::ctl::remote::client::{self, Response, ResponseStream};
+use crate::ctl::{Failure, Output, table};
+use crate::exposition::goquote::quote;
+use crate::exposition::name::is_legacy_label_name;
+
+/// The response size limit: enough for a million groups with long labels.
+const LIST_BYTES_MAX: usize = 1 << 30;
+
+pub(in crate::ctl) async fn list(args: &Groups) -> Result<Output, Failure> {
+    let response =
+        read(client::get(&args.remote, &path(args, false), &[]).await?, Failure::NoResponse)
+            .await?;
+    if args.output.json {
+        return Ok(Output::ok(table::json(&response.data()?)));
+    }
+    let time = |exact: &Option<String>| {
+        let exact = table::cell(exact.as_ref());
+        let shown = exact.split_once('.').map(|(seconds, _)| format!("{seconds}Z"));
+        shown.unwrap_or(exact)
+    };
+    let row = |group: &GroupEntry| {
+        vec![
+            selector(group),
+            table::cell(group.series) + if group.aggregated { " aggregated" } else { "" },
+            time(&group.last_push)
+                + if group.last_push_successful == Some(true) { "" } else { " failed" },
+            time(&group.expires_at),
+            time(&group.expected_by) + if group.overdue == Some(true) { " overdue" } else { "" },
+        ]
+    };
+    let rows: Vec<_> = response.data::<GroupList>()?.groups.iter().flatten().map(row).collect();
+    let header = ["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"];
+    Ok(Output::ok(table::columns(&header, &rows)))
+}
+
+pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Output, Failure> {
+    let path = path(args, dry_run);
+    let stream =
+        client::send_once(&args.remote.endpoints, Method::DELETE, &path, args.remote.timeout)
+            .await?;
+    let response = read(stream, Failure::UnknownOutcome).await?;
+    if args.output.json {
+        return Ok(Output::ok(table::json(&response.data()?)));
+    }
+    let list: GroupList = response.data()?;
+    let groups = list.groups.iter().flatten();
+    let mut lines: Vec<_> = groups.map(|group| selector(group) + &comment(group)).collect();
+    let verb = if dry_run { "would delete" } else { "deleted" };
+    lines.push(match (list.warning.as_deref(), lines.len()) {
+        (Some(warning), _) => warning.to_owned(),
+        (None, 1) => format!("{verb} 1 group"),
+        (None, count) => format!("{verb} {count} groups"),
+    });
+    let out = lines.join("\n") + "\n";
+    Ok(match schedule_note(&list) {
+        Some(note) => Output::with_notice(out, 0, &note),
+        None => Output::ok(out),
+    })
+}
+
+/// The comment after a group in a dry run: whether it has totals, and the settings for which
+/// `--keep-scheduled` would keep it.
+fn comment(group: &GroupEntry) -> String {
+    let totals = group.aggregated.then(|| "aggregated: deleting resets its totals".to_owned());
+    let ttl = group.ttl.iter().map(|ttl| format!("TTL {ttl}"));
+    let every = group.expect_every.iter().map(|every| format!("push expected every {every}"));
+    let settings: Vec<_> = ttl.chain(every).chain(totals).collect();
+    if settings.is_empty() { String::new() } else { format!("  # {}", settings.join(", ")) }
+}
+
+/// A note on the groups with a TTL or an expected push that `--keep-scheduled` kept or would keep.
+fn schedule_note(list: &GroupList) -> Option<String> {
+    let marked = list.groups.iter().flatten().filter(|group| group.scheduled).count();
+    match (list.summary.kept.filter(|kept| *kept > 0), list.summary.kept_until_upgraded) {
+        (Some(kept), Some(others)) => Some(format!(
+            "groups kept: {kept}; {others} of them only because they share a job with a scheduled \
+             group, until the upgrade has ended"
+        )),
+        (Some(kept), None) => Some(format!("scheduled groups kept: {kept}")),
+        (None, _) => (marked > 0).then(|| {
+            format!("groups with a TTL or an expected push: {marked}; --keep-scheduled keeps them")
+        }),
+    }
+}
+
+/// The API path, with the selectors and flags as its query.
+fn path(args: &Groups, dry_run: bool) -> String {
+    let pairs = (args.selector.iter().chain(&args.selectors).map(|text| ("match", &**text)))
+        .chain(args.older_than.as_deref().map(|age| ("older_than", age)))
+        .chain(args.keep_scheduled.then_some(("keep_scheduled", "true")))
+        .chain(dry_run.then_some(("dry_run", "true")))
+        .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
+    format!("/api/v1/groups?{}", pairs.collect::<Vec<_>>().join("&"))
+}
+
+/// Reads the response and reports API errors. `incomplete` builds the failure for a truncated body.
+async fn read(
+    mut stream: ResponseStream,
+    incomplete: fn(String) -> Failure,
+) -> Result<Response, Failure> {
+    let response = stream.read_up_to(LIST_BYTES_MAX).await;
+    let response = response.map_err(|why| incomplete(format!("{}: {why}", stream.url)))?;
+    let error = match response.status {
+        StatusCode::OK => None,
+        StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(
+            "selectors are not supported: the server is an older version, or the URL lacks its route prefix"
+                .into(),
+        ),
+        _ => serde_json::from_slice(&response.body).ok().map(|ErrorBody { error }| error),
+    };
+    error.map(|text| response.failure(text)).map_or(Ok(response), Err)
+}
+
+/// Formats a grouping key as a selector that can be pasted into a command, with `job` first.
+fn selector(group: &GroupEntry) -> String {
+    let mut labels: Vec<_> = group.labels.iter().collect();
+    labels.sort_by_key(|(name, _)| *name != "job");
+    let label = |(name, value): (&String, &String)| {
+        let name = if is_legacy_label_name(name) { name.clone() } else { quote(name.as_bytes()) };
+        format!("{name}={}", quote(value.as_bytes()))
+    };
+    format!("{{{}}}", labels.into_iter().map(label).collect::<Vec<_>>().join(","))
+}

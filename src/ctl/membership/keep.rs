@@ -1,0 +1,144 @@
+//! `ctl member keep`: sets the target voter count, then drains and removes all other members.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::members::{CONNECTING, RETRY_PAUSE, submit, submit_request};
+use super::removal::RemovalPlan;
+use crate::api::cluster::Member;
+use crate::ctl::args::Keep;
+use crate::ctl::progress::Progress;
+use crate::ctl::remote::peers::{Cluster, PeerError};
+use crate::ctl::{Failure, Output, one_line, table};
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change as MemberChange;
+use crate::raft::Lane;
+
+/// How long after `--drain` a member stays unready, which leaves time to remove it.
+const DRAIN_MARGIN: Duration = Duration::from_secs(30);
+
+/// Prints the plan, checks it, and executes it.
+pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Output, Failure> {
+    let mut cluster = match find_with_retry(args).await {
+        Err(Failure::NoResponse(why) | Failure::NoCluster(why)) if args.allow_absent => {
+            let text = format!("no cluster found ({why}); nothing was removed\n");
+            let document = json!({ "removed": [] });
+            return Ok(Output::ok(if args.output.json { table::json(&document) } else { text }));
+        }
+        found => found?,
+    };
+    let names = args.names.split(',').map(str::trim).filter(|name| !name.is_empty());
+    let names: BTreeSet<&str> = names.collect();
+    let plan = RemovalPlan::for_all_except(&cluster, &names);
+    plan.print(args.output, out);
+    plan.check_quorum()?;
+    if !args.force {
+        plan.check_names()?;
+    }
+    if args.dry_run {
+        return Ok(plan.dry_run(args.output));
+    }
+    let progress = Progress::after_output(args.output);
+    progress.step("Setting the target voter count");
+    if plan.remove.is_empty() {
+        let notice = set_target_voters(&cluster, &names).await;
+        let output = plan.done(args.output, "no members to remove", json!({ "removed": [] }));
+        return Ok(Output { notice, ..output });
+    }
+    // Call only members that stay: a removed member could not forward to the leader.
+    cluster.restrict_to(&plan.keep);
+    // Before any removal, or a learner would be promoted to fill the gap.
+    let notice = set_target_voters(&cluster, &names).await;
+    drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
+    let removed = plan.removed_names();
+    let text = format!("removed {}", removed.join(", "));
+    Ok(Output { notice, ..plan.done(args.output, &text, json!({ "removed": removed })) })
+}
+
+async fn drain_and_remove(
+    cluster: &Cluster,
+    plan: &RemovalPlan,
+    drain: Duration,
+    progress: &Progress,
+) -> Result<(), Failure> {
+    progress.step(&format!("Draining for {drain:?}: {}", plan.removed_names().join(", ")));
+    transfer_to_kept_member(cluster, &plan.keep, &plan.remove).await;
+    if set_draining(cluster, &plan.remove, drain + DRAIN_MARGIN).await {
+        sleep(drain).await;
+    }
+    for (member, number) in plan.remove.iter().zip(1..) {
+        progress.step(&format!("Removing {} ({number} of {})", member.name, plan.remove.len()));
+        let failure = match submit(cluster, &MemberChange::Remove(member.id)).await {
+            Ok(()) => continue,
+            Err(PeerError::Failed(failure)) => failure,
+            Err(PeerError::Unreachable(why)) => Failure::NoResponse(why),
+        };
+        // The members that were not removed must serve again.
+        set_draining(cluster, &plan.remove, Duration::ZERO).await;
+        return Err(failure);
+    }
+    Ok(())
+}
+
+/// Sets the target voter count. A failure is only returned as a warning: older versions have no
+/// target count, and a cluster that is down must not block the rollout that repairs it.
+/// The warning is an exit code (always 0) and a text for standard error.
+async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
+    let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
+    let request = v1::ChangeMembersRequest {
+        change: Some(MemberChange::WantVoters(voters)),
+        label: String::new(),
+        keep: names.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    let why = match submit_request(cluster, &request).await {
+        Ok(()) => return None,
+        Err(PeerError::Failed(failure)) => failure.to_string(),
+        Err(PeerError::Unreachable(why)) => why,
+    };
+    Some((0, one_line(&format!("failed to set the target voter count to {voters}: {why}"))))
+}
+
+/// Finds the cluster, retrying until `--timeout` in case all endpoints are restarting.
+async fn find_with_retry(args: &Keep) -> Result<Cluster, Failure> {
+    let _progress = Progress::start(args.output, CONNECTING);
+    let deadline = Instant::now() + args.remote.timeout;
+    loop {
+        match Cluster::find(&args.remote.endpoints, args.remote.timeout).await {
+            Err(Failure::NoResponse(_) | Failure::NoCluster(_)) if Instant::now() < deadline => {
+                sleep(RETRY_PAUSE).await;
+            }
+            found => return found,
+        }
+    }
+}
+
+/// Moves leadership to a member that stays, so that it does not pass between those being removed.
+/// If no transfer succeeds, each leader transfers leadership when it is removed.
+async fn transfer_to_kept_member(cluster: &Cluster, keep: &[Member], remove: &[Member]) {
+    if remove.iter().all(|member| member.name != cluster.info.leader) {
+        return;
+    }
+    for member in keep.iter().filter(|member| member.reachable && member.voter) {
+        if submit(cluster, &MemberChange::TransferLeader(member.id)).await.is_ok() {
+            return;
+        }
+    }
+}
+
+/// Makes members report unready for `duration`; zero cancels that. Returns whether any member
+/// accepted the request, which older versions do not support.
+async fn set_draining(cluster: &Cluster, members: &[Member], duration: Duration) -> bool {
+    let for_ms = u32::try_from(duration.as_millis()).unwrap_or(u32::MAX);
+    let requests = members.iter().filter(|member| member.reachable).map(|member| async move {
+        let mut call = cluster.call();
+        call.route.to = member.id;
+        let peer = cluster.connect(Lane::Control, &member.address);
+        peer.leave(call, v1::LeaveRequest { for_ms }).await.is_ok()
+    });
+    join_all(requests).await.contains(&true)
+}

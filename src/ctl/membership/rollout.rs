@@ -1,0 +1,230 @@
+//! `ctl rollout check`: whether the cluster keeps its quorum while its members restart one at a time.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::members::RETRY_PAUSE;
+use crate::api::cluster::{ClusterInfo, Member};
+use crate::ctl::args::Rollout;
+use crate::ctl::progress::Progress;
+use crate::ctl::status::survey::{STRAGGLER_WAIT, Survey, survey};
+use crate::ctl::table::cell;
+use crate::ctl::{Failure, Output};
+use crate::raft::Fault;
+
+/// Makes `ctl rollout check` a deployment hook. Its value is the advice that follows a rejection.
+///
+/// A hook ignores `--help`. The Helm chart passes that flag, so that an older image, which lacks the
+/// subcommand, succeeds without any effect.
+pub(in crate::ctl) const HOOK_VARIABLE: &str = "QUORUMGATE_ROLLOUT_HOOK";
+
+/// A cluster with a working majority has a leader again within this time.
+const FAILOVER_MAX: Duration = Duration::from_secs(10);
+
+/// The result of one attempt.
+enum Verdict {
+    Allowed(&'static str),
+    Rejected(String),
+    /// Too few voters can be following a leader. If that lasts, the rollout may be the repair.
+    Outage,
+}
+
+/// Repeats the check until it passes or `--timeout` ends, because a voter may be about to return.
+pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Output, Failure> {
+    let names: Vec<&str> = args.names.split(',').map(str::trim).collect();
+    let progress = Progress::shown_if(true);
+    progress.step("Checking the voters");
+    let start = Instant::now();
+    let (mut rejection, mut outage_since) = (None, start);
+    let failure = loop {
+        let (verdict, now) = (attempt(args, &names).await, Instant::now());
+        if !matches!(verdict, Ok(Verdict::Outage)) {
+            outage_since = now;
+        }
+        let mut reject = |why: String| Failure::Local(rejection.insert(why).clone());
+        let failure = match verdict {
+            Ok(Verdict::Allowed(text)) => return Ok(Output::ok(format!("{text}\n"))),
+            Ok(Verdict::Outage) if now - outage_since >= FAILOVER_MAX.min(args.remote.timeout) => {
+                return Ok(Output::ok("the cluster has no quorum to lose\n".to_owned()));
+            }
+            Ok(Verdict::Outage) => {
+                reject("the cluster has just lost its leader; repeat the check.".to_owned())
+            }
+            Ok(Verdict::Rejected(why)) => reject(why),
+            Err(failure) => failure,
+        };
+        if now - start >= args.remote.timeout {
+            break failure;
+        }
+        sleep(RETRY_PAUSE).await;
+    };
+    let why = rejection.ok_or(failure)?;
+    let advice = args.hook_advice.as_deref().unwrap_or_default();
+    Ok(Output::with_notice(String::new(), 1, &format!("{why}\n{advice}")))
+}
+
+/// The result of a hook that cannot read the cluster status. That must not block a first installation,
+/// a repair, or a change of credentials.
+pub(in crate::ctl) fn skipped(failure: &Failure) -> Output {
+    Output::with_notice(String::new(), 0, &format!("the rollout was not checked: {failure}"))
+}
+
+async fn attempt(args: &Rollout, names: &[&str]) -> Result<Verdict, Failure> {
+    let survey = survey(&args.remote).await?;
+    let (info, url) = (&survey.best.info, &survey.best.response.endpoint);
+    if info.known_members().is_empty() {
+        return Err(Failure::NoCluster(format!("{url}: {}", cell(info.waits_for.as_ref()))));
+    }
+    // A hook's names are generated. They may add members while others are about to be removed.
+    if args.hook_advice.is_none() {
+        check_spelling(names, info.known_members())?;
+    }
+    let position = |member: &&Member| names.iter().position(|name| *name == member.name);
+    let mut order: Vec<&Member> = info.voters().filter(|it| position(it).is_some()).collect();
+    order.sort_by_key(position);
+    if order.is_empty() {
+        return Err(Failure::Local("none of the names is a voter; see `ctl status`".to_owned()));
+    }
+    Ok(if info.members.iter().any(|it| it.name == info.leader && it.reachable) {
+        judge(info, &order)
+    } else if shows_outage(&survey, order.len()).await {
+        Verdict::Outage
+    } else {
+        Verdict::Rejected(format!(
+            "{} reaches no leader, but the other voters may have a quorum; the check needs an \
+             --endpoint for each voter, and a network path to it.",
+            info.replica
+        ))
+    })
+}
+
+/// Whether no quorum is left beside the voters that have no leader or do not run. A replica cannot
+/// tell a partition from the death of its peers, so each view counts only for its own replica.
+async fn shows_outage(Survey { best, others, silent }: &Survey<'_>, named: usize) -> bool {
+    let views = || others.iter().chain([best]).map(|view| &view.info);
+    let hears_leader =
+        |view: &ClusterInfo| !view.leader.is_empty() || view.has_issue("leader_unreachable");
+    if views().any(hears_leader) {
+        return false;
+    }
+    let has_view = |voter: &&Member| views().any(|view| view.replica == voter.name);
+    let leaderless = best.info.voters().filter(has_view).count();
+    let needed = best.info.voter_count().div_ceil(2);
+    // The names behind silent endpoints are unknown, so these count only if no voter is left out.
+    let silent: BTreeSet<&str> = silent.iter().map(|it| it.authority.as_str()).collect();
+    leaderless >= needed
+        || (leaderless + silent.len() >= needed.max(named)
+            && !join_all(silent.into_iter().map(is_vacant)).await.contains(&false))
+}
+
+/// Whether nothing runs at an address: it refuses connections, or has no DNS record, like a deleted
+/// pod. A timeout proves nothing, because this tool may be on the wrong side of a partition.
+async fn is_vacant(authority: &str) -> bool {
+    let probe = async {
+        let addresses = match lookup_host(authority).await {
+            Ok(addresses) => addresses,
+            // A DNS outage proves nothing either. Only the text tells it apart: glibc's, or musl's.
+            Err(err) => {
+                return !["Temporary", "Try again"].iter().any(|it| err.to_string().contains(it));
+            }
+        };
+        let result = TcpStream::connect(&*addresses.collect::<Vec<_>>()).await;
+        result.is_err_and(|err| err.kind() == ErrorKind::ConnectionRefused)
+    };
+    timeout(STRAGGLER_WAIT, probe).await.unwrap_or(false)
+}
+
+/// Rejects an unknown name beside an omitted voter: with a typo, the cluster would look smaller.
+fn check_spelling(names: &[&str], members: &[Member]) -> Result<(), Failure> {
+    let unknown = names.iter().find(|name| members.iter().all(|it| it.name != **name));
+    let omitted = members.iter().find(|it| it.voter && !names.contains(&it.name.as_str()));
+    unknown.zip(omitted).map_or(Ok(()), |(unknown, omitted)| {
+        let omitted = &omitted.name;
+        Err(Failure::Local(format!(
+            "{unknown} is not a member, and the voter {omitted} is not named; check the names"
+        )))
+    })
+}
+
+/// Judges a cluster that has a leader. Each voter is up before the next one in `order` restarts, so a
+/// rollout that begins with the voters that are down repairs the cluster.
+fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
+    // Once pushes are rejected, only scrapes and deletes can be lost, and full disks still serve those.
+    let is_full = info.has_issue("no_room");
+    let is_up = |voter: &&Member| {
+        voter.is_up() || (is_full && voter.cause.as_deref() == Some(Fault::Space.name()))
+    };
+    let spare = info.voters().filter(is_up).count().checked_sub(info.voter_count() / 2 + 1);
+    // Broken links lower the tolerance. What remains of it may depend on voters that do not stay.
+    let needed = if order.len() < info.voter_count() { usize::MAX } else { 1 };
+    if spare.is_none_or(|spare| info.healthy && info.failure_tolerance < spare.min(needed) as u64) {
+        let why = info.troubles.iter().flat_map(|issue| ["; ", &issue.text]).collect::<String>();
+        return Verdict::Rejected(format!("the cluster may not survive a restart{why}."));
+    }
+    let quorum = order.len() / 2 + 1;
+    if order.len() == quorum && order.iter().all(is_up) {
+        return Verdict::Allowed("with fewer than 3 voters, each restart interrupts the service");
+    }
+    let mut remaining = order.iter().skip_while(|voter| !is_up(voter));
+    let first = remaining.next().map_or("", |voter| voter.name.as_str());
+    let down: Vec<&str> = remaining.filter(|it| !is_up(it)).map(|it| it.name.as_str()).collect();
+    if down.is_empty() || order.len() - down.len() > quorum {
+        return Verdict::Allowed(if is_full {
+            "the cluster keeps its quorum for scrapes and deletes, but has no disk space for pushes"
+        } else {
+            "the cluster keeps its quorum during the rollout"
+        });
+    }
+    Verdict::Rejected(format!(
+        "restarting {first} would lose the quorum of {quorum} voters; first repair the voters that \
+         are down ({}).",
+        down.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::cluster::Issue;
+
+    /// In the order of restarts: `+` is up, `-` unreachable, `!` not replicating, and `f` full.
+    /// Without a tolerance, the cluster has no space for pushes.
+    fn allows(kinds: &str, tolerance: Option<u64>) -> bool {
+        let voter = |kind| Member {
+            voter: true,
+            reachable: kind != '-',
+            detail: (kind == '!').then(String::new),
+            cause: (kind == 'f').then(|| "space".to_owned()),
+            ..Member::default()
+        };
+        let no_room = Issue { reason: "no_room".to_owned(), ..Issue::default() };
+        let info = ClusterInfo {
+            members: kinds.chars().map(voter).collect(),
+            healthy: tolerance.is_some(),
+            failure_tolerance: tolerance.unwrap_or(0),
+            troubles: tolerance.is_none().then_some(no_room).into_iter().collect(),
+            ..ClusterInfo::default()
+        };
+        matches!(judge(&info, &info.voters().collect::<Vec<_>>()), Verdict::Allowed(_))
+    }
+
+    #[test]
+    fn a_rollout_is_rejected_only_if_it_loses_a_quorum_that_it_could_keep() {
+        for (tolerance, allowed, rejected) in [
+            (Some(0), "+ ++ -++ f++ --+++ -+++-", "+++ ++- +-+ ++! ++f --+ !!! +++- +++-- +-+-+"),
+            (Some(1), "+++ ++++- +++++", ""),
+            (None, "+++ +ff fff -ff", "ff- +f!"),
+        ] {
+            for (cases, expected) in [(allowed, true), (rejected, false)] {
+                for kinds in cases.split_whitespace() {
+                    assert_eq!(allows(kinds, tolerance), expected, "{kinds} {tolerance:?}");
+                }
+            }
+        }
+    }
+}

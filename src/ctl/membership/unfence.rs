@@ -1,0 +1,54 @@
+//! `ctl unfence`: lifts a fence that was a mistake.
+
+use std::slice;
+
+use serde_json::json;
+
+use super::change::UNFENCE;
+use super::members::{CONNECTING, execute, step};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::ctl::args::Unfence;
+use crate::ctl::progress::Progress;
+use crate::ctl::remote::client;
+use crate::ctl::remote::peers::Cluster;
+use crate::ctl::table::{self, cell};
+use crate::ctl::{DRY_RUN, Failure, Output};
+
+/// Lifts the fence of the first endpoint that has one.
+pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
+    let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
+    for endpoint in &args.remote.endpoints {
+        let status: ClusterInfo =
+            match client::fetch(endpoint, CLUSTER_PATH, args.remote.timeout).await {
+                Ok(response) => response.data()?,
+                Err(why) => {
+                    errors.push(why);
+                    continue;
+                }
+            };
+        if !status.waiting.as_ref().is_some_and(|waiting| waiting.fenced) {
+            unfenced.push(endpoint.url.as_str());
+            continue;
+        }
+        let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
+        if !args.dry_run {
+            let cluster = Cluster::new(status, endpoint, args.remote.timeout);
+            progress.step(&step(UNFENCE.kind, &replica));
+            execute(cluster, slice::from_ref(endpoint), args.remote.timeout, &UNFENCE, "").await?;
+        }
+        return Ok(Output::ok(if args.output.json {
+            table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
+        } else if args.dry_run {
+            let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);
+            format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
+        } else {
+            format!("lifted the fence of {replica}\n")
+        }));
+    }
+    if unfenced.is_empty() {
+        return Err(Failure::NoResponse(errors.join("; ")));
+    }
+    let text = "no fence to lift; `quorumgate ctl status` shows what a replica waits for";
+    Err(Failure::Rejected { endpoint: unfenced.join(", "), text: text.to_owned() })
+}

@@ -1,0 +1,47 @@
+//! Finishes an upgrade by ending its downgrade window.
+
+use serde_json::json;
+
+use super::change::FINISH_UPGRADE;
+use super::members::{CONNECTING, execute, step};
+use crate::api::cluster::UpgradeState;
+use crate::ctl::args::Finish;
+use crate::ctl::progress::Progress;
+use crate::ctl::remote::peers::Cluster;
+use crate::ctl::table::{self, cell};
+use crate::ctl::{DRY_RUN, Failure, Output};
+
+/// Ends `--storage.downgrade-window` now, after which the previous version cannot open the data.
+pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Output, Failure> {
+    let progress = Progress::start(args.output, CONNECTING);
+    let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
+    let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };
+    let upgrade = cluster.info.upgrade.clone();
+    let upgrade = upgrade
+        .ok_or_else(|| rejected("the replica runs an older version: upgrade it first".into()))?;
+    let (from, to) = (upgrade.log_format, upgrade.newest_log_format);
+    let text = if upgrade.state == UpgradeState::Finished {
+        format!("the upgrade has already finished: the log format is {to}")
+    } else if upgrade.state == UpgradeState::WaitingForMember {
+        let why = cell(upgrade.waiting_for);
+        return Err(rejected(format!("{why}: upgrade and start it, or remove it, first")));
+    } else {
+        let plan = format!(
+            "the log format changes from {from} to {to}; after that, only a backup can roll back to \
+             the previous version"
+        );
+        if args.dry_run {
+            format!("{plan}\n{DRY_RUN}")
+        } else {
+            progress.step(&step(FINISH_UPGRADE.kind, ""));
+            execute(cluster, &args.remote.endpoints, args.remote.timeout, &FINISH_UPGRADE, "")
+                .await?;
+            format!("{plan}\n{}", FINISH_UPGRADE.message_without_operand)
+        }
+    };
+    if args.output.json {
+        let report = json!({ "done": text, "dry_run": args.dry_run, "from": from, "to": to });
+        return Ok(Output::ok(table::json(&report)));
+    }
+    Ok(Output::ok(format!("{text}\n")))
+}

@@ -1,0 +1,149 @@
+//! TLS and authentication settings from flags and environment variables, for all tools.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use clap::Args;
+
+use crate::ctl::usage::non_empty;
+use crate::tls::client::ClientFlags;
+use crate::tls::peers::PeerFlags;
+
+pub(super) const PASSWORD: &str = "QUORUMGATE_PASSWORD";
+pub(super) const TOKEN: &str = "QUORUMGATE_TOKEN";
+
+/// The section of `--help` that follows the credentials.
+pub(crate) const VARIABLES_HELP: &str = "Environment:
+  Each credentials flag has a variable, such as QUORUMGATE_TLS_CA_FILE.
+  QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
+
+/// The environment variables of the process.
+#[derive(Default)]
+pub struct Environment(BTreeMap<OsString, OsString>);
+
+impl FromIterator<(OsString, OsString)> for Environment {
+    fn from_iter<I: IntoIterator<Item = (OsString, OsString)>>(variables: I) -> Self {
+        Environment(variables.into_iter().collect())
+    }
+}
+
+impl Environment {
+    /// Returns a variable. Empty counts as unset, since templates render missing values that way.
+    pub(in crate::ctl) fn get(&self, name: &str) -> Result<Option<&str>, String> {
+        let value = self.0.get(&OsString::from(name)).filter(|value| !value.is_empty());
+        value.map(|value| value.to_str().ok_or_else(|| format!("{name} is not UTF-8"))).transpose()
+    }
+}
+
+/// The heading of the TLS and authentication flags in `--help`.
+const HEADING: &str = "Credentials";
+
+/// The TLS and authentication flags for the client port. Holds paths, never secrets.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+pub(crate) struct ClientCredentials {
+    /// CA certificates for https endpoints. Default: the system's
+    #[arg(long = "tls.ca-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_ca_file: Option<String>,
+    /// Client certificate for https endpoints
+    #[arg(long = "tls.cert-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_cert_file: Option<String>,
+    /// Private key of --tls.cert-file
+    #[arg(long = "tls.key-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_key_file: Option<String>,
+    /// Name expected in the server certificate. Default: the host
+    #[arg(long = "tls.server-name", value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
+    tls_server_name: Option<String>,
+    /// User name for basic authentication
+    #[arg(long, value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(in crate::ctl) user: Option<String>,
+    /// File that contains the password of --user
+    #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(in crate::ctl) password_file: Option<String>,
+    /// File that contains a bearer token, instead of a user and password
+    #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    pub(super) token_file: Option<String>,
+}
+
+impl ClientCredentials {
+    pub(in crate::ctl) fn tls(&self) -> ClientFlags {
+        ClientFlags {
+            ca_file: self.tls_ca_file.clone().unwrap_or_default(),
+            cert_file: self.tls_cert_file.clone().unwrap_or_default(),
+            key_file: self.tls_key_file.clone().unwrap_or_default(),
+            server_name: self.tls_server_name.clone().unwrap_or_default(),
+        }
+    }
+
+    /// Returns a copy in which environment variables fill in the unset flags.
+    pub(super) fn with_environment(&self, env: &Environment) -> Result<ClientCredentials, String> {
+        let or_variable = |flag: &Option<String>, name| {
+            env.get(name).map(|variable| flag.as_deref().or(variable).map(str::to_owned))
+        };
+        Ok(ClientCredentials {
+            tls_ca_file: or_variable(&self.tls_ca_file, "QUORUMGATE_TLS_CA_FILE")?,
+            tls_cert_file: or_variable(&self.tls_cert_file, "QUORUMGATE_TLS_CERT_FILE")?,
+            tls_key_file: or_variable(&self.tls_key_file, "QUORUMGATE_TLS_KEY_FILE")?,
+            tls_server_name: or_variable(&self.tls_server_name, "QUORUMGATE_TLS_SERVER_NAME")?,
+            user: or_variable(&self.user, "QUORUMGATE_USER")?,
+            password_file: or_variable(&self.password_file, "QUORUMGATE_PASSWORD_FILE")?,
+            token_file: or_variable(&self.token_file, "QUORUMGATE_TOKEN_FILE")?,
+        })
+    }
+}
+
+/// The TLS and authentication flags for the client port and the peer port.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+pub(crate) struct Credentials {
+    #[command(flatten)]
+    pub(in crate::ctl) client: ClientCredentials,
+    /// File that contains the shared secret of the peer port
+    #[arg(long = "cluster.secret-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    secret_file: Option<String>,
+    /// CA certificates for the peer port
+    #[arg(long = "cluster.tls.ca-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    ca_file: Option<String>,
+    /// Client certificate for the peer port
+    #[arg(long = "cluster.tls.cert-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    cert_file: Option<String>,
+    /// Private key of --cluster.tls.cert-file
+    #[arg(long = "cluster.tls.key-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
+    key_file: Option<String>,
+    /// Name to accept in peer certificates, as on the server
+    #[arg(long = "cluster.tls.allowed-name", value_name = "NAME", help_heading = HEADING)]
+    allowed_names: Vec<String>,
+}
+
+impl From<ClientCredentials> for Credentials {
+    fn from(client: ClientCredentials) -> Credentials {
+        Credentials { client, ..Credentials::default() }
+    }
+}
+
+impl Credentials {
+    /// The `--cluster.*` flags or, if there are none, their variables. They are never mixed, so that
+    /// a secret from a flag cannot conflict with a certificate from variables.
+    pub(in crate::ctl) fn peer_flags(&self, env: &Environment) -> Result<PeerFlags, String> {
+        let flags = PeerFlags {
+            secret_file: self.secret_file.clone().unwrap_or_default(),
+            ca_file: self.ca_file.clone().unwrap_or_default(),
+            cert_file: self.cert_file.clone().unwrap_or_default(),
+            key_file: self.key_file.clone().unwrap_or_default(),
+            allowed_names: self.allowed_names.clone(),
+            ..PeerFlags::default()
+        };
+        if flags != PeerFlags::default() {
+            return Ok(flags);
+        }
+        // The server reads these variables too, and ignores trailing whitespace.
+        let trim = |value: &str| value.trim_ascii_end().to_owned();
+        let variable = |name| env.get(name).map(|value| value.map(trim));
+        Ok(PeerFlags {
+            secret_file: variable("QUORUMGATE_CLUSTER_SECRET_FILE")?.unwrap_or_default(),
+            ca_file: variable("QUORUMGATE_CLUSTER_TLS_CA_FILE")?.unwrap_or_default(),
+            cert_file: variable("QUORUMGATE_CLUSTER_TLS_CERT_FILE")?.unwrap_or_default(),
+            key_file: variable("QUORUMGATE_CLUSTER_TLS_KEY_FILE")?.unwrap_or_default(),
+            allowed_names: variable("QUORUMGATE_CLUSTER_TLS_ALLOWED_NAME")?.into_iter().collect(),
+            ..PeerFlags::default()
+        })
+    }
+}

@@ -1,0 +1,4 @@
+//! The subcommands that generate certificates and secrets.
+
+pub(super) mod certs;
+pub(super) mod secrets;

@@ -1,0 +1,124 @@
+//! `ctl status` and `ctl member list`.
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::survey::{View, survey};
+use crate::api::cluster::{ClusterInfo, Member, Upgrade, UpgradeState};
+use crate::ctl::args::{Online, Status};
+use crate::ctl::table::{cell, columns, or_dash, pairs, yes_no};
+use crate::ctl::{Failure, Output, table};
+
+/// Formats a voter count, with the target count if there is one: "2 of 3".
+pub(in crate::ctl) fn format_voters(voters: usize, target: usize) -> String {
+    if target == 0 { voters.to_string() } else { format!("{voters} of {target}") }
+}
+
+pub(in crate::ctl) async fn status(args: &Status) -> Result<Output, Failure> {
+    let View { info: cluster, response } = survey(&args.remote).await?.best;
+    let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
+    let worst = cluster.troubles.first().map(|issue| &issue.text);
+    if cluster.healthy {
+        let Some(text) = worst.filter(|_| args.check) else { return Ok(Output::ok(out)) };
+        return Ok(Output::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
+    }
+    let why = match (&cluster.waits_for, worst) {
+        (Some(waits_for), _) if !cluster.stored_members.is_empty() => {
+            format!("the replica is waiting for its cluster: {waits_for}")
+        }
+        (Some(waits_for), _) => format!("the replica is not part of a cluster yet: {waits_for}"),
+        (None, Some(text)) => format!("the cluster is not healthy: {text}"),
+        (None, None) => "the cluster is not healthy: no leader has a quorum".to_owned(),
+    };
+    Ok(Output::with_notice(out, 3, &why))
+}
+
+fn status_text(cluster: &ClusterInfo) -> String {
+    let mut rows = vec![
+        ("cluster", or_dash(&cluster.cluster_id)),
+        ("reported by", or_dash(&cluster.replica)),
+        ("leader", or_dash(&cluster.leader)),
+        ("term", cluster.term.to_string()),
+        ("applied index", cluster.applied_index.to_string()),
+        ("digest", or_dash(&cluster.digest)),
+        ("healthy", yes_no(cluster.healthy)),
+        ("voters", voters_row(cluster)),
+        ("failure tolerance", cluster.failure_tolerance.to_string()),
+    ];
+    rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
+    let mut text = pairs(&rows);
+    if !cluster.known_members().is_empty() {
+        text = format!("{text}\n{}", member_table(cluster.known_members()));
+    }
+    for issue in &cluster.troubles {
+        text.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
+        if !issue.remedy.is_empty() {
+            text.extend(["what to do: ", &issue.remedy, "\n"]);
+        }
+    }
+    text
+}
+
+/// "3 of 3" reads as if all voters were up, so it is shown only then.
+fn voters_row(cluster: &ClusterInfo) -> String {
+    let up = cluster.voters().filter(|voter| voter.is_up()).count();
+    match (cluster.voter_count(), cluster.voters_wanted) {
+        (0, _) => "-".to_owned(),
+        (voters, target) if up == voters => format_voters(voters, target),
+        (voters, target) if [0, voters].contains(&target) => format!("{voters} ({up} up)"),
+        (voters, target) => format!("{voters} ({up} up, target {target})"),
+    }
+}
+
+fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
+    let (format, newest) = (upgrade.log_format, upgrade.newest_log_format);
+    if upgrade.state == UpgradeState::Finished {
+        return vec![("log format", format.to_string())];
+    }
+    let format = ("log format", format!("{format} (this version: {newest})"));
+    let end = upgrade.downgrade_window_ends_at.clone().map(|end| ("rollback until", end));
+    [format, ("upgrade", cell(upgrade.waiting_for.as_ref()))].into_iter().chain(end).collect()
+}
+
+fn member_table(members: &[Member]) -> String {
+    let has_causes = members.iter().any(|member| member.cause.is_some());
+    let has_details = members.iter().any(|member| member.detail.is_some());
+    let mut header =
+        vec!["NAME", "ID", "ROLE", "VOTER", "REACHABLE", "INDEX", "LAG", "VERSION", "ADDRESS"];
+    header.extend(has_causes.then_some("CAUSE"));
+    header.extend(has_details.then_some("DETAIL"));
+    let row = |member: &Member| {
+        let cells = [
+            or_dash(&member.name),
+            format!("{:016x}", member.id),
+            or_dash(&member.role),
+            yes_no(member.voter),
+            yes_no(member.reachable),
+            cell(member.match_index),
+            cell(member.lag),
+            or_dash(&member.version),
+            or_dash(&member.address),
+        ];
+        let cause = has_causes.then(|| cell(member.cause.as_ref()));
+        let detail = has_details.then(|| cell(member.detail.as_ref()));
+        cells.into_iter().chain(cause).chain(detail).collect()
+    };
+    columns(&header, &members.iter().map(row).collect::<Vec<_>>())
+}
+
+/// The members as the server sent them, including fields that this version does not know.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RawMembers {
+    members: Vec<Value>,
+    stored_members: Vec<Value>,
+}
+
+pub(in crate::ctl) async fn members(args: &Online) -> Result<Output, Failure> {
+    let View { info, response } = survey(&args.remote).await?.best;
+    if args.output.json {
+        let RawMembers { members, stored_members } = response.data()?;
+        return Ok(Output::ok(table::json(&[members, stored_members].concat().into())));
+    }
+    Ok(Output::ok(member_table(info.known_members())))
+}

@@ -1,0 +1,136 @@
+//! `ctl healthy`, `ready`, `metrics` and `check`: client requests for containers without curl.
+
+use std::io::Write;
+
+use bytes::Bytes;
+use http::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+
+use crate::api::ServerStatus;
+use crate::ctl::args::{Metrics, Online};
+use crate::ctl::remote::client;
+use crate::ctl::remote::endpoint::Endpoint;
+use crate::ctl::remote::flags::Remote;
+use crate::ctl::table::{columns, or_dash};
+use crate::ctl::{Failure, Output, host_name, table};
+use crate::time::clock::Clock;
+
+/// Queries a health endpoint. On failure, the response body is the error message.
+pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Output, Failure> {
+    let response = client::read(remote, path).await?;
+    let text = String::from_utf8_lossy(&response.body);
+    if response.status.is_success() {
+        return Ok(Output::ok(format!("{}\n", text.trim_end())));
+    }
+    Err(response.failure(text.into_owned()))
+}
+
+/// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.
+pub(in crate::ctl) async fn metrics(
+    args: &Metrics,
+    out: &mut dyn Write,
+) -> Result<Output, Failure> {
+    let path = if args.own {
+        "/-/metrics".to_owned()
+    } else {
+        server_status(&args.remote).await?.telemetry_path().to_owned()
+    };
+    let mut stream = client::get(&args.remote, &path, &[]).await?.error_for_status().await?;
+    let url = stream.url.clone();
+    let read_error = |why| Failure::NoResponse(format!("{url}: {why}"));
+    while let Some(text) = stream.next().await.map_err(read_error)? {
+        out.write_all(&text).map_err(Failure::Stdout)?;
+    }
+    Ok(Output::ok(String::new()))
+}
+
+pub(in crate::ctl) async fn server_status(remote: &Remote) -> Result<ServerStatus, Failure> {
+    client::read(remote, "/api/v1/status").await?.data()
+}
+
+/// The job of the temporary group that `ctl check` pushes.
+const JOB: &str = "quorumgate_check";
+
+/// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
+pub(in crate::ctl) async fn check(args: &Online) -> Result<Output, Failure> {
+    let Some(first) = args.remote.endpoints.first() else { return Ok(Output::ok(String::new())) };
+    // Unique to this run, so that concurrent checks do not interfere.
+    let instance = format!("{}-{}-{}", host_name(), std::process::id(), Clock::System.now().0);
+    let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
+    let group = format!("/metrics/job/{JOB}/instance/{escaped}");
+    let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
+    let server = server_status(&args.remote).await?;
+    let pushed = send_change(first, Method::PUT, &group, format!("{JOB} 1\n"), args).await;
+    let mut rows = Vec::new();
+    if pushed.is_ok() {
+        for endpoint in &args.remote.endpoints {
+            rows.push(read_back(endpoint, server.telemetry_path(), &sample, args).await);
+        }
+    }
+    // Delete even if the push failed: without a response, it may have been applied.
+    let deleted = send_change(first, Method::DELETE, &group, String::new(), args).await;
+    pushed.and(deleted)?;
+    Ok(render_output(args, &rows))
+}
+
+async fn send_change(
+    endpoint: &Endpoint,
+    method: Method,
+    group: &str,
+    body: String,
+    args: &Online,
+) -> Result<(), Failure> {
+    let stream =
+        client::open(endpoint, &method, group, &[], body.into(), args.remote.timeout).await;
+    let stream = stream.map_err(|err| Failure::NoResponse(err.to_string()))?;
+    let response = stream.read().await.map_err(Failure::NoResponse)?;
+    if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
+}
+
+/// The result of reading the test push back from one endpoint.
+struct ReadBack {
+    endpoint: String,
+    replica: String,
+    /// `None` if the push was found.
+    error: Option<String>,
+}
+
+async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Online) -> ReadBack {
+    let result = |replica, error| ReadBack { endpoint: endpoint.url.clone(), replica, error };
+    let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.remote.timeout);
+    let mut stream = match stream.await {
+        Ok(stream) => stream,
+        Err(err) => return result(String::new(), Some(err.to_string())),
+    };
+    let (replica, status) = (stream.replica(), stream.response.status());
+    if !status.is_success() {
+        return result(replica, Some(format!("returned {status}")));
+    }
+    let error = match stream.has_line(|line| line == sample.as_bytes()).await {
+        Ok(true) => None,
+        Ok(false) => Some("the push is not there".to_owned()),
+        Err(why) => Some(why),
+    };
+    result(replica, error)
+}
+
+fn render_output(args: &Online, rows: &[ReadBack]) -> Output {
+    let out = if args.output.json {
+        let rows = rows.iter().map(|result| {
+            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.error })
+        });
+        table::json(&Value::Array(rows.collect()))
+    } else {
+        let row = |result: &ReadBack| {
+            let error = result.error.clone().unwrap_or_else(|| "ok".to_owned());
+            vec![result.endpoint.clone(), or_dash(&result.replica), error]
+        };
+        columns(&["ENDPOINT", "REPLICA", "PUSH"], &rows.iter().map(row).collect::<Vec<_>>())
+    };
+    let failed = rows.iter().filter(|result| result.error.is_some()).count();
+    if failed == 0 {
+        return Output::ok(out);
+    }
+    Output::with_notice(out, 3, &format!("{failed} of {} endpoints lack the push", rows.len()))
+}

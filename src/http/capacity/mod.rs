@@ -1,0 +1,5 @@
+//! Limits on the memory, the concurrent requests and the parsing time that clients can use.
+
+pub(super) mod budget;
+pub(super) mod concurrency;
+pub(super) mod parsers;

@@ -1,0 +1,6 @@
+//! Client connections: the listeners, their timeouts, and the warnings that clients can cause.
+
+pub(super) mod client_log;
+pub(super) mod listener;
+pub(super) mod quotes;
+pub(super) mod timeouts;

@@ -1,0 +1,5 @@
+//! Configuration by job name: patterns, files of rules, and the limits per job.
+
+pub(super) mod limits;
+pub(super) mod pattern;
+pub(super) mod rules;

@@ -1,0 +1,92 @@
+//! A reloaded YAML file with a list of rules by job pattern: the TTL rules and the limits per job.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use super::pattern::JobPattern;
+use crate::reload::{Reloaded, list, with_path};
+use crate::telemetry::Metrics;
+
+/// One rule of a file.
+pub(in crate::http) trait JobRule:
+    DeserializeOwned + Send + Sync + 'static
+{
+    /// The jobs that the rule is for.
+    fn job(&self) -> &JobPattern;
+
+    /// Why the rule is invalid, if it is.
+    fn error(&self) -> Option<&'static str> {
+        None
+    }
+}
+
+/// One version of a file.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, bound = "R: DeserializeOwned")]
+pub(in crate::http) struct Rules<R> {
+    #[serde(default = "Vec::new", deserialize_with = "list")]
+    rules: Vec<R>,
+}
+
+impl<R: JobRule> Rules<R> {
+    /// The rules for this job, in the order of the file.
+    pub(in crate::http) fn matching<'a>(&'a self, job: &str) -> impl Iterator<Item = &'a R> {
+        self.rules.iter().filter(move |rule| rule.job().matches(job))
+    }
+}
+
+/// A file of rules, if one is configured. Clones share it.
+#[derive(Debug)]
+pub(in crate::http) struct RulesFile<R>(Option<Reloaded<Rules<R>>>);
+
+impl<R> Clone for RulesFile<R> {
+    fn clone(&self) -> Self {
+        RulesFile(self.0.clone())
+    }
+}
+
+impl<R> Default for RulesFile<R> {
+    fn default() -> Self {
+        RulesFile(None)
+    }
+}
+
+impl<R: JobRule> RulesFile<R> {
+    /// Loads the file and watches it for changes. `name` is the `config` label in logs and metrics.
+    pub(in crate::http) fn open(
+        name: &'static str,
+        path: Option<&Path>,
+        metrics: &Metrics,
+    ) -> Result<Self, String> {
+        let Some(path) = path.map(Path::to_owned) else { return Ok(RulesFile(None)) };
+        let file = Reloaded::open(name, move |sources, _| {
+            let file: Rules<R> = sources.yaml(&path)?;
+            if sources.previous_text(&path).trim().is_empty() {
+                sources.warn(with_path(&path)("is empty, so no rule applies"));
+            }
+            for (rule, number) in file.rules.iter().zip(1_usize..) {
+                let describe = |what: &str| with_path(&path)(format!("rule {number} {what}"));
+                if let Some(error) = rule.error() {
+                    return Err(describe(error));
+                }
+                if rule.job().looks_like_regex() {
+                    sources.warn(describe(
+                        "has a job pattern that looks like a regular expression, but only * is \
+                         special; write ci-* instead of ci-.*",
+                    ));
+                }
+            }
+            Ok(file)
+        })?;
+        file.watch(metrics);
+        Ok(RulesFile(Some(file)))
+    }
+
+    /// The last valid version; `None` if no file is configured.
+    pub(in crate::http) fn current(&self) -> Option<Arc<Rules<R>>> {
+        self.0.as_ref().map(Reloaded::current)
+    }
+}

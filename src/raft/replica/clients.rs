@@ -1,0 +1,139 @@
+//! What clients and operators request of a replica: changes, reads and membership changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Replica;
+use super::read::{self, Consistency, ReadResult};
+use super::timeouts::diagnose;
+use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
+use crate::pb::v1::change_members_request::Change as PbChange;
+use crate::raft::error::Unavailable;
+use crate::raft::members::{error::MembershipError, request::MembershipRequest};
+use crate::raft::node::running::Running;
+use crate::raft::requests::attempt::Applied;
+
+/// How long a request waits for a replica that is starting.
+const START_WAIT: Duration = Duration::from_secs(5);
+
+/// A membership or leadership change that an operator requests.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MemberChange {
+    /// Add the replica that is waiting at this peer address.
+    Add { address: String },
+    /// Remove a member.
+    Remove(u64),
+    /// Make a learner a voter.
+    Promote(u64),
+    /// Transfer leadership to this voter; `None`: to any other.
+    TransferLeader(Option<u64>),
+    /// End the time in which a downgrade is possible (`ctl upgrade finish`).
+    FinishUpgrade,
+    /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
+    Unfence,
+}
+
+impl Replica {
+    /// Commits one change and returns its outcome.
+    pub(crate) async fn propose(
+        &self,
+        id: RequestId,
+        change: Change,
+        deadline: Instant,
+    ) -> Result<Applied, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        self.local().mark_served();
+        let started = Instant::now();
+        let proposed = running.proposer.propose(Mutation { id, change }, deadline).await;
+        proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
+    }
+
+    /// Commits several changes in their order, and returns the result of each.
+    pub(crate) async fn propose_in_order(
+        &self,
+        mutations: Vec<Mutation>,
+        deadline: Instant,
+    ) -> Result<Vec<Result<Applied, Unavailable>>, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        self.local().mark_served();
+        let started = Instant::now();
+        let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
+        Ok(results
+            .map(|it| it.map_err(|err| diagnose(&running, &self.state(), started, err)))
+            .collect())
+    }
+
+    /// Fails until an upgrade has ended. For a request that needs the newest log format although the
+    /// change that it proposes does not.
+    pub(crate) async fn require_newest_format(&self, deadline: Instant) -> Result<(), Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        if running.machine.newest_format() != Some(BatchFormat::NEWEST) {
+            // This replica may not have applied the end of the upgrade yet.
+            self.read(Consistency::Linearizable, deadline).await?;
+        }
+        let reason = running.formats.status().phase.reason();
+        reason.map_or(Ok(()), |why| Err(Unavailable::NotUpgraded(why)))
+    }
+
+    /// The format of the next log entry, as far as this replica knows.
+    pub(crate) fn log_format(&self) -> BatchFormat {
+        self.upgrade().map_or(BatchFormat::NEWEST, |upgrade| upgrade.format)
+    }
+
+    /// Reads the state with the requested consistency.
+    pub(crate) async fn read(
+        &self,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> Result<ReadResult, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        let started = Instant::now();
+        let result = read::read(&running, consistency, deadline).await;
+        result.map_err(|err| diagnose(&running, &self.state(), started, err))
+    }
+
+    /// The latest local state, without any guarantee of freshness.
+    pub(crate) fn view(&self) -> View {
+        match self.maybe_running() {
+            Some(running) => running.machine.view(),
+            None => crate::group::GroupStore::new([0; 16]).view(),
+        }
+    }
+
+    /// Asks the leader to change the membership. Unfencing is local.
+    pub(crate) async fn change_members(
+        &self,
+        change: MemberChange,
+        deadline: Instant,
+    ) -> Result<(), MembershipError> {
+        let running = || {
+            self.maybe_running().ok_or_else(|| MembershipError::Retryable(self.why_not_running()))
+        };
+        let change = match change {
+            MemberChange::Unfence => return self.local().unfence(),
+            MemberChange::Remove(id) => PbChange::Remove(id),
+            MemberChange::Promote(id) => PbChange::Promote(id),
+            MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
+            MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
+            MemberChange::Add { address } => {
+                PbChange::Join(running()?.members.invite(&address).await?)
+            }
+        };
+        running()?.members.change(MembershipRequest::from_operator(change), deadline).await
+    }
+
+    /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.
+    async fn wait_until_running(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
+        if let Some(running) = self.maybe_running() {
+            return Ok(running);
+        }
+        let mut is_running = self.inner.is_running.subscribe();
+        let limit = deadline.min(Instant::now() + START_WAIT);
+        // `running` reports the outcome, also after a timeout.
+        let _elapsed =
+            tokio::time::timeout_at(limit, is_running.wait_for(|is_running| *is_running)).await;
+        self.running()
+    }
+}

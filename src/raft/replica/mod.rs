@@ -1,0 +1,139 @@
+//! The handle to this process's replica: the servers' only interface to Raft.
+//!
+//! Its methods are grouped by caller: `clients` for requests, `signals` for probes, status and
+//! self-metrics, and `lifecycle` for starting and stopping.
+
+mod clients;
+pub(super) mod export;
+mod lifecycle;
+pub(super) mod local;
+mod quorum_wait;
+pub(super) mod read;
+mod selected;
+mod signals;
+pub(super) mod status;
+mod timeouts;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{Mutex, RwLock};
+use tokio::task::AbortHandle;
+use tokio::time::Instant;
+
+pub(crate) use self::clients::MemberChange;
+use self::local::LocalState;
+use super::error::Unavailable;
+use super::node::{running::Running, state::NodeState};
+use super::peers::table::PeerTable;
+use super::runtime::watch;
+use crate::storage::DataDir;
+use crate::time::clock::UnixNanos;
+
+/// This process's replica. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Replica {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    local: LocalState,
+    peer_table: Arc<PeerTable>,
+    /// `None` until Raft has started, and while the replica is fenced or rejoining.
+    running: RwLock<Option<Arc<Running>>>,
+    /// Set while `stop_raft` shuts Raft down.
+    is_stopping_raft: AtomicBool,
+    /// Held while Raft is being started.
+    start_lock: tokio::sync::Mutex<()>,
+    /// The supervisor task.
+    supervisor: Mutex<Option<AbortHandle>>,
+    /// Wakes the requests that wait for Raft to start.
+    is_running: watch::Sender<bool>,
+    stopping: AtomicBool,
+    /// When a graceful shutdown began, if Raft was running then.
+    stopping_since: OnceLock<UnixNanos>,
+    /// Until when the replica reports not ready because it is about to be removed.
+    leaving_until: Mutex<Option<Instant>>,
+    /// The fatal error, if the replica has failed.
+    failure: watch::Sender<Option<String>>,
+}
+
+impl Replica {
+    pub(super) fn new(state: NodeState, data_dir: Arc<DataDir>) -> Replica {
+        let inner = Inner {
+            local: LocalState::new(state, data_dir),
+            peer_table: Arc::default(),
+            running: RwLock::default(),
+            is_stopping_raft: AtomicBool::new(false),
+            start_lock: tokio::sync::Mutex::default(),
+            supervisor: Mutex::default(),
+            is_running: watch::Sender::new(false),
+            stopping: AtomicBool::new(false),
+            stopping_since: OnceLock::new(),
+            leaving_until: Mutex::default(),
+            failure: watch::Sender::new(None),
+        };
+        Replica { inner: Arc::new(inner) }
+    }
+
+    pub(super) fn local(&self) -> &LocalState {
+        &self.inner.local
+    }
+
+    pub(super) fn state(&self) -> Arc<NodeState> {
+        self.local().state()
+    }
+
+    pub(super) fn peer_table(&self) -> &Arc<PeerTable> {
+        &self.inner.peer_table
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.inner.stopping.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn stopping_since(&self) -> Option<UnixNanos> {
+        self.inner.stopping_since.get().copied()
+    }
+
+    /// The Raft instance, even while `stop_raft` shuts it down.
+    fn running_or_stopping(&self) -> Option<Arc<Running>> {
+        self.inner.running.read().clone()
+    }
+
+    fn maybe_running(&self) -> Option<Arc<Running>> {
+        self.running_or_stopping().filter(|_| !self.inner.is_stopping_raft.load(Ordering::Relaxed))
+    }
+
+    /// The Raft instance, or the error that a client gets while there is none.
+    pub(super) fn running(&self) -> Result<Arc<Running>, Unavailable> {
+        self.maybe_running().ok_or_else(|| Unavailable::Starting(self.state().startup_summary()))
+    }
+
+    /// The full reason why Raft is not running, with the remedy, for operators.
+    fn why_not_running(&self) -> String {
+        Unavailable::Starting(self.state().wait_reason()).to_string()
+    }
+
+    /// The name of this replica in its cluster.
+    pub(crate) fn name(&self) -> String {
+        self.state().identity.name.clone()
+    }
+
+    /// Whether there are other members.
+    pub(crate) fn has_peers(&self) -> bool {
+        let members = |running: &Running| running.metrics().membership_config.nodes().count();
+        self.maybe_running().is_some_and(|running| members(&running) > 1)
+    }
+
+    /// Whether clients should switch to another replica, because this one will stop or be removed.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_stopping() || self.is_leaving()
+    }
+
+    /// Whether a removal announced with `announce_removal` is still pending.
+    pub(super) fn is_leaving(&self) -> bool {
+        let until = *self.inner.leaving_until.lock();
+        until.is_some_and(|until| Instant::now() < until)
+    }
+}

@@ -1,0 +1,115 @@
+//! What a replica reports about itself: to peers, probes, the status, self-metrics and the log.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Replica;
+use super::status::{self, ClusterStatus};
+use crate::pb::v1;
+use crate::raft::health::ready::{self, Health};
+use crate::raft::health::{
+    current_issues, diagnosis::Finding, log_issues, logger::HealthLogger, stale,
+};
+use crate::raft::leader::upgrade::UpgradeStatus;
+use crate::raft::node::running::Running;
+use crate::raft::runtime::blocking;
+use crate::telemetry::StateGauges;
+
+/// How often health issues are evaluated for the log.
+const HEALTH_LOG_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Replica {
+    /// What this replica reports about itself to peers.
+    pub(in crate::raft) fn describe(&self) -> v1::IdentifyResponse {
+        let Some(running) = self.maybe_running() else {
+            return self.state().describe(self.peer_table());
+        };
+        let ready = self.health().ready.iter().all(|check| check.ok);
+        let stopping_since_nanos = self.stopping_since().map(|at| at.0);
+        v1::IdentifyResponse {
+            ready,
+            stopping_since_nanos,
+            ..self.state().describe_running(&running)
+        }
+    }
+
+    /// The results for `/-/healthy` and `/-/ready`.
+    pub(crate) fn health(&self) -> Health {
+        let failure = self.inner.failure.borrow().clone();
+        let drain_reason = match (self.is_stopping(), self.is_leaving()) {
+            (true, _) => Some("this replica is shutting down"),
+            (false, true) => Some("this replica is about to be removed"),
+            (false, false) => None,
+        };
+        match self.maybe_running() {
+            Some(running) => ready::from_running(&running, failure, drain_reason, &self.state()),
+            None => ready::starting(&self.why_not_running(), failure),
+        }
+    }
+
+    /// Like [`Replica::health`], but stays ready without a quorum while the state is at most `max` old.
+    pub(crate) fn health_for_stale_reads(&self, max: Duration) -> Health {
+        let health = self.health();
+        let Some(running) = self.maybe_running() else { return health };
+        stale::relax(health, &running, &self.state(), max)
+    }
+
+    /// The progress of the log format upgrade; `None`: Raft is not running.
+    pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
+        Some(self.maybe_running()?.formats.status())
+    }
+
+    /// The cluster as this replica sees it, also without a leader.
+    pub(crate) fn status(&self) -> ClusterStatus {
+        match self.maybe_running() {
+            Some(running) => status::from_running(&running, self.health_issues(&running)),
+            None => status::without_cluster(&self.state(), self.peer_table()),
+        }
+    }
+
+    /// The current health issues, worst first.
+    fn health_issues(&self, running: &Running) -> Vec<Finding> {
+        let failure = self.inner.failure.borrow().clone();
+        current_issues(running, failure.as_deref(), &self.state())
+    }
+
+    /// The Raft and storage gauges of the self-metrics.
+    pub(crate) fn gauges(&self) -> StateGauges {
+        // Measuring sizes on disk blocks.
+        blocking::in_place(|| {
+            let gauges = if let Some(running) = self.maybe_running() {
+                status::gauges(&running, &self.health_issues(&running))
+            } else {
+                let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
+                StateGauges { health_issues, ..StateGauges::default() }
+            };
+            if self.maybe_running().is_some_and(|running| !running.disk.is_readable()) {
+                return gauges;
+            }
+            let usage = self.local().data_dir.set_aside_usage();
+            let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
+            StateGauges { set_aside_directories, set_aside_bytes, ..gauges }
+        })
+    }
+
+    /// Whether `running` is still the current Raft instance.
+    fn is_current(&self, running: &Arc<Running>) -> bool {
+        self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
+    }
+
+    /// Spawns a task that logs health issues for as long as the current Raft instance runs.
+    pub(in crate::raft) fn spawn_health_logger(&self) {
+        let replica = self.clone();
+        tokio::spawn(async move {
+            let Ok(running) = replica.running() else { return };
+            let mut logger = HealthLogger::default();
+            let mut ticks = running.ticks.every(HEALTH_LOG_INTERVAL);
+            // A failure is logged once, when the process exits.
+            let has_failed = || replica.inner.failure.borrow().is_some();
+            while replica.is_current(&running) && !replica.is_stopping() && !has_failed() {
+                log_issues(&mut logger, &running, &replica.state());
+                ticks.tick().await;
+            }
+        });
+    }
+}

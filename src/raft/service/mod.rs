@@ -1,0 +1,336 @@
+//! The server side of the peer protocol.
+
+pub(super) mod follower;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{Stream, StreamExt, stream};
+use tokio::time::Instant;
+
+use crate::group::decode_mutations;
+use crate::pb::links::{CheckRequest, CheckResponse, Fault};
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change;
+use crate::telemetry::trace::{Context, Span, key};
+
+use super::log::sample::Sample;
+use super::members::error::{self, MembershipError};
+use super::members::request::MembershipRequest;
+use super::node::running::Running;
+use super::peers::info::{labels_differ, sample_from_pb};
+use super::peers::links::View;
+use super::peers::snapshot_transfer;
+use super::replica::Replica;
+use super::replica::export::SnapshotExport;
+use super::requests::{attempt, reader::ReadIndex};
+use super::runtime::blocking;
+use super::state::snapshots;
+use super::transport::{CallError, ResponseStream, Route};
+use super::types::{NodeId, convert};
+
+/// Handles calls from peers and from `ctl`. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Service {
+    replica: Replica,
+}
+
+impl Service {
+    pub(crate) fn new(replica: Replica) -> Service {
+        Service { replica }
+    }
+
+    /// Returns the running replica if the call is addressed to its node id.
+    fn admit(&self, route: Route) -> Result<Arc<Running>, CallError> {
+        match route.to {
+            0 => {
+                Err(CallError::Refused("this call needs a target node id; report this bug".into()))
+            }
+            _ => self.admit_any(route),
+        }
+    }
+
+    /// Like [`Service::admit`], but also accepts node id 0, which means any node at this address.
+    fn admit_any(&self, route: Route) -> Result<Arc<Running>, CallError> {
+        let table = self.replica.peer_table();
+        if !table.admits(route.process) {
+            let text = "the caller has not identified itself as a replica of this cluster, or its log conflicts";
+            return Err(CallError::Refused(text.to_owned()));
+        }
+        let running = self.replica.running().map_err(|_| {
+            table.record_invitation(route);
+            let why = self.replica.state().wait_reason();
+            CallError::Refused(format!("this replica has no cluster yet: {why}"))
+        })?;
+        let identity = &running.identity;
+        if route.cluster != identity.cluster {
+            return Err(CallError::Refused("this replica belongs to another cluster".to_owned()));
+        }
+        if ![0, identity.node].contains(&route.to) {
+            let (me, to) = (NodeId(identity.node), NodeId(route.to));
+            let text = format!("node {to} is not here, this is {} (node {me})", identity.name);
+            return Err(CallError::Refused(text));
+        }
+        if !running.incarnations.admits(route.from, route.incarnation) {
+            let text = "the caller was superseded by another process on a copy of its disk";
+            return Err(CallError::Refused(text.to_owned()));
+        }
+        Ok(running)
+    }
+
+    /// Describes this replica. Any caller gets a response, also one from another cluster.
+    pub(crate) fn identify(
+        &self,
+        route: Route,
+        request: &v1::IdentifyRequest,
+    ) -> v1::IdentifyResponse {
+        let (mut description, table) = (self.replica.describe(), self.replica.peer_table());
+        table.record_call(route, request, &description);
+        // An empty replica of an older version joins only under its own label, as in a rollback.
+        if request.sender.is_none() && table.is_unlabelled(route.from) {
+            description.label.clear();
+        }
+        let Ok(running) = self.replica.running() else {
+            let known_index = self.replica.state().known_index(route.from);
+            return v1::IdentifyResponse { known_index, ..description };
+        };
+        // A lagging replica may have admitted a clone's calls before it could recognize the clone.
+        for (node, incarnation) in table.clones() {
+            running.incarnations.forget(node, incarnation);
+        }
+        let (newest, contradicts) = compare_logs(&running, request);
+        v1::IdentifyResponse {
+            agrees: running.machine.agrees(request.applied_index, &request.digest),
+            known_index: running.known_index(route.from),
+            incarnation_met: running.incarnations.highest(route.from),
+            committed: newest.map(|sample| convert::log_id_to_pb(&sample.id)),
+            committed_crc: newest.map_or(0, |sample| sample.crc),
+            contradicts,
+            ..description
+        }
+    }
+
+    pub(crate) async fn vote(
+        &self,
+        route: Route,
+        request: v1::VoteRequest,
+    ) -> Result<v1::VoteResponse, CallError> {
+        let running = self.admit(route)?;
+        let decoded = convert::vote_request_from_pb(&request).map_err(invalid_request)?;
+        let response = if request.pre_vote {
+            follower::pre_vote(&running, &decoded).await
+        } else {
+            follower::vote(&running, decoded, request.leadership_transfer).await?
+        };
+        Ok(convert::vote_reply_to_pb(&response))
+    }
+
+    pub(crate) fn check_link(
+        &self,
+        route: Route,
+        request: &CheckRequest,
+    ) -> Result<CheckResponse, CallError> {
+        let running = self.admit(route)?;
+        let members = running.metrics().membership_config;
+        if members.get_node(&route.from).is_some() {
+            let fault = |id: u64| {
+                Some((id, Fault::try_from(*request.faults.get(&id)?).unwrap_or_default()))
+            };
+            let faults = members.nodes().filter_map(|(id, _)| fault(*id)).collect();
+            running
+                .peer_table
+                .links
+                .record(route.from, View { faults, slow_disk: request.slow_disk });
+        }
+        Ok(CheckResponse {})
+    }
+
+    pub(crate) fn append(
+        &self,
+        route: Route,
+        requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
+    ) -> Result<ResponseStream<v1::AppendResponse>, CallError> {
+        Ok(follower::append(&self.admit(route)?, route, requests))
+    }
+
+    pub(crate) async fn install_snapshot(
+        &self,
+        route: Route,
+        chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
+    ) -> Result<v1::InstallSnapshotResponse, CallError> {
+        let running = self.admit(route)?;
+        // An only voter has every committed entry, so this disk is an old copy. It is set aside instead.
+        if running.is_only_voter() {
+            return Err(CallError::Refused("this replica is the only voter of its log".to_owned()));
+        }
+        let reserve =
+            |bytes| running.disk_space.try_reserve(bytes).map_err(|full| full.to_string());
+        let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;
+        let index = file.index;
+        Span::current().set_log_id(index, file.term).set_number(key::BYTES, file.bytes);
+        let snapshot = snapshots::describe(file).map_err(invalid_request)?;
+        let installed = running.raft.install_full_snapshot(vote, snapshot).await;
+        let response = installed.map_err(failed)?;
+        tracing::info!(index, "received a snapshot from the leader");
+        Ok(v1::InstallSnapshotResponse { vote: Some(convert::vote_to_pb(&response.vote)) })
+    }
+
+    pub(crate) async fn transfer_leader(
+        &self,
+        route: Route,
+        request: v1::TransferLeaderRequest,
+    ) -> Result<v1::TransferLeaderResponse, CallError> {
+        let running = self.admit(route)?;
+        let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
+        running.transfer.record_remote(decoded.from_leader().leader_id.term);
+        // The successor first makes the leader's last entries durable.
+        running
+            .election_timer
+            .on_leader_transfer(*decoded.from_leader(), 3 * running.disk.latency());
+        let decoded = follower::without_flush_wait(&running, decoded);
+        let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
+        Ok(convert::transfer_reply_to_pb(&response))
+    }
+
+    pub(crate) async fn propose(
+        &self,
+        route: Route,
+        request: v1::ProposeRequest,
+    ) -> Result<v1::ProposeReply, CallError> {
+        let running = self.admit(route)?;
+        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+        self.replica.local().mark_served();
+        let (leader, traces) = (&running.proposer, &request.traces);
+        let mutations = decode_mutations(request.mutations).map_err(invalid_request)?;
+        let trace = |at| Context::from_pb(traces, at);
+        Ok(attempt::results_to_pb(leader.propose_as_leader(mutations, deadline, trace).await))
+    }
+
+    pub(crate) async fn read_index(
+        &self,
+        route: Route,
+        request: v1::ReadIndexRequest,
+    ) -> Result<v1::ReadIndexResponse, CallError> {
+        let running = self.admit(route)?;
+        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+        Ok(match running.reader.read_index_as_leader(deadline).await {
+            Ok(ReadIndex { index, term }) => {
+                v1::ReadIndexResponse { index, term, unavailable: String::new() }
+            }
+            Err(err) => {
+                Span::current().fail(&err);
+                v1::ReadIndexResponse { index: 0, term: 0, unavailable: err.cause() }
+            }
+        })
+    }
+
+    fn check_node_id(&self, node: u64) -> Result<(), CallError> {
+        let identity = &self.replica.state().identity;
+        if node == identity.node {
+            return Ok(());
+        }
+        Err(CallError::Refused(format!(
+            "this address belongs to another replica, {}",
+            identity.name
+        )))
+    }
+
+    pub(crate) async fn change_members(
+        &self,
+        route: Route,
+        request: v1::ChangeMembersRequest,
+    ) -> Result<v1::ChangeMembersResponse, CallError> {
+        // These two concern only this replica, and work while Raft is not running.
+        if let Some(Change::Unfence(node)) = request.change {
+            self.check_node_id(node)?;
+            return Ok(error::response(self.replica.local().unfence()));
+        }
+        if let Some(Change::Recover(v1::Recover { node_id, dry_run })) = request.change {
+            self.check_node_id(node_id)?;
+            return Ok(error::response(self.replica.local().recover(dry_run).await));
+        }
+        // A joining replica does not know the node id of the member it calls.
+        let running = self.admit_any(route)?;
+        let change = request.change.ok_or_else(|| invalid_request("no change is specified"))?;
+        let label = self.replica.state().options.label.clone();
+        // A forwarding member has already compared the labels, and operators may override them.
+        let joins = matches!(change, Change::Join(_)) && (route.from, route.to) != (0, 0);
+        if joins && route.to == 0 && labels_differ(&request.label, &label) {
+            let text = format!("this cluster has the --cluster.label {label:?}");
+            return Ok(error::response(Err(MembershipError::Permanent(text))));
+        }
+        // A member that returns at a new address may be needed to elect the leader that records it.
+        if let Change::Join(v1::Member { node_id, address, .. }) = &change {
+            running.peers.record_address(*node_id, address);
+        }
+        let change = MembershipRequest::from_node(route.from, change).with_kept_names(request.keep);
+        let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
+        let changed = match route.to {
+            0 => running.members.change(change, Instant::now() + timeout).await,
+            _ => running.members.change_as_leader(change).await,
+        };
+        Ok(error::response(changed))
+    }
+
+    /// Makes the replica report not ready for the requested time, ahead of its removal.
+    pub(crate) async fn leave(
+        &self,
+        route: Route,
+        request: v1::LeaveRequest,
+    ) -> Result<v1::LeaveResponse, CallError> {
+        self.admit_any(route)?;
+        self.replica.announce_removal(Duration::from_millis(request.for_ms.into())).await;
+        Ok(v1::LeaveResponse {})
+    }
+
+    /// Streams a snapshot. Unless `stale` is set, it includes every change acknowledged before the call.
+    pub(crate) async fn export_snapshot(
+        &self,
+        route: Route,
+        request: v1::ExportSnapshotRequest,
+        max_format: u32,
+    ) -> Result<ResponseStream<v1::SnapshotChunk>, CallError> {
+        self.admit_any(route)?;
+        let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+        let exported = if request.stale {
+            self.replica.export_stale(max_format)
+        } else {
+            self.replica.export(max_format, deadline).await
+        };
+        let SnapshotExport { blocks, .. } =
+            exported.map_err(|err| CallError::Failed(err.to_string()))?;
+        let chunks = stream::unfold(blocks, |mut blocks| async move {
+            let data = blocks.recv().await?;
+            let crc32 = crc32fast::hash(&data);
+            Some((Ok(v1::SnapshotChunk { header: None, data, crc32 }), blocks))
+        });
+        Ok(chunks.boxed())
+    }
+}
+
+/// Returns a sample of the local log for the caller to check, and whether the local log has
+/// committed a different entry at the index of the caller's sample.
+fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
+    let remote = sample_from_pb(request.committed.as_ref(), request.committed_crc);
+    let Some(remote) = remote.filter(|_| running.disk.is_readable()) else {
+        return (None, false);
+    };
+    // An unreadable entry does not count as a conflict.
+    blocking::in_place(|| {
+        let local = Sample::newest(&running.log).unwrap_or(None);
+        (local, remote.is_contradicted_by(&running.log).unwrap_or(false))
+    })
+}
+
+/// How long a follower keeps trying to forward a membership change to the leader.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The limit for a join. It is short because the joining replica retries, and reports why it waits.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+fn failed(err: impl std::fmt::Display) -> CallError {
+    CallError::Failed(err.to_string())
+}
+
+fn invalid_request(err: impl std::fmt::Display) -> CallError {
+    CallError::Failed(format!("invalid request: {err}"))
+}
