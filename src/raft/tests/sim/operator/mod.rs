@@ -23,6 +23,7 @@ use super::{
     FORMING, Failure, RunStats, is_healthy, monitor, simulated, try_seeds, until, verdict,
 };
 use crate::group::RequestId;
+use crate::raft::replica::Replica;
 use crate::storage::FenceKind;
 use crate::storage::power::CrashKind;
 
@@ -135,6 +136,7 @@ async fn settle(world: &World, account: &Mutex<Ledger>, history: &History) -> Du
                 since = None;
                 if start.elapsed() > SETTLING / 3 && !std::mem::replace(&mut has_unfenced, true) {
                     unfence_clones(world);
+                    choose_among_copies(world);
                 }
                 if start.elapsed() > SETTLING {
                     let state = (0..world.count()).map(|index| super::state(world, index));
@@ -157,6 +159,19 @@ fn unfence_clones(world: &World) {
         {
             log_event(format!("{} is unfenced: {:?}", replica.name(), replica.local().unfence()));
         }
+    }
+}
+
+/// Unfences one of several clusters that have yielded. None continues by itself, as both might.
+fn choose_among_copies(world: &World) {
+    let has_yielded = |replica: &Replica| {
+        replica.state().metadata.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Yielded)
+    };
+    let replicas = (0..world.count()).filter_map(|index| Some(world.replica(index)?.0));
+    let (yielded, others): (Vec<_>, Vec<_>) = replicas.partition(has_yielded);
+    let clusters: BTreeSet<_> = yielded.iter().map(|it| it.state().identity.cluster).collect();
+    if clusters.len() > 1 && !others.iter().any(is_ready) {
+        log_event(format!("{} is unfenced: {:?}", yielded[0].name(), yielded[0].local().unfence()));
     }
 }
 
