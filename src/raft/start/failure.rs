@@ -45,8 +45,9 @@ async fn wait_for_failure(running: &Arc<Running>) -> Error {
     loop {
         let vote = votes.get();
         let current = vote.filter(|vote| vote.committed).map(|vote| vote.leader_id.node_id);
-        // The stored vote names the leader from before the start, which may no longer lead.
-        let current = current.filter(|_| vote != initial || running.leaderless_for().is_some());
+        // The stored vote of a restarted leader still names it, although it no longer leads.
+        let current =
+            current.filter(|_| vote != initial || running.metrics().current_leader == current);
         let term = vote.map_or(0, |vote| vote.leader_id.term);
         if current != leader {
             leader = current;

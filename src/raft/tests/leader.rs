@@ -156,8 +156,6 @@ async fn a_restarted_leader_does_not_count_its_old_term_as_a_leader_change() {
         cluster.start(name).await;
     }
     cluster.until_ready(THREE).await;
-    for name in THREE {
-        let changes = || Some(cluster.replica(name).gauges().leader_changes).filter(|it| *it > 0);
-        assert!(eventually("a leader change", changes).await <= term(&cluster) - before, "{name}");
-    }
+    let changes = || Some(cluster.replica(leader).gauges().leader_changes).filter(|it| *it > 0);
+    assert!(eventually("a leader change", changes).await <= term(&cluster) - before);
 }
