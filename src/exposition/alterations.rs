@@ -83,6 +83,8 @@ impl Alteration {
 /// The altered metrics of one push.
 #[derive(Debug, Default)]
 pub(crate) struct Alterations {
+    /// A warning that the body is probably not what was intended.
+    pub(crate) of_body: Option<&'static str>,
     /// Up to one name more than a warning shows.
     names: BTreeMap<Alteration, BTreeSet<String>>,
     /// The number of series whose timestamp was stripped.
@@ -116,7 +118,7 @@ impl Alterations {
             let more = if names.len() > NAMES_MAX { " and others" } else { "" };
             format!("{}{more}: {}", shown.join(", "), alteration.text())
         });
-        named.chain(stripped)
+        self.of_body.map(str::to_owned).into_iter().chain(named).chain(stripped)
     }
 }
 

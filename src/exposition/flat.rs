@@ -1,91 +1,187 @@
-//! The flat form of a pushed body: a few lists that borrow from it, instead of a tree of strings.
+//! A parsed body: a few lists that borrow from its bytes, instead of a tree of strings.
 //!
-//! The scanners that build it accept only what clients usually send, and give no reason when they
-//! decline a body: the parsers own all errors. In a flat body, all names are in the legacy character
-//! set, all texts are UTF-8, no sample has a timestamp, and the limits of [`ParseRules`] hold.
-//!
-//! A scanner looks no further back than the previous line. So it is up to the reader to find repeated
-//! labels and series, and runs whose names belong to another family.
+//! Both parsers build this form, and a push is checked and packed from it. It converts to and from the
+//! [`MetricFamily`] messages of the public functions.
 
-use std::borrow::Cow;
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use prost::Message as _;
+use bumpalo::Bump;
+use smallvec::SmallVec;
 
-use crate::exposition::ParseRules;
-use crate::exposition::meter::{Meter, PART_BYTES};
-use crate::pb::client::{Metric, MetricType};
-
-/// A list that doubles has up to twice the capacity that it needs.
-const GROWTH: usize = 2;
-/// The lists start with one element for this many bytes of body, up to a maximum that needs no
-/// reservation.
-const BYTES_PER_ELEMENT: usize = 48;
-const FIRST_CAPACITY_MAX: usize = 256;
+use crate::exposition::alterations::Alterations;
+use crate::exposition::name::{is_legacy_label_name, is_legacy_metric_name};
+use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType, Untyped};
 
 /// The length of an encoded [`Value::Number`].
 pub(crate) const NUMBER_BYTES: usize = 11;
 
-/// Whether a decoded value is valid in a family of this type.
-pub(crate) type ValueCheck = fn(MetricType, &Metric) -> bool;
+/// Owns the texts that a [`FlatBody`] cannot borrow from the body.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    /// Those with escapes or invalid UTF-8.
+    pub(super) texts: Bump,
+    /// The entire body, if it had to be normalized.
+    pub(super) normalized: OnceCell<Vec<u8>>,
+}
 
-/// The contents of a body, in its order.
-#[derive(Debug)]
+/// The contents of a body.
+#[derive(Debug, Default)]
 pub(crate) struct FlatBody<'a> {
-    pub(crate) runs: Vec<Run<'a>>,
-    pub(crate) series: Vec<Series>,
+    /// In order of first appearance, each name once.
+    pub(crate) families: Vec<Family<'a>>,
     pub(crate) labels: Vec<Label<'a>>,
-    /// The bytes of every [`Value::Encoded`].
-    pub(crate) values: Vec<u8>,
+    /// Whether a metric or label name may be outside the legacy character set.
+    pub(crate) has_utf8_names: bool,
+    /// Where the families differ from what was sent.
+    pub(crate) alterations: Alterations,
+    /// The approximate bytes of memory that parsing has allocated.
+    pub(crate) memory: usize,
 }
 
-/// Adjacent lines of one family, or one protobuf message.
-#[derive(Debug)]
-pub(crate) struct Run<'a> {
+#[derive(Debug, Default)]
+pub(crate) struct Family<'a> {
     pub(crate) name: &'a str,
-    pub(crate) help: Option<Cow<'a, [u8]>>,
-    /// `None` if the run has no TYPE line.
+    pub(crate) help: Option<&'a str>,
+    /// `None` in text, until a TYPE line or a sample sets it.
     pub(crate) kind: Option<MetricType>,
-    /// A range of [`FlatBody::series`]. Only text has empty ones.
-    pub(crate) series: Range<usize>,
+    /// Most families of a batch job have one.
+    pub(crate) series: SmallVec<[Series; 1]>,
 }
 
-/// One metric.
 #[derive(Debug)]
 pub(crate) struct Series {
-    /// A range of [`FlatBody::labels`].
+    /// A range of [`FlatBody::labels`] that no other series shares.
     pub(crate) labels: Range<usize>,
     pub(crate) value: Value,
 }
 
-/// A label, with its value unescaped.
-#[derive(Debug, PartialEq, Eq)]
+/// A label, unescaped. Both texts are UTF-8.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Label<'a> {
     pub(crate) name: &'a [u8],
-    pub(crate) value: Cow<'a, [u8]>,
+    pub(crate) value: &'a [u8],
 }
 
-impl<'a> Label<'a> {
-    /// A label, if its name and value are within the limits.
+/// All of a metric but its labels.
+#[derive(Debug, Clone)]
+pub(crate) enum Value {
+    /// A counter, gauge or untyped value and nothing else.
+    Number(MetricType, f64),
+    Metric(Box<Metric>),
+}
+
+impl<'a> FlatBody<'a> {
     #[inline]
-    pub(super) fn within(rules: &ParseRules, name: &'a [u8], value: Cow<'a, [u8]>) -> Option<Self> {
-        let fits = name.len() <= rules.name_bytes_max && value.len() <= rules.value_bytes_max;
-        fits.then_some(Label { name, value })
+    pub(crate) fn labels_of(&self, series: &Series) -> &[Label<'a>] {
+        self.labels.get(series.labels.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn series(&self) -> impl Iterator<Item = &Series> {
+        self.families.iter().flat_map(|family| &family.series)
+    }
+
+    /// Moves the labels of a decoded metric to the end of the list.
+    pub(super) fn take_labels(&mut self, metric: &mut Metric, texts: &'a Bump) {
+        for pair in std::mem::take(&mut metric.label) {
+            self.has_utf8_names |= !is_legacy_label_name(pair.name());
+            let [name, value] =
+                [pair.name(), pair.value()].map(|it| texts.alloc_str(it).as_bytes());
+            self.labels.push(Label { name, value });
+        }
+    }
+
+    /// Converts messages. If a name repeats, the last family wins.
+    pub(crate) fn from_messages(families: Vec<MetricFamily>, copies: &'a Copies) -> FlatBody<'a> {
+        let by_name: BTreeMap<String, MetricFamily> =
+            families.into_iter().map(|family| (family.name().to_owned(), family)).collect();
+        let mut body = FlatBody::default();
+        for (name, family) in by_name {
+            let kind = Some(family.r#type());
+            let to_series = |mut metric: Metric| {
+                let first = body.labels.len();
+                body.take_labels(&mut metric, &copies.texts);
+                Series { labels: first..body.labels.len(), value: Value::Metric(metric.into()) }
+            };
+            let series = family.metric.into_iter().map(to_series).collect();
+            let help = family.help.map(|help| &*copies.texts.alloc_str(&help));
+            body.has_utf8_names |= !is_legacy_metric_name(&name);
+            body.families.push(Family { name: copies.texts.alloc_str(&name), help, kind, series });
+        }
+        body
+    }
+
+    pub(crate) fn into_messages(mut self) -> Vec<MetricFamily> {
+        let families = std::mem::take(&mut self.families);
+        let to_metric = |series: Series| {
+            let label = self.labels_of(&series).iter().copied().map(Label::to_pair).collect();
+            Metric { label, ..series.value.into_metric() }
+        };
+        let to_message = |Family { name, help, kind, series }| MetricFamily {
+            name: Some(str::to_owned(name)),
+            help: help.map(str::to_owned),
+            r#type: kind.map(i32::from),
+            metric: series.into_iter().map(to_metric).collect(),
+        };
+        families.into_iter().map(to_message).collect()
     }
 }
 
-/// The value of a metric.
-#[derive(Debug)]
-pub(crate) enum Value {
-    /// A counter, gauge or untyped value and nothing else.
-    Number(f64),
-    /// A field of `Metric`, as prost encodes it.
-    Encoded {
-        /// A range of [`FlatBody::values`].
-        bytes: Range<usize>,
-        /// The most lines that it has in the text format.
-        lines: usize,
-    },
+impl Family<'_> {
+    #[inline]
+    pub(crate) fn kind(&self) -> MetricType {
+        self.kind.unwrap_or(MetricType::Untyped)
+    }
+}
+
+impl Series {
+    #[inline]
+    pub(crate) fn has_timestamp(&self) -> bool {
+        self.value.metric().is_some_and(|metric| metric.timestamp_ms.is_some())
+    }
+}
+
+impl Label<'_> {
+    pub(crate) fn to_pair(self) -> LabelPair {
+        let [name, value] =
+            [self.name, self.value].map(|text| Some(String::from_utf8_lossy(text).into_owned()));
+        LabelPair { name, value }
+    }
+}
+
+impl Value {
+    /// The metric, if the value is more than a number.
+    #[inline]
+    pub(crate) fn metric(&self) -> Option<&Metric> {
+        if let Value::Metric(metric) = self { Some(metric) } else { None }
+    }
+
+    /// The metric, to which a number is converted first.
+    #[inline]
+    pub(crate) fn metric_mut(&mut self) -> &mut Metric {
+        match self {
+            Value::Metric(metric) => metric,
+            Value::Number(..) => {
+                *self = Value::Metric(self.clone().into_metric().into());
+                self.metric_mut()
+            }
+        }
+    }
+
+    pub(crate) fn into_metric(self) -> Metric {
+        let (kind, value) = match self {
+            Value::Metric(metric) => return *metric,
+            Value::Number(kind, number) => (kind, Some(number)),
+        };
+        let mut metric = Metric::default();
+        match kind {
+            MetricType::Counter => metric.counter = Some(Counter { value, ..Counter::default() }),
+            MetricType::Gauge => metric.gauge = Some(Gauge { value }),
+            _ => metric.untyped = Some(Untyped { value }),
+        }
+        metric
+    }
 }
 
 /// The encoded key of the field of `Metric` that holds a value of this type.
@@ -109,112 +205,13 @@ pub(crate) fn encode_number(kind: MetricType, number: f64) -> [u8; NUMBER_BYTES]
     field
 }
 
-/// Builds a [`FlatBody`]. Its methods return `None` if a limit is exceeded or memory is denied.
-pub(super) struct FlatBuilder<'a, 'r, 'm> {
-    pub(super) body: FlatBody<'a>,
-    pub(super) rules: &'r ParseRules,
-    /// The value of the next series, if it is more than a number. Its allocations are reused.
-    pub(super) metric: Metric,
-    is_valid: ValueCheck,
-    meter: &'r mut Meter<'m>,
-    /// The parts of all series, and the most that one has had.
-    parts: usize,
-    parts_held: usize,
+#[inline]
+pub(super) fn is_utf8(bytes: &[u8]) -> bool {
+    bytes.is_ascii() || str::from_utf8(bytes).is_ok()
 }
 
-impl<'a, 'r, 'm> FlatBuilder<'a, 'r, 'm> {
-    pub(super) fn new(
-        body_bytes: usize,
-        rules: &'r ParseRules,
-        is_valid: ValueCheck,
-        meter: &'r mut Meter<'m>,
-    ) -> Self {
-        let capacity = (body_bytes / BYTES_PER_ELEMENT).min(FIRST_CAPACITY_MAX);
-        let body = FlatBody {
-            runs: Vec::with_capacity(capacity),
-            series: Vec::with_capacity(capacity),
-            labels: Vec::with_capacity(capacity),
-            values: Vec::new(),
-        };
-        let metric = Metric::default();
-        FlatBuilder { body, rules, metric, is_valid, meter, parts: 0, parts_held: 0 }
-    }
-
-    /// Accounts for `bytes` more in a list.
-    #[inline]
-    pub(super) fn charge(&mut self, bytes: usize) -> Option<()> {
-        self.meter.charge(bytes.saturating_mul(GROWTH)).ok()
-    }
-
-    /// Begins a run, which gets the series that follow.
-    #[inline]
-    pub(super) fn add_run(&mut self, name: &'a str, kind: Option<MetricType>) -> Option<()> {
-        let FlatBody { runs, series, .. } = &mut self.body;
-        if name.len() > self.rules.name_bytes_max || runs.len() >= self.rules.series_max {
-            return None;
-        }
-        runs.push(Run { name, help: None, kind, series: series.len()..series.len() });
-        self.charge(size_of::<Run<'_>>())
-    }
-
-    /// Adds a label to the series whose labels begin at `first`.
-    #[inline]
-    pub(super) fn add_label(&mut self, first: usize, label: Label<'a>) -> Option<()> {
-        if self.body.labels.len() - first >= self.rules.labels_max {
-            return None;
-        }
-        let copied = if let Cow::Owned(value) = &label.value { value.len() } else { 0 };
-        self.body.labels.push(label);
-        self.charge(size_of::<Label<'_>>() + copied)
-    }
-
-    /// Adds a series to the last run.
-    #[inline]
-    pub(super) fn add_series(&mut self, labels: Range<usize>, value: Value) -> Option<()> {
-        let FlatBody { runs, series, .. } = &mut self.body;
-        if series.len() >= self.rules.series_max {
-            return None;
-        }
-        series.push(Series { labels, value });
-        runs.last_mut()?.series.end = series.len();
-        self.charge(size_of::<Series>())
-    }
-
-    /// Counts `more` parts of the push, with which [`Self::metric`] holds `held`.
-    #[inline]
-    pub(super) fn add_parts(&mut self, more: usize, held: usize) -> Option<()> {
-        self.parts = self.parts.saturating_add(more);
-        self.rules.check_parts(self.parts).ok()?;
-        self.rules.check_buckets(held).ok()?;
-        let growth = held.saturating_sub(self.parts_held);
-        self.parts_held += growth;
-        self.charge(growth.saturating_mul(PART_BYTES))
-    }
-
-    /// Empties [`Self::metric`] for a value of this type, which must then be set.
-    pub(super) fn clear_metric(&mut self, kind: MetricType) {
-        let Metric { summary, histogram, .. } = std::mem::take(&mut self.metric);
-        match kind {
-            MetricType::Summary => self.metric.summary = summary,
-            MetricType::Histogram | MetricType::GaugeHistogram => self.metric.histogram = histogram,
-            MetricType::Counter | MetricType::Gauge | MetricType::Untyped => {}
-        }
-        self.metric.summary.iter_mut().for_each(prost::Message::clear);
-        self.metric.histogram.iter_mut().for_each(prost::Message::clear);
-    }
-
-    /// Adds a series whose value is [`Self::metric`].
-    pub(super) fn add_metric(&mut self, labels: Range<usize>, kind: MetricType) -> Option<()> {
-        let (metric, start) = (&self.metric, self.body.values.len());
-        (self.is_valid)(kind, metric).then_some(())?;
-        let lines = match (&metric.summary, &metric.histogram) {
-            (Some(summary), _) => summary.quantile.len() + 2,
-            (_, Some(histogram)) => histogram.bucket.len() + 3,
-            _ => 1,
-        };
-        metric.encode_raw(&mut self.body.values);
-        let bytes = start..self.body.values.len();
-        self.charge(bytes.len())?;
-        self.add_series(labels, Value::Encoded { bytes, lines })
-    }
+/// Converts a help text. The Pushgateway accepts any bytes there, but an exposition must be UTF-8.
+#[inline]
+pub(super) fn to_text<'a>(bytes: &'a [u8], texts: &'a Bump) -> &'a str {
+    str::from_utf8(bytes).unwrap_or_else(|_| texts.alloc_str(&String::from_utf8_lossy(bytes)))
 }

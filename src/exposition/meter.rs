@@ -28,6 +28,10 @@ impl<'a> Meter<'a> {
         Meter { reserve, used: 0, reserved: 0 }
     }
 
+    pub(super) fn used(&self) -> usize {
+        self.used
+    }
+
     /// Adds `bytes` to the total. Fails if the memory cannot be reserved.
     #[inline]
     pub(crate) fn charge(&mut self, bytes: usize) -> Result<(), ParseError> {

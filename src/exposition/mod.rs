@@ -10,6 +10,7 @@
 //! or log, and its output must not depend on the order of a hash map.
 
 pub(crate) mod alterations;
+mod builder;
 pub(crate) mod flat;
 pub mod float;
 pub mod goquote;
@@ -33,14 +34,12 @@ pub use protobuf::parse_protobuf;
 pub use prototext::FamilyHeader;
 pub(crate) use rules::ParseOptions;
 pub use rules::{ParseError, ParseRules};
-pub(crate) use text::parse::is_openmetrics_part;
 pub use text::parse::parse_text;
 
 #[deprecated(note = "a former name")]
 pub use self::{ParsedBody as Understood, ReserveMemory as Room, parse_lenient as understand};
 
 use crate::pb::client::MetricFamily;
-use flat::{FlatBody, FlatBuilder, ValueCheck};
 use media::BodyFormat;
 
 /// Parses a body strictly. [`parse_lenient`] also accepts common deviations.
@@ -53,25 +52,6 @@ pub fn parse_body(
         BodyFormat::Text => parse_text(body, rules),
         BodyFormat::Protobuf => parse_protobuf(body, rules),
     }
-}
-
-/// Scans a body into its [`flat`] form. `None` if it is unusual, if `is_valid` rejects a value, or if
-/// [`parse_lenient`] might reject it, normalize it or warn about it.
-pub(crate) fn scan_body<'a>(
-    format: BodyFormat,
-    body: &'a [u8],
-    rules: &ParseRules,
-    is_valid: ValueCheck,
-    meter: &mut Meter<'_>,
-) -> Option<FlatBody<'a>> {
-    let mut builder = FlatBuilder::new(body.len(), rules, is_valid, meter);
-    match format {
-        BodyFormat::Text if lenient::has_no_break_space(body) => return None,
-        BodyFormat::Text => text::parse::scan_text(body, &mut builder)?,
-        BodyFormat::Protobuf => protobuf::scan_protobuf(body, &mut builder)?,
-    }
-    // A body without samples may deserve a warning.
-    Some(builder.body).filter(|body| !body.series.is_empty())
 }
 
 #[cfg(test)]

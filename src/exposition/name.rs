@@ -23,7 +23,15 @@ pub fn is_legacy_metric_name(name: &str) -> bool {
 
 /// Whether the name matches `[a-zA-Z_][a-zA-Z0-9_]*`.
 pub fn is_legacy_label_name(name: &str) -> bool {
-    is_legacy_metric_name(name) && !name.as_bytes().contains(&b':')
+    is_legacy_label(name.as_bytes())
+}
+
+#[inline]
+pub(super) fn is_legacy_label(name: &[u8]) -> bool {
+    name.first().is_some_and(|first| !first.is_ascii_digit())
+        && name.iter().fold(true, |is_legacy, byte| {
+            is_legacy & (byte.is_ascii_alphanumeric() | (*byte == b'_'))
+        })
 }
 
 /// Whether this is a valid metric name. With `utf8_names`, any non-empty name is.

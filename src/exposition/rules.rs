@@ -51,6 +51,7 @@ impl ParseRules {
     }
 
     /// Fails if a push has too many series.
+    #[inline]
     pub(crate) fn check_series(&self, series: usize) -> Result<(), ParseError> {
         if series <= self.series_max {
             return Ok(());
@@ -60,6 +61,7 @@ impl ParseRules {
     }
 
     /// Fails if one series has too many buckets, quantiles, spans or exemplars.
+    #[inline]
     pub(crate) fn check_buckets(&self, buckets: usize) -> Result<(), ParseError> {
         if buckets <= self.buckets_max {
             return Ok(());
@@ -69,6 +71,7 @@ impl ParseRules {
     }
 
     /// Fails if a push has too many buckets, quantiles, spans or exemplars in total.
+    #[inline]
     pub(crate) fn check_parts(&self, parts: usize) -> Result<(), ParseError> {
         let parts_max = self.series_max.saturating_mul(PARTS_PER_SERIES);
         if parts <= parts_max {
@@ -79,6 +82,7 @@ impl ParseRules {
     }
 
     /// Returns an error message if a name is too long. `what` is `metric` or `label`.
+    #[inline]
     pub(crate) fn name_error(&self, what: &str, name_bytes: usize) -> Option<String> {
         (name_bytes > self.name_bytes_max).then(|| {
             let max = self.name_bytes_max;
@@ -87,18 +91,20 @@ impl ParseRules {
     }
 
     /// Returns an error message if a label value is too long.
-    pub(crate) fn value_error(&self, label: &str, value_bytes: usize) -> Option<String> {
+    #[inline]
+    pub(crate) fn value_error(&self, label: &[u8], value_bytes: usize) -> Option<String> {
         (value_bytes > self.value_bytes_max).then(|| {
             let max = self.value_bytes_max;
             format!(
                 "value of label {} of {value_bytes} bytes, {max} are allowed \
                  (--limits.label-value-bytes)",
-                quote(label.as_bytes())
+                quote(label)
             )
         })
     }
 
     /// Returns an error message if a metric has too many labels.
+    #[inline]
     pub(crate) fn labels_error(&self, labels: usize) -> Option<String> {
         (labels > self.labels_max).then(|| {
             let max = self.labels_max;

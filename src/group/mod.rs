@@ -16,7 +16,7 @@
 //! This module must never read a clock, a random number, a file or the environment, block, log, or
 //! let hash map order affect anything that replicas must agree on.
 //!
-//! Data flow: [`prepare_push`] turns parsed families into a [`Change`] on the receiving replica;
+//! Data flow: `sanitize` turns a parsed push into a [`Change`] on the receiving replica;
 //! [`GroupStore::apply`] applies [`Batch`]es of changes; [`GroupStore::view`] serves reads;
 //! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] save and load the state.
 
@@ -59,7 +59,7 @@ pub use sanitize::{
     AddOptions, PackedBody, PushRules, drop_repeated_bounds, is_valid_key, pack_body,
     packed_addition, prepare_addition, prepare_push,
 };
-pub(crate) use sanitize::{find_alterations, other_job};
+pub(crate) use sanitize::{ParsedPush, find_alterations};
 pub use select::{Selection, Selector};
 pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
 pub(crate) use state::{EntryReport, Removal, RemovalCause};

@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 use std::io::Read as _;
 
-use super::direct;
-use crate::exposition::alterations::Alterations;
+use super::push::{check_packing, check_reserved_memory};
+use crate::exposition::flat::{Copies, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -52,7 +52,7 @@ const SELECTORS_MAX: usize = 32 << 20;
 /// Parses a text body, then pushes and scrapes it.
 pub fn text(data: &[u8]) {
     check_memory(BodyFormat::Text, data);
-    check_direct_route(BodyFormat::Text, data);
+    check_packing(BodyFormat::Text, data, &PARSE_RULES, &PUSH_RULES);
     check_lenient_parsing(data);
     let strict = parse_text(data, &PARSE_RULES).ok();
     let options = ParseOptions { openmetrics: true, strip_timestamps: true };
@@ -62,9 +62,10 @@ pub fn text(data: &[u8]) {
         &PARSE_RULES,
         options,
         &mut |_| true,
-        &mut Alterations::default(),
-    );
-    let with_options = with_options.ok().map(|parsed| parsed.families);
+        &Copies::default(),
+    )
+    .map(FlatBody::into_messages)
+    .ok();
     let with_options = with_options.filter(|families| Some(families) != strict.as_ref());
     for families in strict.into_iter().chain(with_options) {
         push_and_scrape(&families);
@@ -83,16 +84,9 @@ fn check_lenient_parsing(data: &[u8]) {
 /// Parses a delimited protobuf body, then pushes and scrapes it.
 pub fn protobuf(data: &[u8]) {
     check_memory(BodyFormat::Protobuf, data);
-    check_direct_route(BodyFormat::Protobuf, data);
+    check_packing(BodyFormat::Protobuf, data, &PARSE_RULES, &PUSH_RULES);
     if let Ok(families) = parse_protobuf(data, &PARSE_RULES) {
         push_and_scrape(&families);
-    }
-}
-
-/// Checks that the direct route agrees with the parsers, for keys with and without `instance`.
-fn check_direct_route(format: BodyFormat, body: &[u8]) {
-    for key in [key(&[("job", "a")]), key(&[("job", "b"), ("instance", "i"), ("b", "")])] {
-        direct::compare_routes(format, body, &key, &PARSE_RULES, &PUSH_RULES);
     }
 }
 
@@ -147,8 +141,7 @@ fn check_memory(format: BodyFormat, body: &[u8]) {
     let (peak, bytes) = (memory.peak, body.len());
     let max = PARSED_BASE + PARSED_PER_BYTE * bytes;
     assert!(peak <= max, "parsing {bytes} bytes used {peak}; the limit is {max}");
-    crate::http::fuzzing::check_push_memory(format, body);
-    direct::check_memory(format, body);
+    check_reserved_memory(format, body);
 }
 
 /// Pushes the families to two groups of a populated store, adds them to one, checks every rendering,

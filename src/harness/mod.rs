@@ -2,8 +2,8 @@
 
 pub mod bench;
 #[cfg(any(test, fuzzing))]
-mod direct;
-#[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 #[cfg(any(test, fuzzing))]
 mod otlp;
+#[cfg(any(test, fuzzing))]
+mod push;

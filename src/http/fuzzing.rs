@@ -7,15 +7,12 @@ use http::{Method, Uri};
 
 use super::capacity::budget::MemoryBudget;
 use super::handlers::{api_v1, web_ui};
-pub(crate) use super::request::cost::label_bytes;
-use super::request::cost::parsed_bytes;
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
 use super::routes::{self, Optional};
 use super::routing::{self, GroupPath, Miss, Paths};
-use crate::exposition::media::BodyFormat;
-use crate::exposition::{ParseRules, parse_body};
+use crate::exposition::{ParseRules, parse_text};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{GroupStore, PushRules, prepare_push};
 use crate::instrument::peak_memory::measure;
@@ -32,8 +29,6 @@ const DECODER_BYTES: usize = 256 << 10;
 /// Memory allowed per path byte: a four-byte label becomes a map entry with two strings.
 const KEY_PER_BYTE: usize = 64;
 const KEY_BASE_BYTES: usize = 4 << 10;
-/// Memory for a rejection message of 64 KiB, which is copied several times while it is built.
-const REJECTION_BYTES: usize = 384 << 10;
 
 const PREFIX: &str = "/prefix";
 static PLAIN: LazyLock<Paths> = LazyLock::new(|| {
@@ -81,7 +76,7 @@ pub(crate) fn populated_store(hash_key: [u8; 16]) -> GroupStore {
         (103, "stored/too", "# TYPE s summary\ns{quantile=\"0.5\"} 1\n# TYPE g gauge\ng 1\n"),
     ];
     let mutations = BODIES.map(|(id, job, body)| {
-        let families = parse_body(BodyFormat::Text, body.as_bytes(), &ParseRules::UNLIMITED);
+        let families = parse_text(body.as_bytes(), &ParseRules::UNLIMITED);
         let key = GroupingKey::new([("job".to_owned(), job.to_owned())]);
         let rules = PushRules { labels_max: usize::MAX, own: &[] };
         let change = prepare_push(key, PushMode::Replace, families.expect("it is valid"), &rules);
@@ -122,25 +117,6 @@ pub(crate) fn render(view: &View) {
     assert!(serde_json::from_slice::<serde_json::Value>(&json).is_ok(), "the response is JSON");
     let paths = web_ui::delete_paths(view, true);
     assert_eq!(paths.len() as u64, view.group_count());
-}
-
-/// Checks that a push takes no more memory than is counted for it in `--limits.inflight-bytes`.
-pub(crate) fn check_push_memory(format: BodyFormat, body: &[u8]) {
-    let limits = Limits::default();
-    let rules = ParseRules::new(&limits, true);
-    for labels in [1, limits.labels_per_series / 2] {
-        let (families, parsed) = measure(|| parse_body(format, body, &rules));
-        let Ok(families) = families else { return };
-        let others = (1..labels).map(|n| (format!("label{n}"), "value".to_owned()));
-        let job = ("job".to_owned(), "value".to_owned());
-        let key = GroupingKey::new(std::iter::once(job).chain(others));
-        let counted = body.len() + parsed_bytes(&key, &families);
-        let rules = PushRules { labels_max: limits.labels_per_series, own: &[] };
-        let (_, prepared) = measure(|| prepare_push(key, PushMode::Merge, families, &rules));
-        let peak = parsed.retained + prepared.peak;
-        let max = counted + counted / 4 + REJECTION_BYTES;
-        assert!(peak <= max, "a push takes {peak} bytes, of which {counted} are counted");
-    }
 }
 
 /// Decodes a compressed body. The first byte chooses the encoding, the rest is the body.

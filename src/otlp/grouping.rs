@@ -76,7 +76,9 @@ impl GroupBy {
         }
         let key = GroupingKey::new(labels);
         let count = key.labels().len() + usize::from(key.get(INSTANCE).is_none());
-        let error = rules.value_error(JOB, key.job().len()).or_else(|| rules.labels_error(count));
+        let error = rules
+            .value_error(JOB.as_bytes(), key.job().len())
+            .or_else(|| rules.labels_error(count));
         error.map_or(Ok(key), Err)
     }
 }

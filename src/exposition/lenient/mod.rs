@@ -11,7 +11,7 @@ use std::borrow::Cow;
 
 use memchr::{memchr, memmem};
 
-use crate::exposition::alterations::Alterations;
+use crate::exposition::flat::{Copies, Family, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::meter::ReserveMemory;
 use crate::exposition::protobuf::parse_protobuf_metered;
@@ -45,30 +45,34 @@ pub fn parse_lenient<'a>(
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
 ) -> Result<ParsedBody<'a>, ParseError> {
-    parse_push(format, body, rules, ParseOptions::default(), reserve, &mut Alterations::default())
+    let copies = Copies::default();
+    let parsed = parse_push(format, body, rules, ParseOptions::default(), reserve, &copies)?;
+    let warning = parsed.alterations.of_body;
+    let families = parsed.into_messages();
+    let clean = copies.normalized.into_inner().map_or_else(|| body.into(), Cow::Owned);
+    Ok(ParsedBody { families, clean, warning })
 }
 
-/// Like [`parse_lenient`], with options. Records where the families differ from the body.
+/// Like [`parse_lenient`], with options.
 pub(crate) fn parse_push<'a>(
     format: BodyFormat,
     body: &'a [u8],
     rules: &ParseRules,
     options: ParseOptions,
     reserve: ReserveMemory<'_>,
-    alterations: &mut Alterations,
-) -> Result<ParsedBody<'a>, ParseError> {
+    copies: &'a Copies,
+) -> Result<FlatBody<'a>, ParseError> {
     let mut parsed = match format {
-        BodyFormat::Text => parse_any_text(body, rules, options, reserve, alterations)?,
-        BodyFormat::Protobuf => {
-            let families = parse_protobuf_metered(body, rules, reserve, alterations)
-                .map_err(|error| error.with_cause(|| cause::diagnose_protobuf(body)))?;
-            ParsedBody { families, clean: body.into(), warning: None }
-        }
+        BodyFormat::Text => parse_any_text(body, rules, options, reserve, copies)?,
+        BodyFormat::Protobuf => parse_protobuf_metered(body, &copies.texts, rules, reserve)
+            .map_err(|error| error.with_cause(|| cause::diagnose_protobuf(body)))?,
     };
     if options.strip_timestamps {
-        let metrics = parsed.families.iter_mut().flat_map(|family| &mut family.metric);
-        let stripped = metrics.filter_map(|metric| metric.timestamp_ms.take());
-        alterations.stripped_timestamps = stripped.count();
+        let series = parsed.families.iter_mut().flat_map(|family| &mut family.series);
+        for series in series.filter(|series| series.has_timestamp()) {
+            series.value.metric_mut().timestamp_ms = None;
+            parsed.alterations.stripped_timestamps += 1;
+        }
     }
     Ok(parsed)
 }
@@ -79,11 +83,11 @@ fn parse_any_text<'a>(
     rules: &ParseRules,
     options: ParseOptions,
     reserve: ReserveMemory<'_>,
-    alterations: &mut Alterations,
-) -> Result<ParsedBody<'a>, ParseError> {
-    let failure = match parse_text_metered(body, rules, options, reserve, alterations) {
-        Ok(families) if !families.iter().any(has_cr_after_help) => {
-            return Ok(text_result(families, body.into(), false));
+    copies: &'a Copies,
+) -> Result<FlatBody<'a>, ParseError> {
+    let failure = match parse_text_metered(body, &copies.texts, rules, options, reserve) {
+        Ok(parsed) if !parsed.families.iter().any(has_cr_after_help) => {
+            return Ok(with_warning(parsed, body, false));
         }
         Ok(_) => None,
         Err(failure) if matches!(failure.error, ParseError::Syntax(_)) => Some(failure),
@@ -92,18 +96,18 @@ fn parse_any_text<'a>(
     if let (Some(failure), Some(cause)) = (&failure, cause::diagnose_format(body)) {
         return Err(failure.error.clone().with_cause(|| Some(cause)));
     }
-    parse_normalized(body, failure, rules, options, reserve, alterations)
+    parse_normalized(body, failure, rules, options, reserve, copies)
 }
 
 /// Normalizes the body and parses it again. `first` is the error of the strict parse, if any.
-fn parse_normalized(
+fn parse_normalized<'a>(
     body: &[u8],
     first: Option<ParseFailure>,
     rules: &ParseRules,
     options: ParseOptions,
     reserve: ReserveMemory<'_>,
-    alterations: &mut Alterations,
-) -> Result<ParsedBody<'static>, ParseError> {
+    copies: &'a Copies,
+) -> Result<FlatBody<'a>, ParseError> {
     let copy = normalize::bytes_needed(body);
     if !reserve(copy) {
         return Err(ParseError::NoRoom);
@@ -121,24 +125,27 @@ fn parse_normalized(
     if is_unterminated {
         text.push(b'\n');
     }
+    let text: &[u8] = copies.normalized.get_or_init(|| text);
     let failure = match first {
         Some(first) if text == body => first,
         _ => {
             let reserve = &mut |bytes| reserve(copy.saturating_add(bytes));
-            let second = match parse_text_metered(&text, rules, options, reserve, alterations) {
-                Ok(families) => return Ok(text_result(families, text.into(), is_unterminated)),
+            let second = match parse_text_metered(text, &copies.texts, rules, options, reserve) {
+                Ok(mut parsed) => {
+                    parsed.memory += copy;
+                    return Ok(with_warning(parsed, text, is_unterminated));
+                }
                 Err(failure) => failure,
             };
             first.filter(|_| matches!(second.error, ParseError::Syntax(_))).unwrap_or(second)
         }
     };
-    text.truncate(len);
-    Err(failure.error.with_cause(|| cause::diagnose_line(&text, failure.line, rules)))
+    Err(failure.error.with_cause(|| cause::diagnose_line(text.get(..len)?, failure.line, rules)))
 }
 
 /// Detects CRLF in a HELP line, the only line where the strict parser accepts the CR as content.
-fn has_cr_after_help(family: &MetricFamily) -> bool {
-    family.help().trim_end_matches([' ', '\t']).ends_with('\r')
+fn has_cr_after_help(family: &Family<'_>) -> bool {
+    family.help.is_some_and(|help| help.trim_end_matches([' ', '\t']).ends_with('\r'))
 }
 
 /// Whether the text is a single line that contains a CR or an escape that a shell did not expand.
@@ -148,25 +155,22 @@ fn has_wrong_line_ends(text: &[u8]) -> bool {
 }
 
 /// Whether a HELP or TYPE line may have a no-break space.
-pub(super) fn has_no_break_space(text: &[u8]) -> bool {
+fn has_no_break_space(text: &[u8]) -> bool {
     let has = |part: &str| memmem::find(text, part.as_bytes()).is_some();
     memchr(0xa0, text).is_some() && WITH_NO_BREAK.into_iter().any(has)
 }
 
-/// Builds the result for a text body, with a warning if one applies.
-fn text_result(
-    families: Vec<MetricFamily>,
-    clean: Cow<'_, [u8]>,
-    was_unterminated: bool,
-) -> ParsedBody<'_> {
-    let has = |part: &str| memmem::find(&clean, part.as_bytes()).is_some();
-    let is_joined =
-        families.is_empty() && (has(" # TYPE ") || has("\r# TYPE ") || has_wrong_line_ends(&clean));
+/// Adds a warning about the entire `text`, if one applies.
+fn with_warning<'a>(mut parsed: FlatBody<'a>, text: &[u8], was_unterminated: bool) -> FlatBody<'a> {
+    let has = |part: &str| memmem::find(text, part.as_bytes()).is_some();
+    let is_joined = parsed.families.is_empty()
+        && (has(" # TYPE ") || has("\r# TYPE ") || has_wrong_line_ends(text));
     let warnings = [
         (is_joined, ALL_COMMENT),
         (was_unterminated, MAY_BE_TRUNCATED),
-        (has_no_break_space(&clean), NO_BREAK),
+        (has_no_break_space(text), NO_BREAK),
     ];
-    let warning = warnings.into_iter().find_map(|(applies, text)| applies.then_some(text));
-    ParsedBody { families, clean, warning }
+    parsed.alterations.of_body =
+        warnings.into_iter().find_map(|(applies, text)| applies.then_some(text));
+    parsed
 }

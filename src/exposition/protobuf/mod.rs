@@ -6,7 +6,6 @@
 
 pub(crate) mod histograms;
 mod parse;
-mod scan;
 
 use std::borrow::Cow;
 
@@ -19,7 +18,6 @@ use crate::exposition::prototext::FamilyHeader;
 use crate::exposition::wire::{Fields, LabelsIter, MetricsIter, write_metric};
 use crate::pb::client::LabelPair;
 pub(super) use parse::{count_parts, parse_protobuf_metered};
-pub(super) use scan::scan_protobuf;
 
 /// Encoded keys of the fields of `MetricFamily`.
 const NAME_KEY: u8 = 0x0a;

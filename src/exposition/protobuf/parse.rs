@@ -3,61 +3,62 @@
 //! Lengths are untrusted. Each message is a slice of the body, and its elements are counted before
 //! it is decoded, since an empty two-byte message decodes to a struct of dozens of bytes.
 
-use std::collections::BTreeMap;
 use std::str::from_utf8;
 
+use bumpalo::Bump;
 use prost::Message as _;
+use smallvec::SmallVec;
 
-use crate::exposition::alterations::{Alteration, Alterations};
+use super::{LABEL_KEY, NAME_KEY};
+use crate::exposition::alterations::Alteration;
+use crate::exposition::builder::{Builder, GROWTH};
+use crate::exposition::flat::{
+    Family, FlatBody, Label, Series, Value, encode_number, is_utf8, to_text,
+};
 use crate::exposition::goquote::quote;
-use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES, ReserveMemory};
-use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire};
+use crate::exposition::meter::{FOLDED_BYTES, PART_BYTES, ReserveMemory};
+use crate::exposition::name::{is_legacy_label, is_legacy_metric_name};
+use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire, take_delimited};
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
+
+/// The encoded key of `LabelPair.value`. Its name has the same key as the name of a family.
+const VALUE_KEY: u8 = 0x12;
 
 /// Parses a delimited protobuf body. Families are in order of first appearance; a later family
 /// with the same name replaces the earlier one entirely, unless both have timestamps.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_protobuf_metered(body, rules, &mut |_| true, &mut Alterations::default())
+    parse_protobuf_metered(body, &Bump::new(), rules, &mut |_| true).map(FlatBody::into_messages)
 }
 
 /// Like [`parse_protobuf`], but fails when `reserve` denies the memory that parsing needs.
-pub(in crate::exposition) fn parse_protobuf_metered(
-    body: &[u8],
+pub(in crate::exposition) fn parse_protobuf_metered<'a>(
+    body: &'a [u8],
+    texts: &'a Bump,
     rules: &ParseRules,
     reserve: ReserveMemory<'_>,
-    alterations: &mut Alterations,
-) -> Result<Vec<MetricFamily>, ParseError> {
-    let mut parser = Parser { rules, meter: Meter::new(reserve), series: 0, parts: 0 };
-    let mut families: Vec<MetricFamily> = Vec::new();
-    let mut by_name: BTreeMap<String, usize> = BTreeMap::new();
+) -> Result<FlatBody<'a>, ParseError> {
+    let mut out = Builder::new(body.len(), texts, rules, reserve);
     let mut stream = Fields::new(body);
     while !stream.is_at_end() {
-        let message = next_message(&mut stream)?;
-        let family = parser.family(message)?;
-        let existing = by_name.get(family.name()).copied();
-        if let Some(slot) = existing.and_then(|index| families.get_mut(index)) {
-            // Samples at several times must not shrink to the last, even if times are stripped.
-            if has_timestamp(slot) && has_timestamp(&family) {
-                slot.metric.extend(family.metric);
-                continue;
-            }
-            if !slot.metric.is_empty() {
-                alterations.add(Alteration::RepeatedFamily, family.name());
-            }
-            *slot = family;
-        } else {
-            // Families cost memory even without metrics, so they are bounded as series are.
-            rules.check_series(families.len() + 1)?;
-            by_name.insert(family.name().to_owned(), families.len());
-            families.push(family);
+        let family = family(next_message(&mut stream)?, &mut out)?;
+        let Some(earlier) = out.find(family.name).and_then(|at| out.body.families.get_mut(at))
+        else {
+            out.add_family(family)?;
+            continue;
+        };
+        // Samples at several times must not shrink to the last, even if times are stripped.
+        if [&*earlier, &family].iter().all(|it| it.series.last().is_some_and(Series::has_timestamp))
+        {
+            earlier.series.extend(family.series);
+            continue;
         }
+        if !earlier.series.is_empty() {
+            out.body.alterations.add(Alteration::RepeatedFamily, family.name);
+        }
+        *earlier = family;
     }
-    Ok(families)
-}
-
-fn has_timestamp(family: &MetricFamily) -> bool {
-    family.metric.last().is_some_and(|metric| metric.timestamp_ms.is_some())
+    Ok(out.finish())
 }
 
 fn next_message<'a>(stream: &mut Fields<'a>) -> Result<&'a [u8], ParseError> {
@@ -73,72 +74,93 @@ fn malformed() -> ParseError {
     ParseError::Syntax("proto: cannot parse invalid wire-format data".to_owned())
 }
 
-/// Decodes the families of one body, and counts their series and parts against the limits.
-struct Parser<'r> {
-    rules: &'r ParseRules,
-    meter: Meter<'r>,
-    series: usize,
-    parts: usize,
+fn family<'a>(message: &'a [u8], out: &mut Builder<'a, '_>) -> Result<Family<'a>, ParseError> {
+    // Find the name first: every error message contains it, and it may be the last field.
+    let name = family_name(message, out.rules)?;
+    out.body.has_utf8_names |= !is_legacy_metric_name(name);
+    // A family without a type is a counter, whose number is 0.
+    let series_list = SmallVec::with_capacity(out.series_capacity(out.body.families.len()));
+    let mut family =
+        Family { name, help: None, kind: Some(MetricType::Counter), series: series_list };
+    for (number, value) in Fields::new(message) {
+        match (number, value) {
+            (2, Wire::Bytes(help)) => family.help = Some(to_text(help, out.texts)),
+            (3, Wire::Varint(kind)) => family.kind = Some(parse_kind(kind, name)?),
+            (4, Wire::Bytes(metric)) => family.series.push(series(metric, name, out)?),
+            // A known field number with another wire type is an unknown field.
+            _ => {}
+        }
+    }
+    if name.is_empty() {
+        // A scrape cannot render it; the Pushgateway's scrape then returns nothing at all.
+        return Err(ParseError::Syntax("metric family without a name".to_owned()));
+    }
+    Ok(family)
 }
 
-impl Parser<'_> {
-    fn family(&mut self, message: &[u8]) -> Result<MetricFamily, ParseError> {
-        // Find the name first: every error message contains it, and it may be the last field.
-        let name = family_name(message, self.rules)?;
-        // The strings are no longer than the message, and a `Vec` starts with a capacity of four.
-        self.meter.charge(size_of::<MetricFamily>() + message.len() + 3 * size_of::<Metric>())?;
-        let mut family = MetricFamily {
-            // A family without a type is a counter, whose number is 0.
-            r#type: Some(MetricType::Counter.into()),
-            ..MetricFamily::default()
-        };
-        for (number, value) in Fields::new(message) {
-            match (number, value) {
-                // The Pushgateway accepts any bytes as help, but an exposition must be UTF-8.
-                (2, Wire::Bytes(help)) => {
-                    family.help = Some(String::from_utf8_lossy(help).into_owned());
-                }
-                (3, Wire::Varint(kind)) => family.r#type = Some(parse_kind(kind, &name)?.into()),
-                (4, Wire::Bytes(metric)) => family.metric.push(self.metric(metric, &name)?),
-                // A known field number with another wire type is an unknown field.
-                _ => {}
-            }
-        }
-        if name.is_empty() {
-            // A scrape cannot render it; the Pushgateway's scrape then returns nothing at all.
-            return Err(ParseError::Syntax("metric family without a name".to_owned()));
-        }
-        family.name = Some(name);
-        Ok(family)
+fn series<'a>(
+    message: &'a [u8],
+    family: &str,
+    out: &mut Builder<'a, '_>,
+) -> Result<Series, ParseError> {
+    let reject = |text: String| {
+        ParseError::Syntax(format!("metric family {}: {text}", quote(family.as_bytes())))
+    };
+    out.count_series()?;
+    let (first, mut rest) = (out.body.labels.len(), message);
+    while out.body.labels.len() - first < out.rules.labels_max
+        && let Some(label) = take_label(&mut rest)
+    {
+        out.body.has_utf8_names |= !is_legacy_label(label.name);
+        out.body.labels.push(label);
     }
-
-    fn metric(&mut self, message: &[u8], family: &str) -> Result<Metric, ParseError> {
-        self.series += 1;
-        self.rules.check_series(self.series)?;
-        let parts = count_parts(message);
-        self.rules.check_buckets(parts)?;
-        self.parts = self.parts.saturating_add(parts);
-        self.rules.check_parts(self.parts)?;
-        let labels = Fields::new(message).filter(|(number, _)| *number == 1).count();
-        let reject = |text: String| {
-            ParseError::Syntax(format!("metric family {}: {text}", quote(family.as_bytes())))
-        };
-        if let Some(text) = self.rules.labels_error(labels) {
+    let (value, value_bytes) = if let Some(number) = plain_number(rest) {
+        (number, 0)
+    } else {
+        let parts = count_parts(rest);
+        out.rules.check_buckets(parts)?;
+        out.count_parts(parts)?;
+        let more_labels = Fields::new(rest).filter(|(number, _)| *number == 1).count();
+        if let Some(text) = out.rules.labels_error(out.body.labels.len() - first + more_labels) {
             return Err(reject(text));
         }
-        let metric = Metric::decode(message)
-            .map_err(|_| invalid_utf8_label(message).map_or_else(malformed, reject))?;
-        self.meter
-            .charge(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
-        for label in &metric.label {
-            let error = self.rules.name_error("label", label.name().len());
-            let error = error.or_else(|| self.rules.value_error(label.name(), label.value().len()));
-            if let Some(text) = error {
-                return Err(reject(text));
-            }
+        let mut metric = Box::<Metric>::decode(rest)
+            .map_err(|_| invalid_utf8_label(rest).map_or_else(malformed, reject))?;
+        out.body.take_labels(&mut metric, out.texts);
+        let bytes = size_of::<Metric>() + rest.len() + GROWTH * parts_bytes(&metric, parts);
+        (Value::Metric(metric), bytes)
+    };
+    let series = Series { labels: first..out.body.labels.len(), value };
+    out.charge_series(&series, value_bytes)?;
+    for Label { name, value } in out.body.labels_of(&series) {
+        let error = out.rules.name_error("label", name.len());
+        if let Some(text) = error.or_else(|| out.rules.value_error(name, value.len())) {
+            return Err(reject(text));
         }
-        Ok(metric)
     }
+    Ok(series)
+}
+
+/// Consumes a label without copying it, if it is next, valid, and encoded as libraries do.
+#[inline]
+fn take_label<'a>(metric: &mut &'a [u8]) -> Option<Label<'a>> {
+    let field = |bytes: &'a [u8], key| take_delimited(bytes.strip_prefix(&[key])?);
+    let (pair, rest) = field(metric, LABEL_KEY)?;
+    let (name, pair) = field(pair, NAME_KEY)?;
+    let (value, []) = field(pair, VALUE_KEY)? else { return None };
+    (is_utf8(value) && is_utf8(name)).then(|| {
+        *metric = rest;
+        Label { name, value }
+    })
+}
+
+/// The value of a metric whose only field is a plain counter, gauge or untyped number.
+#[inline]
+fn plain_number(fields: &[u8]) -> Option<Value> {
+    let number = f64::from_le_bytes(*fields.last_chunk()?);
+    let kinds = [MetricType::Gauge, MetricType::Counter, MetricType::Untyped];
+    let kind = kinds.into_iter().find(|kind| fields == encode_number(*kind, number))?;
+    Some(Value::Number(kind, number))
 }
 
 /// Approximate memory of a metric's `parts` (see [`count_parts`]). Native buckets are bare numbers.
@@ -150,7 +172,7 @@ fn parts_bytes(metric: &Metric, parts: usize) -> usize {
 }
 
 /// Returns the family's name, which may be empty. Fails if the name or any field is malformed.
-fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError> {
+fn family_name<'a>(message: &'a [u8], rules: &ParseRules) -> Result<&'a str, ParseError> {
     let mut name: &[u8] = b"";
     let mut fields = Fields::new(message);
     for (number, value) in fields.by_ref() {
@@ -165,10 +187,10 @@ fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError>
         return Err(ParseError::Syntax(text));
     }
     let not_utf8 = |_| format!("metric family name {} is not valid UTF-8", quote(name));
-    from_utf8(name).map(str::to_owned).map_err(not_utf8).map_err(ParseError::Syntax)
+    from_utf8(name).map_err(not_utf8).map_err(ParseError::Syntax)
 }
 
-pub(super) fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {
+fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {
     let kind = i32::try_from(number).ok().and_then(|number| MetricType::try_from(number).ok());
     kind.ok_or_else(|| {
         let (name, number) = (quote(family.as_bytes()), number.cast_signed());

@@ -17,7 +17,7 @@ pub(crate) const VARINT_BYTES_MAX: usize = 10;
 /// The bytes that [`put_varint`] writes.
 #[inline]
 pub(crate) fn varint_len(number: usize) -> usize {
-    prost::encoding::encoded_len_varint(number as u64)
+    if number < 0x80 { 1 } else { prost::encoding::encoded_len_varint(number as u64) }
 }
 
 /// Appends a length or count as a varint.

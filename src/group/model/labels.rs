@@ -13,16 +13,36 @@ pub(crate) const LABEL_KEY: u8 = 0x0a;
 const VALUE_KEY: u8 = 0x12;
 
 /// Appends one label as a `Metric.label` field.
+#[inline]
 pub(crate) fn put_label(out: &mut Vec<u8>, name: &[u8], value: &[u8]) {
+    let pair = pair_len(name, value);
+    // In nearly all labels, each length takes one byte.
+    if let [Ok(pair @ 0..0x80), Ok(name_len), Ok(value_len)] =
+        [pair, name.len(), value.len()].map(u8::try_from)
+    {
+        out.extend_from_slice(&[LABEL_KEY, pair, LABEL_KEY, name_len]);
+        out.extend_from_slice(name);
+        out.extend_from_slice(&[VALUE_KEY, value_len]);
+        return out.extend_from_slice(value);
+    }
     out.push(LABEL_KEY);
-    put_varint(
-        out,
-        2 + varint_len(name.len()) + name.len() + varint_len(value.len()) + value.len(),
-    );
+    put_varint(out, pair);
     out.push(LABEL_KEY);
     put_delimited(out, name);
     out.push(VALUE_KEY);
     put_delimited(out, value);
+}
+
+/// The bytes that [`put_label`] appends.
+#[inline]
+pub(crate) fn label_len(name: &[u8], value: &[u8]) -> usize {
+    let pair = pair_len(name, value);
+    1 + varint_len(pair) + pair
+}
+
+#[inline]
+fn pair_len(name: &[u8], value: &[u8]) -> usize {
+    2 + varint_len(name.len()) + name.len() + varint_len(value.len()) + value.len()
 }
 
 /// One encoded label.
@@ -125,8 +145,11 @@ pub(crate) fn compare_series<'a>(a: &'a [u8], b: &'a [u8], implied: &'a [u8]) ->
 
 /// Compares like `Ord`, but faster for the usual names, which differ in their first byte.
 #[inline]
-fn compare_names(a: &[u8], b: &[u8]) -> Ordering {
-    a.first().cmp(&b.first()).then_with(|| a.cmp(b))
+pub(crate) fn compare_names(a: &[u8], b: &[u8]) -> Ordering {
+    match (a, b) {
+        ([a, ..], [b, ..]) if a != b => a.cmp(b),
+        _ => a.cmp(b),
+    }
 }
 
 /// Appends the own labels among `all` to `out`: the inverse of [`merge`]. Returns false, with `out`

@@ -37,7 +37,7 @@ pub use schedule::{Deadlines, Expected, Schedule};
 pub(crate) use shape::{Shape, is_value_of};
 pub(crate) use stored::{Content, Slot, family_bytes};
 pub use stored::{Group, StoredFamily};
-pub(crate) use time_families::{GroupGauge, label_pair, time_bytes, time_metric};
+pub(crate) use time_families::{GroupGauge, time_bytes};
 pub(crate) use timed::{SeriesRun, SeriesTime, TimedSeries, decode_time, encode_time};
 pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
 pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};

@@ -3,8 +3,8 @@
 //! They are stored like pushed families, so scrapes and the API need no special case. Their values
 //! derive from the group's times, so they are never persisted.
 
-use super::{FamilyRef, GroupingKey, INSTANCE, PUSH_TIME, ShapeRef, TIME_FAMILIES, family_bytes};
-use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
+use super::{FamilyRef, GroupingKey, PUSH_TIME, ShapeRef, TIME_FAMILIES, family_bytes};
+use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
 const PUSH_TIME_HELP: &str =
@@ -48,18 +48,4 @@ pub(crate) fn time_bytes(key: &GroupingKey) -> u64 {
         family_bytes(gauge.name.len() + gauge.help.len(), gauge.packed().metrics_len(key))
     };
     gauges.iter().map(bytes).sum()
-}
-
-/// A gauge with the group's labels and the value 0.
-pub(crate) fn time_metric(key: &GroupingKey) -> Metric {
-    let mut label: Vec<_> = key.labels().map(|(name, value)| label_pair(name, value)).collect();
-    if key.get(INSTANCE).is_none() {
-        label.push(label_pair(INSTANCE, ""));
-        label.sort_by(|a, b| a.name.cmp(&b.name));
-    }
-    Metric { label, gauge: Some(Gauge { value: Some(0.0) }), ..Metric::default() }
-}
-
-pub(crate) fn label_pair(name: &str, value: &str) -> LabelPair {
-    LabelPair { name: Some(name.to_owned()), value: Some(value.to_owned()) }
 }

@@ -1,30 +1,30 @@
 //! Finds the parsed values that scrapes will not show, although the push is accepted.
 
-use crate::exposition::alterations::{Alteration, Alterations};
+use crate::exposition::alterations::Alteration;
+use crate::exposition::flat::FlatBody;
 use crate::exposition::protobuf::histograms::has_overflowing_spans;
 use crate::group::model::{PUSH_OVERDUE, is_time_family};
-use crate::pb::client::{Metric, MetricFamily};
+use crate::pb::client::Metric;
 
-/// Records what is dropped from these families after parsing.
-pub(crate) fn find_alterations(families: &[MetricFamily], alterations: &mut Alterations) {
-    for family in families.iter().filter(|family| !family.metric.is_empty()) {
-        let of_metrics = family.metric.iter().filter_map(of_metric);
-        for alteration in of_name(family.name()).into_iter().chain(of_metrics) {
-            alterations.add(alteration, family.name());
+/// Records what is dropped from the families after parsing.
+pub(crate) fn find_alterations(FlatBody { families, alterations, .. }: &mut FlatBody<'_>) {
+    for family in families.iter().filter(|family| !family.series.is_empty()) {
+        let of_metrics = family.series.iter().filter_map(|it| of_metric(it.value.metric()?));
+        for alteration in of_name(family.name).into_iter().chain(of_metrics) {
+            alterations.add(alteration, family.name);
         }
     }
 }
 
 /// The alteration of a family that the gateway sets itself.
-#[inline]
-pub(super) fn of_name(name: &str) -> Option<Alteration> {
+fn of_name(name: &str) -> Option<Alteration> {
     if is_time_family(name) {
         return Some(Alteration::PushTime);
     }
     (name == PUSH_OVERDUE).then_some(Alteration::PushOverdue)
 }
 
-pub(super) fn of_metric(metric: &Metric) -> Option<Alteration> {
+fn of_metric(metric: &Metric) -> Option<Alteration> {
     let values = [
         metric.counter.is_some(),
         metric.gauge.is_some(),

@@ -3,25 +3,25 @@
 
 use std::collections::BTreeSet;
 
-use super::{BUCKET_BOUND, QUANTILE};
+use super::rules::SeriesError;
 use crate::exposition::float::write_float;
 use crate::pb::client::{Bucket, Metric, MetricType, Quantile};
 
-/// Returns an error text if a metric has a duplicate quantile or bucket.
-pub(super) fn error(kind: MetricType, metric: &Metric) -> Option<String> {
-    let (label, bound) = match kind {
-        MetricType::Summary => {
-            (QUANTILE, find_duplicate(&metric.summary.as_ref()?.quantile, Quantile::quantile)?)
+/// Fails if a metric has a duplicate quantile or bucket.
+pub(super) fn check(kind: MetricType, metric: &Metric) -> Result<(), SeriesError> {
+    let (label, duplicate) = match (kind, &metric.summary, &metric.histogram) {
+        (MetricType::Summary, Some(summary), _) => {
+            ("quantile", find_duplicate(&summary.quantile, Quantile::quantile))
         }
-        MetricType::Histogram | MetricType::GaugeHistogram => {
-            (BUCKET_BOUND, find_duplicate(&metric.histogram.as_ref()?.bucket, Bucket::upper_bound)?)
+        (MetricType::Histogram | MetricType::GaugeHistogram, _, Some(histogram)) => {
+            ("le", find_duplicate(&histogram.bucket, Bucket::upper_bound))
         }
-        _ => return None,
+        _ => return Ok(()),
     };
+    let Some(bound) = duplicate else { return Ok(()) };
     let mut shown = Vec::new();
     write_float(&mut shown, bound);
-    let shown = String::from_utf8_lossy(&shown);
-    Some(format!("{}: {label}=\"{shown}\" comes twice", super::COLLECTED_BEFORE))
+    Err(SeriesError::RepeatedBound { label, bound: String::from_utf8_lossy(&shown).into_owned() })
 }
 
 /// Drops duplicate quantiles and buckets, keeping the first as Prometheus does. For migrated data.

@@ -1,34 +1,41 @@
-//! Checks that non-legacy names stay valid and distinct under every escaping scheme of a scrape.
+//! Checks that names are valid and distinct, also under every escaping scheme of a scrape.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::rules::SeriesError;
 use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
-use crate::group::model::is_time_family;
+use crate::group::model::{GroupingKey, is_time_family};
 
 /// The label that carries the name of the metric.
 const METRIC_NAME: &str = "__name__";
 const ESCAPINGS: [Escaping; 3] = [Escaping::Underscores, Escaping::Dots, Escaping::Values];
 
-/// Returns an error text if Prometheus would reject a scrape that has a series with these label names.
-pub(super) fn labels_error<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) -> Option<String> {
+/// Whether the key's label names are valid under every escaping scheme. A push to an invalid key must
+/// not reach the state machine, since even its failure time series would break scrapes.
+pub fn is_valid_key(key: &GroupingKey) -> bool {
+    key.is_exposable() && check_escaped(&key.labels().map(|(name, _)| name)).is_ok()
+}
+
+/// Fails if Prometheus would reject a scrape that has a series with these label names.
+pub(super) fn check_escaped<'a>(
+    names: &(impl Iterator<Item = &'a str> + Clone),
+) -> Result<(), SeriesError> {
     if names.clone().all(is_legacy_label_name) {
-        return None;
+        return Ok(());
     }
     if let Some(name) = names.clone().find(|name| name.contains('\0')) {
-        return Some(format!("has a label with an invalid name: {name:?}"));
+        return Err(SeriesError::InvalidLabel(format!("{name:?}")));
     }
-    ESCAPINGS.into_iter().find_map(|escaping| {
-        let mut escaped = BTreeSet::from([Cow::Borrowed(METRIC_NAME)]);
-        let duplicate =
-            names.clone().map(|n| escaping.escape_label(n)).find(|n| !escaped.insert(n.clone()));
-        duplicate.map(|duplicate| {
+    for escaping in ESCAPINGS {
+        let mut seen = BTreeSet::from([Cow::Borrowed(METRIC_NAME)]);
+        let mut escaped = names.clone().map(|name| escaping.escape_label(name));
+        if let Some(name) = escaped.find(|name| !seen.insert(name.clone())) {
             let scheme = escaping.as_str();
-            format!(
-                "has two or more labels with the same name when escaped with {scheme}: {duplicate}"
-            )
-        })
-    })
+            return Err(SeriesError::RepeatedWhenEscaped { scheme, name: name.into_owned() });
+        }
+    }
+    Ok(())
 }
 
 /// Returns an error text if a metric name contains NUL or escapes to a push time family's name.

@@ -1,8 +1,12 @@
 use super::*;
+use crate::exposition::testing::label;
 use crate::exposition::wire::MetricsIter;
 use crate::exposition::{ParseRules, text::parse::parse_text};
+use crate::group::{Change, GroupingKey, PushMode, PushedFamily};
 use crate::limits::Limits;
-use crate::pb::client::{Counter, Gauge, Histogram, Summary, Untyped};
+use crate::pb::client::{
+    Counter, Gauge, Histogram, Metric, MetricFamily, MetricType, Summary, Untyped,
+};
 
 const OWN: &[(&str, MetricType)] = &[
     ("process_open_fds", MetricType::Gauge),
@@ -23,7 +27,7 @@ fn family(name: &str, kind: MetricType, metric: Vec<Metric>) -> MetricFamily {
 }
 
 fn untyped(labels: &[(&str, &str)], value: f64) -> Metric {
-    let label = labels.iter().map(|(n, v)| label_pair(n, v)).collect();
+    let label = labels.iter().map(|(name, value)| label(name, value)).collect();
     Metric { label, untyped: Some(Untyped { value: Some(value) }), ..Metric::default() }
 }
 
@@ -187,7 +191,7 @@ fn pushes_that_the_pushgateway_accepts_pass() {
 fn pushes_that_would_break_a_scrape_are_rejected() {
     let j = key(&[("job", "j")]);
     let bucket_bound = Metric {
-        label: vec![label_pair("le", "1")],
+        label: vec![label("le", "1")],
         histogram: Some(Histogram::default().into()),
         ..Metric::default()
     };

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::model_merge::{Times, merge};
+use crate::exposition::testing;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::change::unpack;
-use crate::group::model::{Reasons, decode_time, metric_reason, time_metric};
+use crate::group::model::{INSTANCE, Reasons, decode_time, metric_reason};
 use crate::group::{
     AddMode, Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
@@ -433,4 +434,14 @@ fn bytes(groups: &Groups) -> u64 {
     };
     let families = groups.iter().flat_map(|(key, group)| all_families(key, group));
     families.map(size).sum::<usize>() as u64
+}
+
+/// A gauge with the group's labels and the value 0.
+fn time_metric(key: &GroupingKey) -> Metric {
+    let mut label: Vec<_> = key.labels().map(|(name, value)| testing::label(name, value)).collect();
+    if key.get(INSTANCE).is_none() {
+        label.push(testing::label(INSTANCE, ""));
+        label.sort_by(|a, b| a.name.cmp(&b.name));
+    }
+    Metric { label, gauge: Some(Gauge { value: Some(0.0) }), ..Metric::default() }
 }

@@ -7,7 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::limits::{BODY_BYTES_MEDIUM, BODY_BYTES_SMALL_VALID, PARSE_BYTES_PER_WORKER};
+use crate::limits::{BODY_BYTES_MEDIUM, PARSE_BYTES_PER_WORKER};
 
 /// One permit per CPU core for medium bodies, and as many for large ones. Small ones are only paced.
 pub(in crate::http) struct ParserPool {
@@ -70,16 +70,18 @@ impl ParserPool {
         ParserPool { small: Pacer::new(cores.max(2)), medium: permits(), large: permits() }
     }
 
-    /// Waits until `deadline` for a permit to parse a body of `bytes` decompressed bytes.
+    /// Waits until `deadline` for a permit to parse a body of `bytes` decompressed bytes. A body
+    /// of up to `small_max` bytes is small.
     pub(in crate::http) async fn acquire(
         &self,
         bytes: usize,
+        small_max: usize,
         deadline: Instant,
     ) -> ApiResult<ParsePermit> {
-        if bytes <= BODY_BYTES_SMALL_VALID {
+        if bytes <= small_max {
             let admitted = timeout_at(deadline, self.small.admit(bytes)).await;
             admitted.ok().flatten().ok_or(ApiError::ParsersBusy)?;
-            return Ok(ParsePermit { bytes_max: BODY_BYTES_SMALL_VALID, permit: None });
+            return Ok(ParsePermit { bytes_max: small_max, permit: None });
         }
         let (permits, bytes_max) = match bytes {
             ..=BODY_BYTES_MEDIUM => (&self.medium, BODY_BYTES_MEDIUM),
@@ -95,17 +97,19 @@ impl ParserPool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::BODY_BYTES_SMALL_VALID as SMALL;
 
     #[tokio::test(start_paused = true)]
     async fn a_body_waits_only_behind_its_own_size_class() {
         let parsers = ParserPool::new(1);
-        let acquire =
-            |bytes| parsers.acquire(bytes, Instant::now() + std::time::Duration::from_secs(1));
+        let acquire = |bytes| {
+            parsers.acquire(bytes, SMALL, Instant::now() + std::time::Duration::from_secs(1))
+        };
         let large = acquire(55 << 20).await.unwrap();
         assert_eq!(acquire(BODY_BYTES_MEDIUM + 1).await.unwrap_err(), ApiError::ParsersBusy);
         let _medium = acquire(BODY_BYTES_MEDIUM).await.unwrap();
-        assert_eq!(acquire(BODY_BYTES_SMALL_VALID + 1).await.unwrap_err(), ApiError::ParsersBusy);
-        assert!(!acquire(BODY_BYTES_SMALL_VALID).await.unwrap().is_heavy());
+        assert_eq!(acquire(SMALL + 1).await.unwrap_err(), ApiError::ParsersBusy);
+        assert!(!acquire(SMALL).await.unwrap().is_heavy());
         drop(large);
         assert!(acquire(55 << 20).await.unwrap().is_heavy());
     }
@@ -115,10 +119,10 @@ mod tests {
         let (parsers, parsed) = (Arc::new(ParserPool::new(2)), Arc::new(AtomicUsize::new(0)));
         let deadline = Instant::now() + std::time::Duration::from_secs(1);
         let mut bodies = tokio::task::JoinSet::new();
-        for bytes in (0..=50).map(|step| step * BODY_BYTES_SMALL_VALID / 50).rev() {
+        for bytes in (0..=50).map(|step| step * SMALL / 50).rev() {
             let (parsers, parsed) = (Arc::clone(&parsers), Arc::clone(&parsed));
             bodies.spawn(async move {
-                parsers.acquire(bytes, deadline).await.unwrap();
+                parsers.acquire(bytes, SMALL, deadline).await.unwrap();
                 parsed.fetch_add(bytes, Ordering::Relaxed);
             });
         }

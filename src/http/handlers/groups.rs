@@ -147,7 +147,7 @@ pub(super) async fn run_in_parser_slot<T: Send + 'static>(
     ctx: &RequestContext,
     work: impl FnOnce() -> ApiResult<T> + Send + 'static,
 ) -> ApiResult<T> {
-    let permit = state.parsers.acquire(usize::MAX, ctx.write_deadline()).await?;
+    let permit = state.parsers.acquire(usize::MAX, 0, ctx.write_deadline()).await?;
     let work = move || {
         let _permit = permit;
         work()

@@ -11,29 +11,19 @@ use crate::http::request::body::{Decoded, Encoded};
 use crate::http::response::error::ApiResult;
 use crate::http::spans;
 use crate::http::state::{AppState, offload};
-use crate::limits::{BODY_BYTES_SMALL, Limits};
+use crate::limits::Limits;
 use crate::telemetry::trace::Span;
 
 /// Everything needed to parse one body, on any thread.
 pub(super) trait BodyParser: Sized + Send + 'static {
     type Parsed: Send + 'static;
+    /// The decompressed size up to which a body is parsed on an async worker.
+    const INLINE_BYTES_MAX: usize;
 
     fn limits(&self) -> &Limits;
 
-    /// Parses a decompressed body. Unless `may_be_slow`, it may return itself and the body instead, and
-    /// is then called again on a blocking thread.
-    fn try_parse(
-        self,
-        body: Bytes,
-        may_be_slow: bool,
-        reserve: ReserveMemory<'_>,
-    ) -> ApiResult<ControlFlow<Self::Parsed, (Self, Bytes)>>;
-}
-
-/// A body that waits to be parsed.
-enum Waiting {
-    Encoded(Encoded),
-    Decoded(Decoded),
+    /// Parses a decompressed body.
+    fn parse(self, body: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<Self::Parsed>;
 }
 
 /// What a parser returns, and the lease on the memory budget that covers it.
@@ -43,17 +33,17 @@ type Leased<P> = (<P as BodyParser>::Parsed, Lease);
 pub(super) async fn parse_body<P: BodyParser>(
     state: &AppState,
     mut parser: P,
-    encoded: Encoded,
+    mut body: Encoded,
     deadline: Instant,
 ) -> ApiResult<Leased<P>> {
-    let (mut bytes, mut body) = (encoded.expected_bytes(), Waiting::Encoded(encoded));
+    let mut bytes = body.expected_bytes();
     loop {
-        let permit = state.parsers.acquire(bytes, deadline).await?;
+        let permit = state.parsers.acquire(bytes, P::INLINE_BYTES_MAX, deadline).await?;
         let (heavy, bytes_max) = (permit.is_heavy(), permit.bytes_max);
         let work = move || {
             // Hold the permit until the work ends, even if the request is cancelled.
             let _permit = permit;
-            attempt(parser, body, bytes_max, heavy)
+            attempt(parser, body, bytes_max)
         };
         let traced = move || spans::end_step(Span::child_of_current("parse"), work());
         match offload(heavy, traced).await?? {
@@ -67,25 +57,14 @@ pub(super) async fn parse_body<P: BodyParser>(
 /// Returns the parser and its body again if the permit does not cover the work.
 fn attempt<P: BodyParser>(
     parser: P,
-    body: Waiting,
+    body: Encoded,
     bytes_max: usize,
-    heavy: bool,
-) -> ApiResult<ControlFlow<Leased<P>, (P, Waiting)>> {
-    let Decoded { bytes, mut lease } = match body {
-        Waiting::Decoded(body) => body,
-        Waiting::Encoded(encoded) => match encoded.decode(parser.limits(), bytes_max)? {
-            ControlFlow::Break(body) => body,
-            ControlFlow::Continue(it) => {
-                return Ok(ControlFlow::Continue((parser, Waiting::Encoded(it))));
-            }
-        },
+) -> ApiResult<ControlFlow<Leased<P>, (P, Encoded)>> {
+    let Decoded { bytes, mut lease } = match body.decode(parser.limits(), bytes_max)? {
+        ControlFlow::Break(decoded) => decoded,
+        ControlFlow::Continue(body) => return Ok(ControlFlow::Continue((parser, body))),
     };
     let (len, budget) = (bytes.len(), parser.limits().inflight_bytes);
     let reserve = &mut |more| lease.grow_leaving_reserve(len.saturating_add(more), budget).is_ok();
-    Ok(match parser.try_parse(bytes, heavy || len <= BODY_BYTES_SMALL, reserve)? {
-        ControlFlow::Break(done) => ControlFlow::Break((done, lease)),
-        ControlFlow::Continue((parser, bytes)) => {
-            ControlFlow::Continue((parser, Waiting::Decoded(Decoded { bytes, lease })))
-        }
-    })
+    Ok(ControlFlow::Break((parser.parse(bytes, reserve)?, lease)))
 }

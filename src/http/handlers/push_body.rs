@@ -1,33 +1,26 @@
 //! Turns the body of a push into a change: parse, and run the stateless checks.
 
-use std::ops::ControlFlow;
-
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 
 use super::parse_body::BodyParser;
-use crate::exposition::alterations::Alterations;
+use crate::exposition::flat::Copies;
 use crate::exposition::goquote::quote;
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{
-    ParseError, ParseOptions, ParseRules, ParsedBody, ReserveMemory, parse_push,
-};
+use crate::exposition::{ParseError, ParseOptions, ParseRules, ReserveMemory, parse_push};
 use crate::group::{
-    AddMode, AddOptions, Change, GroupingKey, PackedBody, PackedFamilies, PushMode, PushRules,
-    find_alterations, is_valid_key, other_job, pack_body, packed_addition, prepare_addition,
-    prepare_push, shorten,
+    AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules,
+    find_alterations, is_valid_key, shorten,
 };
 use crate::http::options::Options;
-use crate::http::request::cost::{label_bytes, parsed_bytes};
 use crate::http::request::path::NotUtf8;
 use crate::http::request::warnings;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
-use crate::limits::{ENTRY_BYTES_MAX, Limits};
-use crate::pb::client::{MetricFamily, MetricType};
+use crate::limits::{BODY_BYTES_SMALL_VALID, ENTRY_BYTES_MAX, Limits};
+use crate::pb::client::MetricType;
 use crate::telemetry::audit::LineHandle;
-use crate::telemetry::own_families;
 use crate::telemetry::trace::{self, Span};
 
 /// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
@@ -49,41 +42,32 @@ pub(super) enum Action {
 }
 
 impl Action {
-    /// Checks the parsed families, and returns the change or the failure to record.
-    fn change(
-        self,
-        key: GroupingKey,
-        families: Vec<MetricFamily>,
-        alterations: &Alterations,
-        rules: &PushRules<'_>,
-    ) -> Change {
+    /// Checks the push, and returns the change or the failure to record.
+    fn change(self, push: ParsedPush<'_>, rules: &PushRules<'_>) -> Change {
+        let (options, rejects_other_job) = match self {
+            Action::Push(mode) => return push.into_change(mode, rules),
+            Action::Import => return push.into_change(PushMode::Replace, rules),
+            Action::Add { options, rejects_other_job } => (options, rejects_other_job),
+        };
         // The text parser drops such a bucket, so the checks of an addition would not find it.
-        if let Some(name) = &alterations.lost_bucket
-            && matches!(self, Action::Add { options, .. } if options.mode == AddMode::Add)
+        let reason = if let Some(name) = &push.body.alterations.lost_bucket
+            && options.mode == AddMode::Add
         {
-            let reason = format!(
+            format!(
                 "the histogram {} has a bucket whose le is missing or NaN; remove that bucket",
                 quote(name.as_bytes())
-            );
-            return Change::FailedPush { key, reason, schedule: None };
-        }
-        match self {
-            Action::Push(mode) => prepare_push(key, mode, families, rules).packed(),
-            Action::Import => prepare_push(key, PushMode::Replace, families, rules),
-            Action::Add { options, rejects_other_job } => {
-                let Some(job) = rejects_other_job.then(|| other_job(&key, &families)).flatten()
-                else {
-                    return prepare_addition(key, families, &options, rules);
-                };
-                let [pushed, own] =
-                    [job, key.job()].map(|job| quote(shorten(job, JOB_BYTES_SHOWN).as_bytes()));
-                let reason = format!(
-                    "the body has the job {pushed}, but the push is for the job {own} \
-                     (--add.default-job); send each job to /add/metrics/job/JOB"
-                );
-                Change::FailedPush { key, reason, schedule: None }
-            }
-        }
+            )
+        } else if rejects_other_job && let Some(job) = push.other_job() {
+            let [pushed, own] = [&String::from_utf8_lossy(job), push.key.job()]
+                .map(|job| quote(shorten(job, JOB_BYTES_SHOWN).as_bytes()));
+            format!(
+                "the body has the job {pushed}, but the push is for the job {own} \
+                 (--add.default-job); send each job to /add/metrics/job/JOB"
+            )
+        } else {
+            return push.into_addition(&options, rules);
+        };
+        push.into_failure(reason)
     }
 }
 
@@ -102,7 +86,6 @@ pub(super) struct PendingPush {
 }
 
 /// What is reported once a push is stored.
-#[derive(Default)]
 pub(super) struct Notes {
     pub(super) warnings: Vec<String>,
     pub(super) stripped_timestamps: usize,
@@ -110,34 +93,56 @@ pub(super) struct Notes {
 
 impl BodyParser for PendingPush {
     type Parsed = (Change, Notes);
+    const INLINE_BYTES_MAX: usize = BODY_BYTES_SMALL_VALID;
 
     fn limits(&self) -> &Limits {
         &self.limits
     }
 
-    fn try_parse(
-        self,
-        body: Bytes,
-        may_be_slow: bool,
-        reserve: ReserveMemory<'_>,
-    ) -> ApiResult<ControlFlow<Self::Parsed, (Self, Bytes)>> {
-        let packed = self.pack(&body, reserve);
-        let added = match (&packed, &self.key, self.action) {
-            (Some(families), Ok(key), Action::Add { options, .. }) => {
-                packed_addition(key, families.clone(), &options)
+    fn parse(self, bytes: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<(Change, Notes)> {
+        let copies = Copies::default();
+        let parsed = parse_push(self.format, &bytes, &self.rules, self.options, reserve, &copies);
+        let mut body = parsed.map_err(|error| match error {
+            ParseError::NoRoom => ApiError::OutOfBodyMemory,
+            ParseError::TooLarge(text) => ApiError::TooManySeries(text),
+            ParseError::Syntax(text) => ApiError::Parse(text),
+        })?;
+        // An error about the grouping key names a family. Every push has `push_time_seconds`.
+        let first_family = body.families.first().map_or(PUSH_TIME, |family| family.name);
+        let key = self.key.map_err(|error| ApiError::Rejected(error.reason(first_family)))?;
+        // An import carries the `push_overdue` that its source has set.
+        if !matches!(self.action, Action::Import) {
+            find_alterations(&mut body);
+        }
+        let mut warnings: Vec<_> = body.alterations.warnings().collect();
+        if self.inline_self_metrics {
+            warnings.extend(warnings::self_metric_collision(&body.families));
+        }
+        let notes = Notes { warnings, stripped_timestamps: body.alterations.stripped_timestamps };
+
+        let push = ParsedPush::new(key, body);
+        record_size(&self.audit, &push.key, push.series, bytes.len());
+        let (exposed, max) = (push.label_bytes, self.limits.decoded_body_bytes);
+        if exposed > max {
+            return Err(ApiError::TooManySeries(format!(
+                "a scrape would repeat {exposed} bytes of labels for this push, {max} are allowed \
+                 (--limits.decoded-body-bytes); use shorter labels or fewer series"
+            )));
+        }
+        if !reserve(push.memory()) {
+            return Err(ApiError::OutOfBodyMemory);
+        }
+        let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
+        match self.action.change(push, &rules) {
+            Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
+                Err(ApiError::Rejected(reason))
             }
-            _ => None,
-        };
-        let (change, notes) = match (added, packed, self) {
-            (Some(addition), ..) => (addition, Notes::default()),
-            (_, Some(families), PendingPush { key: Ok(key), action: Action::Push(mode), .. }) => {
-                (Change::PackedPush { key, mode, families, schedule: None }, Notes::default())
+            // Applying works through the unpacked form, and an older log format copies it twice.
+            change if !reserve(change.encoded_len().saturating_mul(2)) => {
+                Err(ApiError::OutOfBodyMemory)
             }
-            (.., push) if may_be_slow => push.parse(body, reserve)?,
-            (.., push) => return Ok(ControlFlow::Continue((push, body))),
-        };
-        check_entry_size(&change)?;
-        Ok(ControlFlow::Break((change, notes)))
+            change => check_entry_size(&change).map(|()| (change, notes)),
+        }
     }
 }
 
@@ -159,79 +164,6 @@ impl PendingPush {
             audit: LineHandle::current(),
         }
     }
-
-    /// The direct route, which most pushes take: those that get neither an error nor a warning.
-    fn pack(&self, body: &[u8], reserve: ReserveMemory<'_>) -> Option<PackedFamilies> {
-        let key = self.key.as_ref().ok().filter(|_| !matches!(self.action, Action::Import))?;
-        let own = if self.inline_self_metrics { own_families() } else { RESERVED_FAMILIES };
-        let rules = PushRules { labels_max: self.rules.labels_max, own };
-        let PackedBody { families, series, label_bytes, has_other_job } =
-            pack_body(self.format, body, key, &self.rules, &rules, reserve)?;
-        if has_other_job && matches!(self.action, Action::Add { rejects_other_job: true, .. }) {
-            return None;
-        }
-        // Applying works through the unpacked form, and an older log format copies it twice.
-        let unpacked = families.unpacked_len(key).saturating_mul(2);
-        (label_bytes <= self.limits.decoded_body_bytes && reserve(unpacked)).then(|| {
-            record_size(&self.audit, key, series, body.len());
-            families
-        })
-    }
-
-    /// The general route. Returns the change, and warnings for the client.
-    fn parse(
-        self,
-        bytes: impl AsRef<[u8]>,
-        reserve: ReserveMemory<'_>,
-    ) -> ApiResult<(Change, Notes)> {
-        let mut alterations = Alterations::default();
-        let parsed = parse_push(
-            self.format,
-            bytes.as_ref(),
-            &self.rules,
-            self.options,
-            reserve,
-            &mut alterations,
-        );
-        let ParsedBody { families, clean, warning } = parsed.map_err(|error| match error {
-            ParseError::NoRoom => ApiError::OutOfBodyMemory,
-            ParseError::TooLarge(text) => ApiError::TooManySeries(text),
-            ParseError::Syntax(text) => ApiError::Parse(text),
-        })?;
-        let rejected = |error: NotUtf8| ApiError::Rejected(error.reason(first_family(&families)));
-        let key = self.key.map_err(rejected)?;
-        let series = families.iter().map(|family| family.metric.len()).sum();
-        record_size(&self.audit, &key, series, bytes.as_ref().len());
-        let (exposed, max) = (label_bytes(&key, &families), self.limits.decoded_body_bytes);
-        if exposed > max {
-            return Err(ApiError::TooManySeries(format!(
-                "a scrape would repeat {exposed} bytes of labels for this push, {max} are allowed \
-                 (--limits.decoded-body-bytes); use shorter labels or fewer series"
-            )));
-        }
-        if !reserve(parsed_bytes(&key, &families)) {
-            return Err(ApiError::OutOfBodyMemory);
-        }
-        let mut warnings = Vec::from_iter(warning.map(str::to_owned));
-        // An import carries the `push_overdue` that its source has set.
-        if !matches!(self.action, Action::Import) {
-            find_alterations(&families, &mut alterations);
-        }
-        warnings.extend(alterations.warnings());
-        if self.inline_self_metrics {
-            warnings.extend(warnings::self_metric_collision(&families));
-        }
-        let notes = Notes { warnings, stripped_timestamps: alterations.stripped_timestamps };
-        drop(clean);
-        drop(bytes);
-        let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
-        match self.action.change(key, families, &alterations, &rules) {
-            Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
-                Err(ApiError::Rejected(reason))
-            }
-            change => Ok((change, notes)),
-        }
-    }
 }
 
 /// Records the group and the size of a push in its span and its audit line.
@@ -251,11 +183,6 @@ pub(super) fn check_entry_size(change: &Change) -> ApiResult<()> {
         "this push would be a Raft log entry of {bytes} bytes; the maximum is {ENTRY_BYTES_MAX}; \
          split it into smaller pushes"
     )))
-}
-
-/// The family that an error about the grouping key names. Every push has `push_time_seconds`.
-fn first_family(families: &[MetricFamily]) -> &str {
-    families.first().map_or("push_time_seconds", |family| family.name())
 }
 
 #[cfg(test)]

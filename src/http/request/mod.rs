@@ -4,7 +4,6 @@ pub(super) mod accept;
 pub(super) mod adding;
 pub(super) mod body;
 pub(super) mod consistency;
-pub(super) mod cost;
 pub(super) mod decode;
 mod gobase64;
 pub(super) mod import;

@@ -1,8 +1,8 @@
 //! Warnings about requests that are handled as the Pushgateway would, but probably not as intended.
 
+use crate::exposition::flat::Family;
 use crate::group::PushRules;
 use crate::http::routing::url;
-use crate::pb::client::MetricFamily;
 use crate::telemetry;
 
 /// The error for a push or delete whose grouping key has an empty or dot path segment.
@@ -62,11 +62,9 @@ pub(crate) fn explain_untyped_counter(mut reason: String) -> String {
 }
 
 /// The warning for a push that hides a self-metric from scrapes, if it does.
-pub(crate) fn self_metric_collision(families: &[MetricFamily]) -> Option<String> {
+pub(crate) fn self_metric_collision(families: &[Family<'_>]) -> Option<String> {
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
-    let collides =
-        |family: &&MetricFamily| rules.collision(family.name(), family.r#type()).is_some();
-    let name = families.iter().find(collides)?.name();
+    let name = families.iter().find(|it| rules.collision(it.name, it.kind()).is_some())?.name;
     Some(format!(
         "{name} collides with a self-metric, which is left out of scrapes while the pushed metric \
                  is stored (--web.self-metrics=inline); /-/metrics still has it"

@@ -107,7 +107,7 @@ fn a_default_job_takes_the_pushes_without_one() {
     }
     assert_eq!(samples(&gate, "ordinary"), "m 1");
 
-    // The second body takes the general route in any case.
+    // The second body is normalized first.
     for body in ["m 1\nn{job=\"other\"} 1\n", "m 1\r\nn{job=\"other\"} 1"] {
         for line in ["PUT /metrics", "PUT /metrics/site/a/job/j"] {
             assert_response(&send(&gate, line, &[], body), 400, "the job \"other\"");

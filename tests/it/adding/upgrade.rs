@@ -13,7 +13,7 @@ const FLAGS: &[&str] = &["--add.jobs=fn", "--add.default-job=j"];
 #[track_caller]
 fn assert_all_get_409(gate: &Server) {
     for path in ["/add/metrics/job/j", "/set/metrics/job/j", "/metrics/job/fn", "/metrics"] {
-        // The direct route, the general one, an empty body, and an invalid one.
+        // A plain body, an unusual one, an empty body, and an invalid one.
         for body in ["total 1\n", "total 1", "", "total 1\ntotal 1\n"] {
             let response = send(gate, &format!("PUT {path}"), &[("Idempotency-Key", "k")], body);
             assert_response(&response, 409, "upgrade");

@@ -3,16 +3,18 @@
 use prost::Message as _;
 
 use super::Parser;
-use super::families::{Position, Target, to_owned_labels};
+use super::families::{Position, Target};
 use super::lexer::{LineResult, NameKind};
 use super::openmetrics::timestamp_of;
 use super::value::Role;
 use crate::exposition::alterations::Alteration;
+use crate::exposition::flat::{FlatBody, Label};
 use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
+use crate::exposition::meter::LABEL_BYTES;
 use crate::exposition::protobuf::count_parts;
 use crate::exposition::{ParseError, ParseRules};
-use crate::pb::client::{Exemplar, Metric, MetricFamily};
+use crate::pb::client::{Exemplar, Metric};
 
 /// The most characters in the label names and values of an exemplar. Prometheus drops longer ones.
 const LABEL_CHARACTERS_MAX: usize = 128;
@@ -38,29 +40,33 @@ impl Parser<'_, '_> {
             return Err(format!("spurious string after exemplar: {}", quote(rest)).into());
         }
 
-        let (label, bytes) = to_owned_labels(&self.labels);
-        self.families.add_parts(1 + label.len(), size_of::<Exemplar>() + bytes)?;
-        let texts = self.labels.iter().flat_map(|(name, value)| name.chars().chain(value.chars()));
-        let is_long = texts.count() > LABEL_CHARACTERS_MAX;
+        let label: Vec<_> =
+            self.families.out.body.labels.drain(self.first_label..).map(Label::to_pair).collect();
+        let texts = label.iter().flat_map(|label| [label.name(), label.value()]);
+        let bytes = label.len() * LABEL_BYTES + texts.clone().map(str::len).sum::<usize>();
+        self.families.out.count_parts(1 + label.len())?;
+        self.families.out.charge(size_of::<Exemplar>() + bytes)?;
+        let is_long = texts.flat_map(str::chars).count() > LABEL_CHARACTERS_MAX;
         let timestamp = seconds.and_then(timestamp_of);
         let is_bucket = matches!(target.role, Role::Value | Role::Bucket) && self.bound.is_some();
-        let slot = self.families.metric_mut(position).and_then(|it| exemplar_slot(it, is_bucket));
-        let alteration = match slot {
-            None => Alteration::MisplacedExemplar,
-            Some(_) if is_long => Alteration::LongExemplar,
-            Some(_) if has_time && timestamp.is_none() => Alteration::ExemplarTime,
+        let store = |metric: &mut Metric| match exemplar_slot(metric, is_bucket) {
+            None => Some(Alteration::MisplacedExemplar),
+            Some(_) if is_long => Some(Alteration::LongExemplar),
+            Some(_) if has_time && timestamp.is_none() => Some(Alteration::ExemplarTime),
             Some(slot) => {
                 *slot = Some(Box::new(Exemplar { label, value, timestamp }));
-                return Ok(true);
+                None
             }
         };
-        self.families.alter(target, alteration);
+        if let Some(alteration) = self.families.change(position, store)?.flatten() {
+            self.families.alter(target.family, alteration);
+        }
         Ok(true)
     }
 
-    /// Parses from after the opening brace through the closing one, in place of the sample's labels.
+    /// Parses from after the opening brace through the closing one.
     fn exemplar_labels(&mut self) -> LineResult<()> {
-        self.labels.clear();
+        self.first_label = self.families.out.body.labels.len();
         loop {
             self.lexer.skip_blanks();
             if self.lexer.skip(b"}") {
@@ -72,7 +78,7 @@ impl Parser<'_, '_> {
             if name.bytes.is_empty() || !self.lexer.skip(b"=") {
                 return Err(self.family_error("invalid label in an exemplar of metric"));
             }
-            self.label(name, None)?;
+            self.label(name)?;
             self.lexer.skip(b",");
         }
     }
@@ -87,8 +93,8 @@ impl Parser<'_, '_> {
 }
 
 /// Counts each series that has exemplars against its limit, exactly as in a protobuf body.
-pub(super) fn check_limit(families: &[MetricFamily], rules: &ParseRules) -> Result<(), ParseError> {
-    let metrics = families.iter().flat_map(|family| &family.metric);
+pub(super) fn check_limit(body: &FlatBody<'_>, rules: &ParseRules) -> Result<(), ParseError> {
+    let metrics = body.series().filter_map(|series| series.value.metric());
     metrics
         .filter(|metric| has_exemplar(metric))
         .try_for_each(|metric| rules.check_buckets(count_parts(&metric.encode_to_vec())))

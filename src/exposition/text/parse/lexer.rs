@@ -2,8 +2,7 @@
 //!
 //! Each token is borrowed from the body unless escapes make that impossible.
 
-use std::borrow::Cow;
-
+use bumpalo::Bump;
 use memchr::{memchr, memchr2, memchr3};
 
 use crate::exposition::ParseError;
@@ -15,9 +14,9 @@ pub(super) enum LineError {
     /// The body ends within a line.
     UnexpectedEnd,
     /// A syntax error, without the line number.
-    Message(String),
+    Message(Box<str>),
     /// The push exceeds a limit on series or buckets, or memory for it cannot be reserved.
-    Limit(ParseError),
+    Limit(Box<ParseError>),
 }
 
 impl LineError {
@@ -25,22 +24,24 @@ impl LineError {
     pub(super) fn in_line(self, line: usize) -> ParseError {
         let message = match self {
             LineError::UnexpectedEnd => "unexpected end of input stream".to_owned(),
-            LineError::Message(message) => message,
-            LineError::Limit(error) => return error,
+            LineError::Message(message) => message.into(),
+            LineError::Limit(error) => return *error,
         };
         ParseError::Syntax(format!("text format parsing error in line {line}: {message}"))
     }
 }
 
 impl From<String> for LineError {
+    #[cold]
     fn from(message: String) -> LineError {
-        LineError::Message(message)
+        LineError::Message(message.into())
     }
 }
 
 impl From<ParseError> for LineError {
+    #[cold]
     fn from(error: ParseError) -> LineError {
-        LineError::Limit(error)
+        LineError::Limit(error.into())
     }
 }
 
@@ -55,10 +56,10 @@ pub(super) enum NameKind {
 
 impl NameKind {
     /// The name of this kind in error messages.
-    fn word(self) -> &'static str {
+    fn in_errors(self) -> &'static str {
         match self {
-            NameKind::Metric => "metric",
-            NameKind::Label => "label",
+            NameKind::Metric => "metric name",
+            NameKind::Label => "label name",
         }
     }
 
@@ -105,9 +106,9 @@ fn class_of(byte: u8) -> u8 {
 }
 
 /// A metric or label name, with quotes and escapes resolved.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct Name<'a> {
-    pub(super) bytes: Cow<'a, [u8]>,
+    pub(super) bytes: &'a [u8],
     /// Whether the name was unquoted, and so is known to be in the legacy character set.
     pub(super) is_plain: bool,
 }
@@ -132,11 +133,12 @@ pub(super) enum UnknownEscape {
 #[derive(Debug, Clone)]
 pub(super) struct Lexer<'a> {
     rest: &'a [u8],
+    texts: &'a Bump,
 }
 
 impl<'a> Lexer<'a> {
-    pub(super) fn new(body: &'a [u8]) -> Self {
-        Lexer { rest: body }
+    pub(super) fn new(body: &'a [u8], texts: &'a Bump) -> Self {
+        Lexer { rest: body, texts }
     }
 
     /// The byte under the cursor; `None` at the end of the body.
@@ -179,7 +181,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Consumes and returns everything before the next space, tab or newline.
-    #[inline]
+    #[inline(always)]
     pub(super) fn until_whitespace(&mut self) -> LineResult<&'a [u8]> {
         let token = self.take_class(NOT_SPACE);
         self.peek().map(|_| token)
@@ -194,7 +196,7 @@ impl<'a> Lexer<'a> {
 
     /// Reads a HELP or TYPE line from after its `#` through its name. Consumes any other comment
     /// entirely, and returns `None`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn comment(&mut self) -> LineResult<Option<(Keyword, Name<'a>)>> {
         self.skip_blanks();
         let keyword = match self.rest.split_first_chunk() {
@@ -215,28 +217,23 @@ impl<'a> Lexer<'a> {
     }
 
     /// Returns the rest of a `# HELP` line, unescaped.
-    pub(super) fn help(&mut self, unknown: UnknownEscape) -> LineResult<Cow<'a, [u8]>> {
-        let first = self.advance(memchr2(b'\\', b'\n', self.rest))?;
-        let mut help = Cow::Borrowed(first);
-        while self.peek()? == b'\\' {
-            self.bump();
-            let escaped = self.escape(unknown)?;
-            help.to_mut().push(escaped);
-            let plain = self.advance(memchr2(b'\\', b'\n', self.rest))?;
-            help.to_mut().extend_from_slice(plain);
+    pub(super) fn help(&mut self, unknown: UnknownEscape) -> LineResult<&'a [u8]> {
+        let mut help = self.advance(memchr2(b'\\', b'\n', self.rest))?;
+        if self.peek()? == b'\\' {
+            help = self.unescape(help, b'\n', unknown)?;
         }
         self.bump();
         Ok(help)
     }
 
     /// Consumes and returns everything before the next quote, backslash or newline.
-    #[inline]
+    #[inline(always)]
     pub(super) fn quoted_text(&mut self) -> &'a [u8] {
         self.take_class(QUOTED)
     }
 
     /// Consumes and returns the leading bytes that have one of these bits in [`CLASSES`].
-    #[inline]
+    #[inline(always)]
     fn take_class(&mut self, class: u8) -> &'a [u8] {
         let is_other = |byte: &u8| class_of(*byte) & class == 0;
         // Tokens are too short for a vectorized search, but an unrolled loop pays.
@@ -251,22 +248,41 @@ impl<'a> Lexer<'a> {
     }
 
     /// A label value whose opening quote has been consumed; consumes the closing one.
-    pub(super) fn label_value(&mut self, unknown: UnknownEscape) -> LineResult<Cow<'a, [u8]>> {
-        let mut value = Cow::Borrowed(self.quoted_text());
-        loop {
-            match self.peek()? {
-                b'"' => break,
-                b'\n' => return Err(unescaped_newline("label value", &value)),
-                _ => {}
-            }
-            self.bump();
-            let escaped = self.escape(unknown)?;
-            value.to_mut().push(escaped);
-            let plain = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
-            value.to_mut().extend_from_slice(plain);
+    #[inline(always)]
+    pub(super) fn label_value(&mut self, unknown: UnknownEscape) -> LineResult<&'a [u8]> {
+        let value = self.quoted_text();
+        if self.skip(b"\"") {
+            Ok(value)
+        } else {
+            self.rest_of_quotes(value, "label value", unknown)
         }
-        self.bump();
-        Ok(value)
+    }
+
+    /// Continues a quoted text that begins with `first`, through its closing quote.
+    #[cold]
+    fn rest_of_quotes(
+        &mut self,
+        first: &[u8],
+        what: &str,
+        unknown: UnknownEscape,
+    ) -> LineResult<&'a [u8]> {
+        let text = self.unescape(first, b'"', unknown)?;
+        if self.skip(b"\"") {
+            return Ok(text);
+        }
+        Err(format!("{what} {} contains unescaped new-line", quote(text)).into())
+    }
+
+    /// Copies `first`, and the unescaped text from the cursor up to `end` or a newline.
+    fn unescape(&mut self, first: &[u8], end: u8, unknown: UnknownEscape) -> LineResult<&'a [u8]> {
+        let mut text = first.to_vec();
+        loop {
+            text.extend_from_slice(self.advance(memchr3(end, b'\\', b'\n', self.rest))?);
+            if !self.skip(b"\\") {
+                return Ok(self.texts.alloc_slice_copy(&text));
+            }
+            text.push(self.escape(unknown)?);
+        }
     }
 
     /// Consumes the rest of an escape sequence after its backslash, and returns the unescaped byte.
@@ -282,50 +298,30 @@ impl<'a> Lexer<'a> {
     }
 
     /// Consumes and returns the bytes that an unquoted name may contain, even a leading digit.
-    #[inline]
-    pub(super) fn word(&mut self, kind: NameKind) -> &'a [u8] {
+    #[inline(always)]
+    fn word(&mut self, kind: NameKind) -> &'a [u8] {
         self.take_class(kind.class())
     }
 
     /// Reads a quoted or unquoted name; empty if no name starts at the cursor.
-    #[inline]
+    #[inline(always)]
     pub(super) fn name(&mut self, kind: NameKind) -> LineResult<Name<'a>> {
         if self.peek()?.is_ascii_digit() {
-            return Ok(Name { bytes: Cow::Borrowed(&[]), is_plain: true });
+            return Ok(Name { bytes: &[], is_plain: true });
         }
         let token = self.word(kind);
         if self.peek()? == b'"' {
             return Ok(Name { bytes: self.name_with_quotes(token, kind)?, is_plain: false });
         }
-        Ok(Name { bytes: Cow::Borrowed(token), is_plain: true })
+        Ok(Name { bytes: token, is_plain: true })
     }
 
     /// Reads a name from its quote on. As in the Pushgateway, a quote anywhere starts a quoted
     /// part, which ends the name: `a"b c"` is the name `ab c`.
     #[cold]
-    fn name_with_quotes(&mut self, plain: &[u8], kind: NameKind) -> LineResult<Cow<'a, [u8]>> {
+    fn name_with_quotes(&mut self, plain: &[u8], kind: NameKind) -> LineResult<&'a [u8]> {
         self.bump();
-        let quoted = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
-        let mut name =
-            if plain.is_empty() { Cow::Borrowed(quoted) } else { [plain, quoted].concat().into() };
-        loop {
-            match self.peek()? {
-                b'"' => break,
-                b'\n' => return Err(unescaped_newline(&format!("{} name", kind.word()), &name)),
-                _ => {}
-            }
-            self.bump();
-            let escaped = self.escape(UnknownEscape::Invalid)?;
-            name.to_mut().push(escaped);
-            let more = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
-            name.to_mut().extend_from_slice(more);
-        }
-        self.bump();
-        self.peek()?;
-        Ok(name)
+        let name = self.rest_of_quotes(plain, kind.in_errors(), UnknownEscape::Invalid)?;
+        self.peek().map(|_| name)
     }
-}
-
-fn unescaped_newline(what: &str, token: &[u8]) -> LineError {
-    format!("{what} {} contains unescaped new-line", quote(token)).into()
 }

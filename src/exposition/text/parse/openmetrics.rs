@@ -4,36 +4,19 @@
 //! In the text format 0.0.4 they are valid as untyped metrics, so all but `_info`, whose type that
 //! format lacks, need `--push.openmetrics`.
 
-use std::borrow::Cow;
-
-use hashbrown::HashTable;
 use prost_types::Timestamp;
+use smallvec::SmallVec;
 
-use super::families::{Families, Family, hash_labels, same_labels};
+use super::families::{Families, INDEXED_BYTES, Position, Target};
 use super::lexer::LineResult;
 use super::value::Role;
 use crate::exposition::alterations::Alteration;
+use crate::exposition::flat::{Family, Series};
 use crate::pb::client::{Metric, MetricType};
 
 /// Whether the last line of a body is `# EOF`.
 pub(super) fn ends_with_eof(body: &[u8]) -> bool {
     body.trim_ascii_end().ends_with(b"\n# EOF")
-}
-
-/// Whether an untyped metric is, in `OpenMetrics`, part of a family that 0.0.4 can declare.
-/// `declared` looks up the type of a family.
-pub(crate) fn is_openmetrics_part(
-    name: &str,
-    declared: impl Fn(&str) -> Option<MetricType>,
-) -> bool {
-    use MetricType::{Counter, GaugeHistogram, Histogram, Summary};
-    let Some((stem, suffix)) = name.rsplit_once('_') else { return false };
-    match suffix {
-        "total" => declared(stem) == Some(Counter),
-        "created" => matches!(declared(stem), Some(Counter | Summary | Histogram)),
-        "gsum" | "gcount" => declared(stem) == Some(GaugeHistogram),
-        _ => false,
-    }
 }
 
 /// Converts Unix seconds, to the microsecond that a double resolves. `None` outside the years 1 to
@@ -47,61 +30,63 @@ pub(super) fn timestamp_of(seconds: f64) -> Option<Timestamp> {
     })
 }
 
-impl Families<'_> {
-    fn by_name(&self, name: &str) -> Option<(usize, &Family)> {
-        let index = self.find(name)?;
-        Some((index, self.list.get(index)?))
+impl Families<'_, '_> {
+    /// The family with this name, if it has this type.
+    fn find_of_kind(&self, name: &str, kind: MetricType) -> Option<usize> {
+        self.out.find(name).filter(|family| self.kind(*family) == Some(kind))
     }
 
     /// The family whose TYPE and HELP lines describe the samples `name`, which have none.
     pub(super) fn declaring_family(&self, name: &str) -> Option<(usize, MetricType)> {
         if let Some(stem) = name.strip_suffix("_info") {
-            let (index, family) = self.by_name(stem)?;
-            return family.is_info.then_some((index, MetricType::Gauge));
+            let family = self.out.find(stem).filter(|family| self.infos.contains(family))?;
+            return Some((family, MetricType::Gauge));
         }
         let stem = name.strip_suffix("_total").filter(|_| self.openmetrics)?;
-        let (index, family) = self.by_name(stem)?;
-        (family.kind == Some(MetricType::Counter)).then_some((index, MetricType::Counter))
+        Some((self.find_of_kind(stem, MetricType::Counter)?, MetricType::Counter))
     }
 
     /// Resolves the sum or count of a gauge histogram.
-    pub(super) fn gauge_histogram_part(&self, name: &str) -> Option<(usize, Role)> {
-        let (stem, role) = match name.rsplit_once('_').filter(|_| self.openmetrics)? {
+    pub(super) fn gauge_histogram_part(&self, name: &str) -> Option<Target> {
+        let (stem, role) = match self.openmetrics.then(|| name.rsplit_once('_'))?? {
             (stem, "gsum") => (stem, Role::Sum),
             (stem, "gcount") => (stem, Role::Count),
             _ => return None,
         };
-        let (index, family) = self.by_name(stem)?;
-        (family.kind == Some(MetricType::GaugeHistogram)).then_some((index, role))
+        Some(Target { family: self.find_of_kind(stem, MetricType::GaugeHistogram)?, role })
     }
 
     /// At the end of the body, moves help texts and created times to the samples that they describe.
     pub(super) fn join_parts(&mut self) -> LineResult<()> {
-        for index in 0..self.list.len() {
-            let declaring = self.list.get(index).and_then(|family| family.declared_by);
-            if let Some(Ok([family, declaring])) =
-                declaring.map(|declaring| self.list.get_disjoint_mut([index, declaring]))
+        for pair in &self.declared_by {
+            if let Ok([family, declaring]) = self.out.body.families.get_disjoint_mut(*pair)
                 && family.help.is_none()
-                && declaring.metrics.is_empty()
+                && declaring.series.is_empty()
             {
                 family.help = declaring.help.take();
             }
-            if let Some(owner) = self.owner_of_created(index) {
-                self.move_created(index, owner)?;
+        }
+        for index in 0..self.out.body.families.len() {
+            let is_untyped =
+                |it: &Family<'_>| it.kind() == MetricType::Untyped && !it.series.is_empty();
+            if !self.get(index).is_some_and(is_untyped) {
+                continue;
             }
-            self.check_untyped(index);
+            if let Some(owner) = self.owner_of_created(self.name(index)) {
+                self.move_created(index, owner)?;
+            } else if let Some(alteration) = self.lost_meaning(self.name(index)) {
+                self.alter(index, alteration);
+            }
         }
         Ok(())
     }
 
-    /// The family whose created times are the samples of the family at `index`, if there is one.
-    fn owner_of_created(&self, index: usize) -> Option<usize> {
-        let family =
-            self.list.get(index).filter(|family| self.openmetrics && is_untyped(family))?;
-        let stem = family.name.strip_suffix("_created")?;
-        let (owner, declared) = self.by_name(stem)?;
-        match declared.kind? {
-            MetricType::Counter => Some(self.find(&format!("{stem}_total")).unwrap_or(owner)),
+    /// The family whose created times are the untyped samples `name`, if there is one.
+    fn owner_of_created(&self, name: &str) -> Option<usize> {
+        let stem = name.strip_suffix("_created").filter(|_| self.openmetrics)?;
+        let owner = self.out.find(stem)?;
+        match self.kind(owner)? {
+            MetricType::Counter => Some(self.out.find(&format!("{stem}_total")).unwrap_or(owner)),
             MetricType::Summary | MetricType::Histogram => Some(owner),
             _ => None,
         }
@@ -109,52 +94,45 @@ impl Families<'_> {
 
     /// A sample that matches no series, or is not a time, stays a series of its own.
     fn move_created(&mut self, created: usize, owner: usize) -> LineResult<()> {
-        let Ok([created, owner]) = self.list.get_disjoint_mut([created, owner]) else {
-            return Ok(());
+        let find = |families: &Self, like: &Series| {
+            families.find_series(owner, families.out.body.labels_of(like))
         };
-        let series = &mut owner.metrics;
-        self.meter.charge(3 * size_of::<usize>() * series.len())?;
-        let hash = |metric: &Metric| {
-            hash_labels(metric.label.iter().map(|it| (it.name(), it.value())), &self.hasher)
-        };
-        let mut by_labels = HashTable::with_capacity(series.len());
-        let find = |by_labels: &HashTable<usize>, series: &[Metric], metric: &Metric| {
-            let labels =
-                metric.label.iter().map(|it| (Cow::from(it.name()), Cow::from(it.value())));
-            let labels: Vec<_> = labels.collect();
-            let is_match =
-                |at: &usize| series.get(*at).is_some_and(|it| same_labels(&it.label, &labels));
-            by_labels.find(hash(metric), is_match).copied()
-        };
-        for (at, metric) in series.iter().enumerate() {
-            // Duplicates, which are rejected later, would make the table slow.
-            if find(&by_labels, series, metric).is_none() {
-                by_labels.insert_unique(hash(metric), at, |at| series.get(*at).map_or(0, hash));
+        for series in 0..self.get(owner).map_or(0, |owner| owner.series.len()) {
+            let at = Position { family: owner, series };
+            // Duplicates, which are rejected later, would make the index slow.
+            if self.series(at).is_some_and(|series| find(self, series).is_none()) {
+                self.out.charge(INDEXED_BYTES)?;
+                self.index(at);
             }
         }
-        created.metrics.retain(|sample| {
-            let metric = find(&by_labels, series, sample).and_then(|at| series.get_mut(at));
-            metric.and_then(|metric| set_created(metric, sample)).is_none()
-        });
+        let family = self.out.body.families.get_mut(created);
+        let mut kept = SmallVec::new();
+        for sample in family.map(|family| std::mem::take(&mut family.series)).unwrap_or_default() {
+            let set =
+                |metric: &mut Metric| set_created(metric, &sample.value.clone().into_metric());
+            let result = find(self, &sample).map(|at| self.change(at, set)).transpose()?;
+            if result.flatten().flatten().is_none() {
+                kept.push(sample);
+            }
+        }
+        if let Some(family) = self.out.body.families.get_mut(created) {
+            family.series = kept;
+        }
         Ok(())
     }
 
-    /// Records it if the family at `index` has lost the meaning that it has in `OpenMetrics`.
-    fn check_untyped(&mut self, index: usize) {
-        let Some(family) = self.list.get(index).filter(|family| is_untyped(family)) else { return };
-        let alteration = match family.name.rsplit_once('_') {
-            Some((_, "total")) => Alteration::UntypedCounter,
-            Some((_, "gsum" | "gcount")) => Alteration::UntypedGaugeHistogramPart,
-            _ => return,
+    /// How the untyped samples `name` differ from what they mean in `OpenMetrics`, if they do.
+    fn lost_meaning(&self, name: &str) -> Option<Alteration> {
+        let (stem, suffix) = name.rsplit_once('_')?;
+        let (kind, alteration) = match suffix {
+            "total" => (MetricType::Counter, Alteration::UntypedCounter),
+            "gsum" | "gcount" => {
+                (MetricType::GaugeHistogram, Alteration::UntypedGaugeHistogramPart)
+            }
+            _ => return None,
         };
-        if is_openmetrics_part(&family.name, |stem| self.by_name(stem)?.1.kind) {
-            self.alterations.add(alteration, &family.name);
-        }
+        self.find_of_kind(stem, kind).map(|_| alteration)
     }
-}
-
-fn is_untyped(family: &Family) -> bool {
-    family.kind == Some(MetricType::Untyped) && !family.metrics.is_empty()
 }
 
 /// Makes the value of `sample` the created time of `metric`, unless that has one.

@@ -2,7 +2,7 @@
 
 use super::lexer::LineResult;
 use crate::exposition::goquote::quote;
-use crate::pb::client::{Bucket, Counter, Gauge, Histogram, Metric, MetricType, Quantile, Untyped};
+use crate::pb::client::{Bucket, Histogram, Metric, MetricType, Quantile};
 
 /// 2^64, the first double that is too large for a u64.
 pub(super) const U64_END: f64 = 18_446_744_073_709_551_616.0;
@@ -22,18 +22,18 @@ pub(super) enum Role {
 
 /// The role of a sample whose name is that of a family plus `suffix`; `None` if it is not part of it.
 #[inline]
-pub(super) fn suffix_role(kind: MetricType, suffix: &[u8]) -> Option<Role> {
+pub(super) fn suffix_role(kind: MetricType, suffix: &str) -> Option<Role> {
     match (kind, suffix) {
-        (_, b"") => Some(Role::Value),
-        (MetricType::Histogram | MetricType::GaugeHistogram, b"_bucket") => Some(Role::Bucket),
+        (MetricType::Histogram | MetricType::GaugeHistogram, "_bucket") => Some(Role::Bucket),
         (MetricType::Counter | MetricType::Gauge | MetricType::Untyped, _) => None,
-        (_, b"_count") => Some(Role::Count),
-        (_, b"_sum") => Some(Role::Sum),
+        (_, "_count") => Some(Role::Count),
+        (_, "_sum") => Some(Role::Sum),
         _ => None,
     }
 }
 
 /// Parses the last word of a TYPE line, except `info`, which also changes the name of the samples.
+#[inline]
 pub(super) fn parse_kind(word: &[u8]) -> Option<MetricType> {
     const KINDS: [(&[u8], MetricType); 9] = [
         (b"gauge", MetricType::Gauge),
@@ -58,35 +58,25 @@ pub(super) struct Number {
     pub(super) bound: Option<f64>,
 }
 
-/// Stores a sample's value in `metric`. `name` is the family name for error messages.
+/// Stores a sample in a summary or histogram. `name` is the family name for error messages.
 #[inline]
-pub(super) fn set_value(
+pub(super) fn set_part(
     metric: &mut Metric,
     kind: MetricType,
     number: Number,
     name: &str,
 ) -> LineResult<()> {
+    if kind != MetricType::Summary {
+        return set_histogram(metric.histogram.get_or_insert_default(), number, name);
+    }
+    let summary = metric.summary.get_or_insert_default();
     let value = Some(number.value);
-    match kind {
-        MetricType::Counter => {
-            *metric.counter.get_or_insert_default() = Counter { value, ..Counter::default() };
-        }
-        MetricType::Gauge => metric.gauge = Some(Gauge { value }),
-        MetricType::Untyped => metric.untyped = Some(Untyped { value }),
-        MetricType::Summary => {
-            let summary = metric.summary.get_or_insert_default();
-            match number.role {
-                Role::Count => summary.sample_count = Some(summary_count(number.value)),
-                Role::Sum => summary.sample_sum = value,
-                Role::Value | Role::Bucket => {
-                    let quantile =
-                        number.bound.map(|bound| Quantile { quantile: Some(bound), value });
-                    summary.quantile.extend(quantile);
-                }
-            }
-        }
-        MetricType::Histogram | MetricType::GaugeHistogram => {
-            set_histogram(metric.histogram.get_or_insert_default(), number, name)?;
+    match number.role {
+        Role::Count => summary.sample_count = Some(summary_count(number.value)),
+        Role::Sum => summary.sample_sum = value,
+        Role::Value | Role::Bucket => {
+            let quantile = number.bound.map(|bound| Quantile { quantile: Some(bound), value });
+            summary.quantile.extend(quantile);
         }
     }
     Ok(())

@@ -3,18 +3,18 @@
 //!
 //! Values stay as they were pushed. `combine` sorts the buckets and sets the created time.
 
-use std::collections::BTreeMap;
-
-use super::{PushRules, apply_grouping_labels, canonical_order, prepare_push};
+use super::rules::SeriesError;
+use super::{ParsedPush, PushRules};
+use crate::exposition::flat::{Label, Series, Value};
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::{MetricRef, MetricsIter, ValueRef};
-use crate::group::change::{AddLimits, AddMode, Addition, Change, PushMode, pack};
+use crate::group::change::{AddLimits, AddMode, Addition, Change};
 use crate::group::combine;
 use crate::group::model::{
     BatchFormat, FamilyRef, GroupingKey, PUSH_OVERDUE, PackedFamilies, Packer, Reasons, Rule,
-    Schedule, encoded_metric_reason, is_time_family, metric_reason,
+    Schedule, encoded_metric_reason,
 };
-use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
+use crate::pb::client::MetricType;
 
 /// The label with which a client chooses the rule of a series. It is never stored.
 const CLEARMODE: &str = "clearmode";
@@ -66,41 +66,27 @@ fn is_run_result(name: &[u8]) -> bool {
     )
 }
 
-/// Turns a push into a [`Change::Addition`], or into a [`Change::FailedPush`] if it is invalid.
-pub fn prepare_addition(
-    key: GroupingKey,
-    families: Vec<MetricFamily>,
-    options: &AddOptions,
-    rules: &PushRules<'_>,
-) -> Change {
-    let failed = |key, reason| Change::FailedPush { key, reason, schedule: None };
-    if key.get(CLEARMODE).is_some() {
-        let reason =
-            "clearmode cannot be a grouping label here; move it from the path to the series";
-        return failed(key, reason.to_owned());
-    }
-    // These are the families of `prepare_push`, in its order, so that `asked` matches its series.
-    let mut by_name: BTreeMap<String, MetricFamily> =
-        families.into_iter().map(|family| (family.name().to_owned(), family)).collect();
-    by_name.retain(|_, family| !family.metric.is_empty());
-    let (mut asked, mut reasons) = (Vec::new(), Reasons::default());
-    for (_, family) in by_name.iter_mut().filter(|(name, _)| !is_time_family(name.as_str())) {
-        asked.extend(normalize(&key, family, options.mode, &mut reasons));
-    }
-    if let Some(reason) = reasons.into_text() {
-        return failed(key, reason);
-    }
-    match prepare_push(key, PushMode::Merge, by_name.into_values().collect(), rules) {
-        Change::Push { key, families, .. } => pack(&key, &families)
-            .ok_or_else(malformed)
-            .and_then(|families| addition(&key, families, &asked, options))
-            .unwrap_or_else(|reason| failed(key, reason)),
-        rejected => rejected,
+impl ParsedPush<'_> {
+    /// Returns a [`Change::Addition`], or a [`Change::FailedPush`] if the push is invalid.
+    pub(crate) fn into_addition(mut self, options: &AddOptions, rules: &PushRules<'_>) -> Change {
+        if self.key.get(CLEARMODE).is_some() {
+            let reason =
+                "clearmode cannot be a grouping label here; move it from the path to the series";
+            return self.into_failure(reason.to_owned());
+        }
+        self.body.families.retain(|family| !family.series.is_empty());
+        let mut reasons = Reasons::default();
+        let (families, asked) = self
+            .pack(rules, &mut reasons, &|series, labels| normalize(series, labels, options.mode));
+        match reasons.into_text() {
+            Some(reason) => self.into_failure(reason),
+            None => addition(self.key, families, &asked, options),
+        }
     }
 }
 
-/// Like [`prepare_addition`], for the result of [`pack_body`](super::pack_body). Returns `None` if the
-/// push may have a `clearmode` or is invalid. The caller then parses it.
+/// Like [`prepare_addition`](super::prepare_addition), for the result of [`pack_body`](super::pack_body).
+/// Returns `None` if the push may have a `clearmode` or is invalid.
 pub fn packed_addition(
     key: &GroupingKey,
     families: PackedFamilies,
@@ -108,77 +94,60 @@ pub fn packed_addition(
 ) -> Option<Change> {
     let has_clearmode = key.get(CLEARMODE).is_some()
         || memchr::memmem::find(&families.shapes, CLEARMODE.as_bytes()).is_some();
-    if has_clearmode { None } else { addition(key, families, &[], options).ok() }
+    let change = (!has_clearmode).then(|| addition(key.clone(), families, &[], options));
+    change.filter(|change| matches!(change, Change::Addition(_)))
 }
 
-fn malformed() -> String {
-    "the pushed metrics are malformed".to_owned()
-}
-
-/// Removes `clearmode` and the quantiles that are not stored, and sorts the series. Returns the rule
-/// that each of them asks for.
+/// Removes `clearmode` and the quantiles that are not stored. Returns the rule that the series asks for.
 fn normalize(
-    key: &GroupingKey,
-    family: &mut MetricFamily,
+    series: &mut Series,
+    labels: &mut [Label<'_>],
     mode: AddMode,
-    reasons: &mut Reasons,
-) -> Vec<Option<Rule>> {
-    let mut series = Vec::with_capacity(family.metric.len());
-    for mut metric in std::mem::take(&mut family.metric) {
-        if let Some(summary) = metric.summary.as_mut().filter(|_| mode == AddMode::Add) {
-            summary.quantile.clear();
-        }
-        apply_grouping_labels(&mut metric, key);
-        let asked = asked_rule(&metric, mode).unwrap_or_else(|error| {
-            reasons.add(|| metric_reason(family.name(), &metric, &error));
-            None
-        });
-        metric.label.retain(|label| label.name() != CLEARMODE);
-        series.push((metric, asked));
+) -> Result<Option<Rule>, SeriesError> {
+    if let (Value::Metric(metric), AddMode::Add) = (&mut series.value, mode)
+        && let Some(summary) = &mut metric.summary
+    {
+        summary.quantile.clear();
     }
-    series.sort_by(|(a, _), (b, _)| canonical_order(a, b));
-    let (metrics, asked) = series.into_iter().unzip();
-    family.metric = metrics;
-    asked
+    let mut found = labels.iter().enumerate().filter(|(_, it)| it.name == CLEARMODE.as_bytes());
+    let Some((at, label)) = found.next() else { return Ok(None) };
+    if found.next().is_some() {
+        return Err(SeriesError::RepeatedLabel(CLEARMODE.to_owned()));
+    }
+    let asked = asked_rule(label.value, mode)?;
+    labels.swap(0, at);
+    series.labels.start += 1;
+    Ok(asked)
 }
 
-/// The rule that the `clearmode` label names. As for Prometheus, an empty label is no label.
-fn asked_rule(metric: &Metric, mode: AddMode) -> Result<Option<Rule>, String> {
-    let mut labels = metric.label.iter().filter(|label| label.name() == CLEARMODE);
-    let Some(word) = labels.next().map(LabelPair::value) else { return Ok(None) };
-    if labels.next().is_some() {
-        return Err(format!("has two or more labels with the same name: {CLEARMODE}"));
-    }
+/// The rule that a `clearmode` names. As for Prometheus, an empty label is no label.
+fn asked_rule(word: &[u8], mode: AddMode) -> Result<Option<Rule>, SeriesError> {
     let rule = match word {
-        "" => return Ok(None),
-        "replace" => return Ok(Some(Rule::Replace)),
-        "family" | "info" => return Ok(Some(Rule::ReplaceFamily)),
-        "sum" | "aggregate" => Rule::Sum,
-        "min" => Rule::Min,
-        "max" => Rule::Max,
-        _ => {
-            return Err(format!(
-                "has the unknown clearmode {}; use sum, aggregate, min, max, replace, family or info",
-                quote(word.as_bytes())
-            ));
-        }
+        b"" => return Ok(None),
+        b"replace" => return Ok(Some(Rule::Replace)),
+        b"family" | b"info" => return Ok(Some(Rule::ReplaceFamily)),
+        b"sum" | b"aggregate" => Rule::Sum,
+        b"min" => Rule::Min,
+        b"max" => Rule::Max,
+        _ => return Err(SeriesError::UnknownClearmode(quote(word))),
     };
     match mode {
         AddMode::Add => Ok(Some(rule)),
-        AddMode::Set => Err(format!(
-            "has clearmode=\"{word}\", but /set only replaces; push it to /add, or remove the label"
-        )),
+        AddMode::Set => Err(SeriesError::ClearmodeAdds(quote(word))),
     }
 }
 
-/// Builds the addition, or returns an error text. `asked` has a rule for each series, or is empty.
+/// Builds the addition, or the failure. `asked` has a rule for each series, or is empty.
 fn addition(
-    key: &GroupingKey,
+    key: GroupingKey,
     families: PackedFamilies,
     asked: &[Option<Rule>],
     options: &AddOptions,
-) -> Result<Change, String> {
-    let list = families.list().ok_or_else(malformed)?;
+) -> Change {
+    let Some(list) = families.list() else {
+        let reason = "the pushed metrics are malformed".to_owned();
+        return Change::FailedPush { key, reason, schedule: None };
+    };
     let is_dropped =
         |family: &FamilyRef<'_>| options.mode == AddMode::Add && has_created_times(family, &list);
     let (mut rules, mut reasons, mut scratch) = (Vec::new(), Reasons::default(), Vec::new());
@@ -194,7 +163,7 @@ fn addition(
             rules.push(rule);
             if let Err(error) = combine::check(family.shape.kind, rule, value, &mut scratch) {
                 reasons.add(|| {
-                    let metrics = unpacked.get_or_insert_with(|| family.unpack(key));
+                    let metrics = unpacked.get_or_insert_with(|| family.unpack(&key));
                     let metric = MetricsIter::new(metrics).nth(at);
                     let metric = metric.unwrap_or_else(|| MetricRef::from_body(value));
                     let name = String::from_utf8_lossy(family.shape.name);
@@ -204,21 +173,21 @@ fn addition(
         }
     }
     if let Some(reason) = reasons.into_text() {
-        return Err(reason);
+        return Change::FailedPush { key, reason, schedule: None };
     }
     let kept = has_dropped.then(|| {
         let mut packer = Packer::with_capacity(families.shapes.len(), families.values.len());
         list.iter().filter(|family| !is_dropped(family)).for_each(|family| packer.add(*family));
         packer.finish()
     });
-    Ok(Change::Addition(Box::new(Addition {
-        key: key.clone(),
+    Change::Addition(Box::new(Addition {
+        key,
         mode: options.mode,
         families: kept.unwrap_or(families),
         rules,
         limits: options.limits,
         schedule: Schedule::default(),
-    })))
+    }))
 }
 
 /// Whether a family `x_created` has the client's created times of another one in `all`, which is sorted.

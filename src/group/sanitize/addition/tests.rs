@@ -4,12 +4,13 @@ use prost::Message as _;
 use super::*;
 use crate::exposition::ParseRules;
 use crate::exposition::media::BodyFormat;
+use crate::exposition::testing::label;
 use crate::group::combine::tests::{combined, seeded};
-use crate::group::model::label_pair;
-use crate::group::pack_body;
 use crate::group::tests::{RULES, key, parse};
+use crate::group::{pack_body, prepare_addition};
 use crate::instrument::peak_memory::measure;
 use crate::limits::Limits;
+use crate::pb::client::{LabelPair, Metric};
 use crate::time::clock::UnixNanos;
 
 const ADD: AddOptions = AddOptions {
@@ -132,7 +133,7 @@ fn clearmode_is_rejected_in_the_key_and_twice_in_a_series() {
     assert_eq!(packed_addition(&in_key, pack_text("a 1\n").unwrap(), &ADD), None);
     assert!(reason(prepare_addition(in_key, parse("a 1\n"), &ADD, &RULES)).contains("the path"));
     let mut twice = parse("a{clearmode=\"min\"} 1\n");
-    twice[0].metric[0].label.push(label_pair(CLEARMODE, "max"));
+    twice[0].metric[0].label.push(label(CLEARMODE, "max"));
     assert!(reason(prepare_addition(key("j"), twice, &ADD, &RULES)).contains("two or more labels"));
 }
 
@@ -170,7 +171,7 @@ fn the_created_times_of_clients_are_dropped() {
 }
 
 #[test]
-fn the_packed_route_allocates_little_more_than_the_rules() {
+fn a_packed_addition_allocates_little_more_than_the_rules() {
     let histogram = |n| {
         format!(
             "h_bucket{{n=\"{n}\",le=\"+Inf\"}} 1\nh_sum{{n=\"{n}\"}} 1\nh_count{{n=\"{n}\"}} 1\n"
@@ -215,7 +216,7 @@ proptest! {
     #![proptest_config(seeded())]
 
     #[test]
-    fn the_packed_route_agrees_with_the_general_one(
+    fn a_packed_addition_agrees_with_a_prepared_one(
         families in prop::sample::subsequence(FAMILIES, 1..4).prop_shuffle(),
         value in prop::sample::select(&["0", "1", "1.5", "3", "NaN", "+Inf"][..]),
         options in prop::sample::select(&[ADD, SUM_GAUGES, SET][..]),

@@ -1,7 +1,6 @@
 //! Turns the body of an OTLP export into resources, and checks the permissions for their jobs.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::http::request::request_id::ExportIds;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
 use crate::http::state::AppState;
-use crate::limits::Limits;
+use crate::limits::{BODY_BYTES_SMALL, Limits};
 use crate::otlp::{self, Encoding, GroupBy, Resource};
 use crate::telemetry::audit::LineHandle;
 use crate::telemetry::trace::{Span, key};
@@ -40,20 +39,13 @@ pub(super) struct Translated {
 
 impl BodyParser for PendingExport {
     type Parsed = Translated;
+    const INLINE_BYTES_MAX: usize = BODY_BYTES_SMALL;
 
     fn limits(&self) -> &Limits {
         &self.state.settings().limits
     }
 
-    fn try_parse(
-        self,
-        body: Bytes,
-        may_be_slow: bool,
-        reserve: ReserveMemory<'_>,
-    ) -> ApiResult<ControlFlow<Self::Parsed, (Self, Bytes)>> {
-        if !may_be_slow {
-            return Ok(ControlFlow::Continue((self, body)));
-        }
+    fn parse(self, body: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<Translated> {
         let (start, settings) = (Instant::now(), self.state.settings());
         let options = otlp::Options {
             group_by: self.group_by,
@@ -76,7 +68,7 @@ impl BodyParser for PendingExport {
             resource.change.as_ref().map_or(Ok(()), check_entry_size)?;
         }
         let ids = ExportIds::new(&self.caller.principal, &body);
-        Ok(ControlFlow::Break(Translated { resources, ids, elapsed: start.elapsed() }))
+        Ok(Translated { resources, ids, elapsed: start.elapsed() })
     }
 }
 

@@ -14,11 +14,13 @@ struct ParsedText {
 }
 
 fn parse_with(options: ParseOptions, body: &str) -> ParsedText {
-    let mut altered = Alterations::default();
-    let families =
-        parse_text_metered(body.as_bytes(), &rules(), options, &mut |_| true, &mut altered)
-            .unwrap_or_else(|failure| panic!("{body:?}: {}", failure.error));
-    ParsedText { families, warnings: altered.warnings().collect() }
+    let texts = Bump::new();
+    let parsed = parse_text_metered(body.as_bytes(), &texts, &rules(), options, &mut |_| true)
+        .unwrap_or_else(|failure| panic!("{body:?}: {}", failure.error));
+    ParsedText {
+        warnings: parsed.alterations.warnings().collect(),
+        families: parsed.into_messages(),
+    }
 }
 
 /// Checks what each body renders to, and that it causes no warning.

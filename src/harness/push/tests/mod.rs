@@ -1,4 +1,4 @@
-//! Seeded comparisons of both routes.
+//! Seeded bodies, valid and damaged.
 
 mod generate;
 
@@ -9,19 +9,16 @@ use prost::Message;
 use self::generate::Generator;
 use super::*;
 use crate::exposition::parse_text;
+use crate::group::pack_body;
 use crate::group::tests::key;
 use crate::pb::client::MetricType;
 
 const SEEDS: u64 = 1000;
 const FORMATS: [BodyFormat; 2] = [BodyFormat::Text, BodyFormat::Protobuf];
 const PUSH: PushRules<'_> = PushRules { labels_max: 100, own: &[("own", MetricType::Summary)] };
-const VALID_KEYS: &[&str] =
-    &["j", "j/instance=i", "j/instance=", "j/g=1/A=2", "1/g=/instance=2/z=GO"];
-const ODD_KEYS: &[&str] =
-    &["j/a=1", "j/k=/id=2", "j/le=1", "j/quantile=1", "j/__a=1", "j/a.b=1/a-b=2"];
 
-fn is_direct(format: BodyFormat, body: &[u8], path: &str) -> bool {
-    compare_routes(format, body, &key(path), &ParseRules::UNLIMITED, &PUSH)
+fn is_valid(format: BodyFormat, body: &[u8]) -> bool {
+    check_packing(format, body, &ParseRules::UNLIMITED, &PUSH)
 }
 
 fn valid_body(generator: &mut Generator, format: BodyFormat) -> Vec<u8> {
@@ -36,28 +33,27 @@ fn as_protobuf(text: &str) -> Vec<u8> {
     families.iter().flat_map(Message::encode_length_delimited_to_vec).collect()
 }
 
-/// Runs `case` with every seed in both formats, and checks that it is both taken and declined often.
+/// Runs `case` with every seed in both formats, and checks that it is both accepted and rejected often.
 fn assert_mixed(case: impl Fn(&mut Generator, BodyFormat) -> bool) {
     for format in FORMATS {
         let taken =
             (0..SEEDS).filter(|seed| case(&mut Generator::new(*seed), format)).count() as u64;
-        assert!((SEEDS / 10..SEEDS * 9 / 10).contains(&taken), "{format:?}: {taken} taken");
+        assert!((SEEDS / 10..SEEDS * 9 / 10).contains(&taken), "{format:?}: {taken} accepted");
     }
 }
 
 #[test]
-fn valid_bodies_take_the_direct_route() {
+fn valid_bodies_are_packed() {
     for (format, seed) in
         FORMATS.into_iter().flat_map(|format| (0..SEEDS).map(move |seed| (format, seed)))
     {
-        let mut generator = Generator::new(seed);
-        let (body, path) = (valid_body(&mut generator, format), generator.pick(VALID_KEYS));
-        assert!(is_direct(format, &body, path), "seed {seed}: {}", body.escape_ascii());
+        let body = valid_body(&mut Generator::new(seed), format);
+        assert!(is_valid(format, &body), "seed {seed}: {}", body.escape_ascii());
     }
 }
 
 #[test]
-fn routes_agree_on_damaged_bodies() {
+fn damaged_bodies_are_packed_like_their_messages() {
     assert_mixed(|generator, format| {
         let has_wrong_metrics = format == BodyFormat::Protobuf && generator.one_in(2);
         let mut body = if has_wrong_metrics {
@@ -72,33 +68,31 @@ fn routes_agree_on_damaged_bodies() {
                 BodyFormat::Protobuf => generator.damage_byte(&mut body),
             }
         }
-        is_direct(format, &body, generator.pick(VALID_KEYS))
+        is_valid(format, &body)
     });
 }
 
+/// The parser skips what repeats an earlier line, unless a line with other labels is in between.
 #[test]
-fn routes_agree_on_keys_that_conflict() {
-    assert_mixed(|generator, format| {
-        is_direct(format, &valid_body(generator, format), generator.pick(ODD_KEYS))
-    });
-}
-
-#[test]
-fn routes_agree_at_limits() {
-    assert_mixed(|generator, format| {
-        let (mut parse, mut push) =
-            (ParseRules { utf8_names: false, ..ParseRules::UNLIMITED }, PUSH);
-        match generator.below(6) {
-            0 => parse.series_max = generator.below(12),
-            1 => parse.buckets_max = generator.below(8),
-            2 => parse.labels_max = generator.below(5),
-            3 => parse.name_bytes_max = generator.below(30),
-            4 => parse.value_bytes_max = generator.below(8),
-            _ => push.labels_max = generator.below(9),
+fn repeated_text_is_parsed_like_new_text() {
+    for seed in 0..SEEDS {
+        let mut generator = Generator::new(seed);
+        let mut body = generator.text().into_bytes();
+        if generator.one_in(2) {
+            generator.damage_text(&mut body);
         }
-        let key = key(generator.pick(VALID_KEYS));
-        compare_routes(format, &valid_body(generator, format), &key, &parse, &push)
-    });
+        let rules =
+            ParseRules { value_bytes_max: generator.pick(&[3, 999]), ..ParseRules::UNLIMITED };
+        let lines: Vec<_> = body.split(|byte| *byte == b'\n').collect();
+        let spaced = lines.join(&b"\nbetween{other=\"\"} 1\n"[..]);
+        let [dense, spaced] = [&body, &spaced].map(|body| {
+            let mut families = parse_text(body, &rules).ok()?;
+            families.retain(|family| family.name() != "between");
+            // NaN is not equal to itself.
+            Some(format!("{families:?}"))
+        });
+        assert_eq!(dense, spaced, "seed {seed}");
+    }
 }
 
 #[test]
@@ -112,30 +106,23 @@ fn the_parts_of_a_push_are_limited() {
         // In text, the sum and the count are parts too.
         let bodies = [text(quantiles - 2).into(), as_protobuf(&text(quantiles))];
         for (format, body) in FORMATS.into_iter().zip(bodies) {
-            assert_eq!(compare_routes(format, &body, &key("j"), &parse, &PUSH), is_taken);
+            assert_eq!(check_packing(format, &body, &parse, &PUSH), is_taken);
         }
     }
 }
 
 #[test]
-fn declines_what_needs_a_warning_or_the_whole_body() {
+fn pack_body_declines_what_needs_an_error_or_a_warning() {
+    let pack = |body: &str| {
+        let rules = ParseRules::UNLIMITED;
+        pack_body(BodyFormat::Text, body.as_bytes(), &key("j"), &rules, &PUSH, &mut |_| true)
+    };
     for body in [
-        "",
         "# TYPE a gauge a 1\n",
         "a 1",
-        "a 1\r\n",
-        "# HELP a b\r\na 1\n",
         "# TYPE\u{a0}a gauge\na 1\n",
         "# TYPE a counter\na_total 1\n# EOF\n",
-        "a_total 1\n# TYPE a counter\n",
-        "# TYPE a summary\na_sum 1\na_count 1\na_created 1\n",
-        "# TYPE a gaugehistogram\na_bucket{le=\"+Inf\"} 0\na_sum 0\na_count 0\na_gsum 1\n",
-        "# TYPE a info\na_info 1\n",
-        "# TYPE a counter\na 1 # {} 1\n",
-        "# TYPE a summary\na_sum 1\nb 1\na_count 1\n",
         "# TYPE a summary\na_sum 1\nb 1\na{quantile=\"1\"} 1\n",
-        "# HELP a_sum \n# TYPE a summary\na_sum 1\n",
-        "# TYPE a summary\na_sum{b=\"1\"} 1\na_sum{b=\"2\"} 1\na_count{b=\"1\"} 1\n",
         "a{instance=\"\"} 1\na 1\n",
         "a{job=\"1\"} 1\na{job=\"2\"} 1\n",
         "a{job=\"1\",job=\"2\"} 1\n",
@@ -143,22 +130,10 @@ fn declines_what_needs_a_warning_or_the_whole_body() {
         "push_overdue 1\n",
         "own_sum 1\n",
     ] {
-        assert!(!is_direct(BodyFormat::Text, body.as_bytes(), "j"), "{body:?}");
+        assert_eq!(pack(body), None, "{body:?}");
     }
-}
-
-#[test]
-fn takes_the_usual_bodies_of_the_corpus() {
-    let text = ["counter", "gauges", "histogram", "values"];
-    let protobuf = ["gauge", "counter-exemplar", "histogram", "native-float", "untyped", "several"];
-    for (format, (dir, names)) in
-        FORMATS.into_iter().zip([("text", &text[..]), ("protobuf", &protobuf)])
-    {
-        for name in names {
-            let path = format!("{}/fuzz/corpus/{dir}/{name}", env!("CARGO_MANIFEST_DIR"));
-            assert!(is_direct(format, &std::fs::read(&path).unwrap(), "j"), "{path}");
-        }
-    }
+    let packed = pack("a{job=\"other\"} 1\n# TYPE s summary\ns_sum 1\ns_count 1\n").unwrap();
+    assert_eq!((packed.series, packed.label_bytes, packed.has_other_job), (2, 20, true));
 }
 
 fn lines(header: &str, count: usize, line: fn(usize) -> String) -> String {
@@ -185,8 +160,8 @@ fn large_bodies_reserve_their_memory() {
         lines(HISTOGRAM, MANY - 1, |n| format!("a_bucket{{le=\"-{n}\"}} 1")),
     ] {
         for (format, body) in FORMATS.into_iter().zip([text.clone().into(), as_protobuf(&text)]) {
-            assert!(is_direct(format, &body, "j"), "{format:?}: {:?}", text.lines().nth(1));
-            check_memory(format, &body);
+            assert!(is_valid(format, &body), "{format:?}: {:?}", text.lines().nth(1));
+            check_reserved_memory(format, &body);
             let denied =
                 pack_body(format, &body, &key("j"), &ParseRules::UNLIMITED, &PUSH, &mut |_| false);
             assert_eq!(denied, None);
