@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
-use tokio::task::AbortHandle;
 
 use super::election_timer::ElectionTimer;
 use super::exit::ExitDetector;
@@ -39,17 +38,14 @@ pub(in crate::raft) struct Campaign {
 }
 
 impl Campaign {
-    /// Spawns the task that starts elections when they are due.
-    pub(in crate::raft) fn start(self) -> AbortHandle {
-        let task = async move {
-            tokio::select! {
-                biased;
-                _stopped = self.start_elections() => {}
-                _stopped = self.replace_exited_leaders() => {}
-                () = self.request_votes_early() => {}
-            }
-        };
-        tokio::spawn(task).abort_handle()
+    /// Starts elections when they are due.
+    pub(in crate::raft) async fn run(self) {
+        tokio::select! {
+            biased;
+            _stopped = self.start_elections() => {}
+            _stopped = self.replace_exited_leaders() => {}
+            () = self.request_votes_early() => {}
+        }
     }
 
     /// Runs until Raft stops.

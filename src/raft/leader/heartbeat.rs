@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::campaign::Campaign;
@@ -19,37 +18,34 @@ use crate::raft::runtime::ticks::Ticks;
 /// A replica is idle once its log has not grown for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
-/// Spawns the task that sends heartbeats while this replica is the leader.
-pub(in crate::raft) fn start(
+/// Sends heartbeats while this replica is the leader.
+pub(in crate::raft) async fn run(
     Campaign { raft, votes, .. }: Campaign,
     formats: Arc<FormatSelector>,
     ticks: Ticks,
     interval: Duration,
     election_timeout: Duration,
-) -> AbortHandle {
-    let task = async move {
-        let mut pace = Pace::new(interval, election_timeout);
-        let mut timer = ticks.every(interval);
-        loop {
-            // A leader has voted for itself, so followers need no timer.
-            votes.until_for(*raft.node_id()).await;
-            timer.tick().await;
-            let (is_leader, last_index) = {
-                let metrics = raft.metrics();
-                let metrics = metrics.borrow_watched();
-                (metrics.state.is_leader(), metrics.last_log_index)
-            };
-            if is_leader && raft.trigger().heartbeat().await.is_err() {
-                return;
-            }
-            let has_older_follower = is_leader && formats.has_older_member();
-            let period = pace.period(last_index, has_older_follower, Instant::now());
-            if period != timer.period() {
-                timer = ticks.every(period);
-            }
+) {
+    let mut pace = Pace::new(interval, election_timeout);
+    let mut timer = ticks.every(interval);
+    loop {
+        // A leader has voted for itself, so followers need no timer.
+        votes.until_for(*raft.node_id()).await;
+        timer.tick().await;
+        let (is_leader, last_index) = {
+            let metrics = raft.metrics();
+            let metrics = metrics.borrow_watched();
+            (metrics.state.is_leader(), metrics.last_log_index)
+        };
+        if is_leader && raft.trigger().heartbeat().await.is_err() {
+            return;
         }
-    };
-    tokio::spawn(task).abort_handle()
+        let has_older_follower = is_leader && formats.has_older_member();
+        let period = pace.period(last_index, has_older_follower, Instant::now());
+        if period != timer.period() {
+            timer = ticks.every(period);
+        }
+    }
 }
 
 /// Chooses the time between heartbeats.

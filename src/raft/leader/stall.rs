@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::raft::runtime::ticks::Ticks;
@@ -27,26 +26,22 @@ pub(in crate::raft) struct StallMonitor {
 }
 
 impl StallMonitor {
-    /// Spawns the monitoring task.
-    pub(in crate::raft) fn start(&self, raft: Raft, ticks: Ticks) -> AbortHandle {
-        let StallMonitor { pending, latency } = self.clone();
-        let task = async move {
-            let mut ticks = ticks.every(INTERVAL);
-            loop {
-                ticks.tick().await;
-                let metrics = raft.metrics().borrow_watched().clone();
-                let mut pending = pending.lock();
-                *pending = update_pending(*pending, &metrics, Instant::now());
-                let mut latency = latency.lock();
-                match (metrics.local_committed, metrics.last_log_index) {
-                    (Some(committed), Some(last)) if metrics.state.is_leader() => {
-                        latency.observe(committed.index, last, Instant::now());
-                    }
-                    _ => *latency = Latency::default(),
+    /// Samples the progress of commits.
+    pub(in crate::raft) async fn run(self, raft: Raft, ticks: Ticks) {
+        let mut ticks = ticks.every(INTERVAL);
+        loop {
+            ticks.tick().await;
+            let metrics = raft.metrics().borrow_watched().clone();
+            let mut pending = self.pending.lock();
+            *pending = update_pending(*pending, &metrics, Instant::now());
+            let mut latency = self.latency.lock();
+            match (metrics.local_committed, metrics.last_log_index) {
+                (Some(committed), Some(last)) if metrics.state.is_leader() => {
+                    latency.observe(committed.index, last, Instant::now());
                 }
+                _ => *latency = Latency::default(),
             }
-        };
-        tokio::spawn(task).abort_handle()
+        }
     }
 
     /// Whether several commits in a row were slow.

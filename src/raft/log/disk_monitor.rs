@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::task::AbortHandle;
 
 use super::disk_space::DiskSpace;
 use crate::instrument::fault_injection::{Bug, bug};
@@ -66,20 +65,11 @@ impl Waits {
 }
 
 impl DiskMonitor {
-    /// Spawns the task that probes the disk and samples its free space.
-    pub(in crate::raft) fn start(
-        &self,
-        log: &Arc<RaftLog>,
-        space: &Arc<DiskSpace>,
-        ticks: Ticks,
-    ) -> AbortHandle {
-        let (monitor, log, space) = (self.clone(), Arc::clone(log), Arc::clone(space));
-        let task = async move {
-            let (writes, reads) =
-                (monitor.probe_writes(&log, ticks), monitor.probe_reads(&log, ticks));
-            tokio::join!(biased; writes, reads, sample_space(&log, &space, ticks));
-        };
-        tokio::spawn(task).abort_handle()
+    /// Probes the disk and samples its free space.
+    pub(in crate::raft) async fn run(self, log: Arc<RaftLog>, space: Arc<DiskSpace>, ticks: Ticks) {
+        let writes = self.probe_writes(&log, ticks);
+        let reads = self.probe_reads(&log, ticks);
+        tokio::join!(biased; writes, reads, sample_space(&log, &space, ticks));
     }
 
     /// The stall of this disk, if it has one.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use crate::pb::v1::change_members_request::Change;
@@ -28,16 +27,8 @@ pub(crate) struct CleanUp {
     pub(crate) voters_min: usize,
 }
 
-/// Spawns the autopilot task, which acts while this replica is the leader.
-pub(in crate::raft) fn start(
-    members: Members,
-    clean_up: Option<CleanUp>,
-    ticks: Ticks,
-) -> AbortHandle {
-    tokio::spawn(run(members, clean_up, ticks)).abort_handle()
-}
-
-async fn run(members: Members, clean_up: Option<CleanUp>, ticks: Ticks) {
+/// Makes the changes that are due while this replica is the leader.
+pub(in crate::raft) async fn run(members: Members, clean_up: Option<CleanUp>, ticks: Ticks) {
     let me = members.inner.me;
     let mut ticks = ticks.every(INTERVAL);
     let mut autopilot = Autopilot { members, clean_up, caught_up: BTreeMap::new() };

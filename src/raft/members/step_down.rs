@@ -4,8 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
-
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::timings::MONITOR_INTERVAL;
@@ -17,16 +15,8 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// How much later the other voters may report a stall that began on all of them together.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// Spawns the task that watches the leader's disk and links.
-pub(in crate::raft) fn start(
-    transfer: LeaderTransfer,
-    space: Arc<DiskSpace>,
-    ticks: Ticks,
-) -> AbortHandle {
-    tokio::spawn(run(transfer, space, ticks)).abort_handle()
-}
-
-async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
+/// Watches the leader's disk and links.
+pub(in crate::raft) async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
     let (mut ticks, mut waited) = (ticks.every(MONITOR_INTERVAL), Duration::ZERO);
     loop {
         ticks.tick().await;

@@ -4,9 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use parking_lot::Mutex;
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 
 use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
 use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
@@ -55,33 +52,8 @@ pub(super) struct Housekeeper {
     pub(super) followers: Arc<Followers>,
 }
 
-/// The handle of the running housekeeping task.
-pub(super) struct HousekeepingTask {
-    stop: CancellationToken,
-    task: Mutex<Option<JoinHandle<Option<()>>>>,
-}
-
-impl HousekeepingTask {
-    /// Stops the task, and waits until it has released its resources.
-    pub(super) async fn stop(&self) {
-        self.stop.cancel();
-        let task = self.task.lock().take();
-        if let Some(task) = task {
-            // The only possible error is a panic, which has already been reported.
-            let _ended = task.await;
-        }
-    }
-}
-
 impl Housekeeper {
-    /// Starts the task.
-    pub(super) fn start(self, ticks: Ticks) -> HousekeepingTask {
-        let stop = CancellationToken::new();
-        let task = tokio::spawn(stop.clone().run_until_cancelled_owned(self.run(ticks)));
-        HousekeepingTask { stop, task: Mutex::new(Some(task)) }
-    }
-
-    async fn run(self, ticks: Ticks) {
+    pub(super) async fn run(self, ticks: Ticks) {
         let mut ticks = ticks.every(INTERVAL);
         let snapshot = self.snapshots.newest().map(|file| file.index);
         let mut state = SinceSnapshot { snapshot, ..SinceSnapshot::default() };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::sync::RwLock;
-use tokio::task::AbortHandle;
+use tokio::task::{JoinHandle, spawn};
 use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{self, FailPoint};
@@ -59,7 +59,7 @@ use crate::telemetry;
 use crate::time::clock::Clock;
 
 use super::engine::{self, Timing, raft_error};
-use super::housekeeping::{self, Housekeeper, HousekeepingTask};
+use super::housekeeping::{self, Housekeeper};
 
 /// Shutdown timeout for closing the log, which is the last step.
 const LOG_STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -115,8 +115,8 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) timing: Timing,
     pub(in crate::raft) ticks: Ticks,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
-    housekeeping: HousekeepingTask,
-    tasks: [AbortHandle; 9],
+    housekeeping: Mutex<Option<JoinHandle<()>>>,
+    tasks: [JoinHandle<()>; 9],
     /// Why the last request to join was rejected; empty if it was not.
     join_error: Mutex<String>,
     pub(in crate::raft) data_dir: Arc<DataDir>,
@@ -183,7 +183,7 @@ impl Running {
         route: Route,
         peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
-        let Options { timing, voters, clean_up, .. } = options;
+        let Options { timing: Timing { heartbeat, election }, voters, clean_up, .. } = options;
         let stored = blocking::in_place(|| window::StoredWindow::read(&recovered))?;
         let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
         let committer = new_committer(&recovered, &options, &campaign, stored);
@@ -196,15 +196,15 @@ impl Running {
         let members =
             Members::new(raft.clone(), &peers, leader, transfer.clone(), proposer.clone(), voters);
         let tasks = [
-            disk.start(&log, &committer.disk_space, ticks),
-            link_monitor::start(raft.clone(), network, Arc::clone(&table), disk.clone(), ticks),
-            autopilot::start(members.clone(), clean_up, ticks),
-            step_down::start(transfer.clone(), Arc::clone(&committer.disk_space), ticks),
-            heartbeat::start(campaign.clone(), formats, ticks, timing.heartbeat, timing.election),
-            campaign.start(),
-            stall.start(raft.clone(), ticks),
-            expiry::start(Arc::clone(&committer), proposer.clone(), ticks),
-            upkeep::start(Arc::clone(&committer), proposer.clone(), ticks),
+            spawn(disk.clone().run(Arc::clone(&log), Arc::clone(&committer.disk_space), ticks)),
+            spawn(link_monitor::run(raft.clone(), network, table.clone(), disk.clone(), ticks)),
+            spawn(autopilot::run(members.clone(), clean_up, ticks)),
+            spawn(step_down::run(transfer.clone(), Arc::clone(&committer.disk_space), ticks)),
+            spawn(heartbeat::run(campaign.clone(), formats, ticks, heartbeat, election)),
+            spawn(campaign.run()),
+            spawn(stall.clone().run(raft.clone(), ticks)),
+            spawn(expiry::run(Arc::clone(&committer), proposer.clone(), ticks)),
+            spawn(upkeep::run(Arc::clone(&committer), proposer.clone(), ticks)),
         ];
         let housekeeper = Housekeeper {
             raft: raft.clone(),
@@ -243,10 +243,10 @@ impl Running {
             formats: Arc::clone(&committer.formats),
             leader_changes: AtomicU64::new(0),
             started_at: Instant::now(),
-            timing,
+            timing: options.timing,
             ticks,
             disk_space: Arc::clone(&committer.disk_space),
-            housekeeping: housekeeper.start(ticks),
+            housekeeping: Mutex::new(Some(spawn(housekeeper.run(ticks)))),
             tasks,
             join_error: Mutex::default(),
             data_dir,
@@ -397,8 +397,13 @@ impl Running {
 
     /// Stops Raft, then flushes the state and closes the log. Fails if the disk hangs on the log.
     pub(in crate::raft) async fn shutdown(&self) -> Result<(), Error> {
-        self.tasks.iter().for_each(AbortHandle::abort);
-        self.housekeeping.stop().await;
+        self.tasks.iter().for_each(JoinHandle::abort);
+        let housekeeping = self.housekeeping.lock().take();
+        if let Some(task) = housekeeping {
+            task.abort();
+            // Wait until it has released the log and the snapshots.
+            let _cancelled = task.await;
+        }
         let stopped = tokio::time::timeout(RAFT_STOP_TIMEOUT, self.raft.shutdown()).await;
         if !matches!(stopped, Ok(Ok(()))) {
             tracing::warn!("timed out stopping Raft; all acknowledged changes are on disk");

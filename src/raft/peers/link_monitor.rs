@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -110,18 +109,14 @@ impl Link {
     }
 }
 
-/// Spawns the task that checks the links, and shares this replica's view of them.
-pub(in crate::raft) fn start(
+/// Checks the links, and shares this replica's view of them.
+pub(in crate::raft) async fn run(
     raft: Raft,
     network: Network,
     table: Arc<PeerTable>,
     disk: DiskMonitor,
     ticks: Ticks,
-) -> AbortHandle {
-    tokio::spawn(run(raft, network, table, disk, ticks)).abort_handle()
-}
-
-async fn run(raft: Raft, network: Network, table: Arc<PeerTable>, disk: DiskMonitor, ticks: Ticks) {
+) {
     let Network { peers, followers, .. } = network;
     let (mut ticks, mut links) = (ticks.every(MONITOR_INTERVAL), BTreeMap::<u64, Link>::new());
     loop {

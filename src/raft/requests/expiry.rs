@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::{committer::Committer, proposer::Proposer};
@@ -16,28 +15,21 @@ use crate::time::clock::UnixNanos;
 const INTERVAL: Duration = Duration::from_millis(250);
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Spawns the task that proposes the expiry of groups while this replica is the leader.
-pub(in crate::raft) fn start(
-    committer: Arc<Committer>,
-    proposer: Proposer,
-    ticks: Ticks,
-) -> AbortHandle {
-    let run = async move {
-        let mut ticks = ticks.every(INTERVAL);
-        loop {
-            let Some(until) = due(&committer) else {
-                ticks.tick().await;
-                continue;
-            };
-            let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
-            let result = proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await;
-            // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
-            if result.is_err() || !is_due(&committer, until) {
-                ticks.tick().await;
-            }
+/// Proposes the expiry of groups while this replica is the leader.
+pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer, ticks: Ticks) {
+    let mut ticks = ticks.every(INTERVAL);
+    loop {
+        let Some(until) = due(&committer) else {
+            ticks.tick().await;
+            continue;
+        };
+        let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
+        let result = proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await;
+        // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
+        if result.is_err() || !is_due(&committer, until) {
+            ticks.tick().await;
         }
-    };
-    tokio::spawn(run).abort_handle()
+    }
 }
 
 /// Whether any group has expired by `now`.

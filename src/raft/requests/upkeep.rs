@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
 use super::{committer::Committer, proposer::Proposer};
@@ -14,38 +13,31 @@ use crate::raft::runtime::{blocking, random::random, ticks::Ticks};
 const INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Starts the task. It ends when the state has the newest format and a hash key.
-pub(in crate::raft) fn start(
-    committer: Arc<Committer>,
-    proposer: Proposer,
-    ticks: Ticks,
-) -> AbortHandle {
-    let run = async move {
-        let machine = &committer.machine;
-        let next_round = async |change: Option<Change>| {
-            let is_leader = matches!(committer.leader.current(), Leader::Local(_));
-            if let Some(change) = change.filter(|_| is_leader) {
-                // A proposal that fails is made again in the next round.
-                drop(proposer.propose_internal(change, Instant::now() + TIMEOUT).await);
-            }
-            sleep(INTERVAL).await;
-        };
-        let mut ticks = ticks.every(INTERVAL);
-        while machine.newest_format().is_none() && committer.formats.created_with_newest {
-            ticks.tick().await;
+/// Runs until the state has the newest format and a hash key.
+pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer, ticks: Ticks) {
+    let machine = &committer.machine;
+    let next_round = async |change: Option<Change>| {
+        let is_leader = matches!(committer.leader.current(), Leader::Local(_));
+        if let Some(change) = change.filter(|_| is_leader) {
+            // A proposal that fails is made again in the next round.
+            drop(proposer.propose_internal(change, Instant::now() + TIMEOUT).await);
         }
-        if machine.newest_format() != Some(BatchFormat::NEWEST) {
-            while machine.newest_format() != Some(BatchFormat::NEWEST) {
-                next_round(upgrade(&committer).await).await;
-            }
-            tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
-        }
-        while !machine.has_hash_key() {
-            next_round(rehash(&committer).await).await;
-        }
-        machine.rehash().discard();
+        sleep(INTERVAL).await;
     };
-    tokio::spawn(run).abort_handle()
+    let mut ticks = ticks.every(INTERVAL);
+    while machine.newest_format().is_none() && committer.formats.created_with_newest {
+        ticks.tick().await;
+    }
+    if machine.newest_format() != Some(BatchFormat::NEWEST) {
+        while machine.newest_format() != Some(BatchFormat::NEWEST) {
+            next_round(upgrade(&committer).await).await;
+        }
+        tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
+    }
+    while !machine.has_hash_key() {
+        next_round(rehash(&committer).await).await;
+    }
+    machine.rehash().discard();
 }
 
 /// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
