@@ -105,7 +105,7 @@ impl FormatSelector {
         let needs_newer = changes.clone().any(|change| change.format() > at_least);
         let UpgradeStatus { format, phase } = match leader {
             Leader::Unknown => return FormatChoice::Newest,
-            Leader::Remote(peer) => match self.time.peer_table.batch_format_max(peer.id()) {
+            Leader::Remote(peer) => match self.time.peer_table.batch_format_max(peer.id) {
                 None if needs_newer => return FormatChoice::Undecided,
                 Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
                     format: common_format([Some(known)].into_iter()),

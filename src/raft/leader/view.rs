@@ -6,7 +6,6 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
-use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::followers::has_quorum;
 use crate::raft::state::store::Raft;
@@ -26,11 +25,10 @@ const FIRST_ACK_WAIT: Duration = Duration::from_millis(50);
 /// Watches which node is the leader. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct LeaderView {
-    raft: Raft,
-    me: u64,
-    peers: Arc<PeerPool>,
-    timer: ElectionTimer,
-    lease: Duration,
+    pub(in crate::raft) raft: Raft,
+    pub(in crate::raft) peers: Arc<PeerPool>,
+    pub(in crate::raft) timer: ElectionTimer,
+    pub(in crate::raft) lease: Duration,
 }
 
 /// The current leader.
@@ -53,15 +51,6 @@ impl Leader {
 }
 
 impl LeaderView {
-    pub(in crate::raft) fn new(
-        raft: Raft,
-        peers: Arc<PeerPool>,
-        timer: ElectionTimer,
-        lease: Duration,
-    ) -> LeaderView {
-        LeaderView { raft, me: peers.me(), peers, timer, lease }
-    }
-
     /// Raft's metrics, with the newest leader that has called: a stalled disk keeps Raft from noticing it.
     pub(in crate::raft) fn metrics(&self) -> Metrics {
         // Clone, because a borrow of the watch channel must not be held across an await.
@@ -88,7 +77,7 @@ impl LeaderView {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         match metrics.current_leader {
             None => Leader::Unknown,
-            Some(id) if id == self.me => Leader::Local(id),
+            Some(id) if id == metrics.id => Leader::Local(id),
             Some(id) => match metrics.membership_config.membership().get_node(&id) {
                 Some(member) => Leader::Remote(LeaderPeer {
                     id,
@@ -141,20 +130,12 @@ impl LeaderView {
 
 /// A client for calls to a leader that is another replica.
 pub(in crate::raft) struct LeaderPeer {
-    id: u64,
-    member: Member,
+    pub(in crate::raft) id: u64,
+    pub(in crate::raft) member: Member,
     peers: Arc<PeerPool>,
 }
 
 impl LeaderPeer {
-    pub(in crate::raft) fn id(&self) -> u64 {
-        self.id
-    }
-
-    pub(in crate::raft) fn member(&self) -> &Member {
-        &self.member
-    }
-
     pub(in crate::raft) fn name(&self) -> &str {
         &self.member.name
     }
@@ -172,40 +153,8 @@ impl LeaderPeer {
         format!("the leader {} {what}", self.name())
     }
 
-    pub(in crate::raft) async fn propose(
-        &self,
-        timeout: Duration,
-        request: v1::ProposeRequest,
-    ) -> Result<v1::ProposeReply, CallError> {
-        self.request(Lane::Log, timeout, |peer, call| peer.propose(call, request)).await
-    }
-
-    pub(in crate::raft) async fn read_index(
-        &self,
-        timeout: Duration,
-        request: v1::ReadIndexRequest,
-    ) -> Result<v1::ReadIndexResponse, CallError> {
-        self.request(Lane::Control, timeout, |peer, call| peer.read_index(call, request)).await
-    }
-
-    /// Forwards a membership change. With `by_operator`, the leader treats it as sent by `ctl`.
-    pub(in crate::raft) async fn change_members(
-        &self,
-        timeout: Duration,
-        request: v1::ChangeMembersRequest,
-        by_operator: bool,
-    ) -> Result<v1::ChangeMembersResponse, CallError> {
-        let change = |peer: &dyn Peer, mut call: Call| {
-            if by_operator {
-                // Sender 0 marks the request as an operator's, as if `ctl` had called the leader.
-                call.route.from = 0;
-            }
-            peer.change_members(call, request)
-        };
-        self.request(Lane::Control, timeout, change).await
-    }
-
-    async fn request<T>(
+    /// Makes the call that `send` starts. `timeout` is the time that the leader has to respond.
+    pub(in crate::raft) async fn request<T>(
         &self,
         lane: Lane,
         timeout: Duration,

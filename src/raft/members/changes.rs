@@ -21,6 +21,7 @@ use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::followers::{ALIVE_FOR, time_since_ack};
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::state::store::Raft;
+use crate::raft::transport::{Call, Lane, Peer};
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
 
@@ -94,9 +95,19 @@ impl Members {
                 Leader::Local(_) => self.change_as_leader(request.clone()).await.err(),
                 Leader::Remote(peer) => {
                     let MembershipRequest { change, by_operator, keep } = request.clone();
-                    let (change, label) = (Some(change), String::new());
-                    let message = v1::ChangeMembersRequest { change, label, keep };
-                    match peer.change_members(CHANGE_TIMEOUT, message, by_operator).await {
+                    let message = v1::ChangeMembersRequest {
+                        change: Some(change),
+                        label: String::new(),
+                        keep,
+                    };
+                    let send = |to: &dyn Peer, mut call: Call| {
+                        if by_operator {
+                            // Sender 0 marks the request as an operator's, as if `ctl` had called the leader.
+                            call.route.from = 0;
+                        }
+                        to.change_members(call, message)
+                    };
+                    match peer.request(Lane::Control, CHANGE_TIMEOUT, send).await {
                         Ok(response) => error_from_pb(response),
                         Err(err) => Some(Retryable(format!(
                             "a call to the cluster's leader {} failed ({err}); if this persists, \

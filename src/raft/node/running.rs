@@ -157,12 +157,12 @@ fn new_committer(
     let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
     Arc::new(Committer {
         raft: raft.clone(),
-        leader: LeaderView::new(
-            raft.clone(),
-            Arc::clone(&network.peers),
-            timer.clone(),
-            options.timing.lease(),
-        ),
+        leader: LeaderView {
+            raft: raft.clone(),
+            peers: Arc::clone(&network.peers),
+            timer: timer.clone(),
+            lease: options.timing.lease(),
+        },
         formats: Arc::new(FormatSelector::new(machine, &time, window, identity.cluster)),
         machine: Arc::clone(machine),
         time,
@@ -220,7 +220,7 @@ impl Running {
         };
         Ok(Running {
             identity,
-            reader: Reader::start(raft.clone(), committer.leader.clone()),
+            reader: Reader::start(committer.leader.clone()),
             raft,
             peers,
             proposer,

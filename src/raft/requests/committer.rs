@@ -30,7 +30,7 @@ use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
-use crate::raft::transport::CallError;
+use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
 use crate::storage::RaftLog;
 use crate::telemetry;
@@ -180,7 +180,7 @@ impl Committer {
             Leader::Remote(peer) => tokio::select! {
                 biased;
                 attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
-                () = self.leader.wait_for_change(Some(peer.id())) => {
+                () = self.leader.wait_for_change(Some(peer.id)) => {
                     Attempt::retry(count, true, "the leader has changed")
                 }
             },
@@ -396,7 +396,7 @@ async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant
     if let Err(err) = fault_injection::at(FailPoint::ForwardBefore) {
         return Attempt::retry(count, false, err.to_string());
     }
-    let response = peer.propose(timeout, request).await;
+    let response = peer.request(Lane::Log, timeout, |to, call| to.propose(call, request)).await;
     if let Err(err) = fault_injection::at(FailPoint::ForwardAfter) {
         return Attempt::retry(count, true, err.to_string());
     }

@@ -19,6 +19,7 @@ use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::state::store::Raft;
+use crate::raft::transport::Lane;
 use crate::raft::types::{TypeConfig, convert};
 use crate::telemetry::trace::{Context, Span};
 
@@ -56,12 +57,8 @@ type LastError = Arc<Mutex<String>>;
 
 impl Reader {
     /// Spawns the task that fetches read indexes, which ends when the last clone of the reader is dropped.
-    pub(in crate::raft) fn start(raft: Raft, leader: LeaderView) -> Reader {
-        let fetcher = Arc::new(Fetcher { raft, leader });
-        Reader::with_fetch(move |deadline| {
-            let fetcher = Arc::clone(&fetcher);
-            async move { fetcher.fetch(deadline).await }
-        })
+    pub(in crate::raft) fn start(leader: LeaderView) -> Reader {
+        Reader::with_fetch(move |deadline| fetch(leader.clone(), deadline))
     }
 
     fn with_fetch<A, F>(fetch: A) -> Reader
@@ -181,67 +178,53 @@ enum Attempt {
     Retry(String),
 }
 
-/// Gets a read index from the leader, or from a quorum if this replica is the leader.
-struct Fetcher {
-    raft: Raft,
-    leader: LeaderView,
+/// Makes one attempt, which ends by `deadline` plus a round-trip margin, and pauses if it needs a retry.
+async fn fetch(view: LeaderView, deadline: Instant) -> Result<Attempt, Unavailable> {
+    let leader = view.current();
+    let tried = leader.id();
+    let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT_TIMEOUT);
+    let attempt = match leader {
+        Leader::Local(_) => confirm_leadership(&view.raft, timeout).await?,
+        Leader::Remote(peer) => tokio::select! {
+            biased;
+            attempt = fetch_from_leader(&peer, timeout) => attempt,
+            () = view.wait_for_change(tried) => Attempt::Retry("the leader has changed".to_owned()),
+        },
+        Leader::Unknown => {
+            view.wait_for_leader(timeout).await;
+            Attempt::Retry("no leader is known".to_owned())
+        }
+    };
+    if matches!(attempt, Attempt::Retry(_)) {
+        view.pause_before_retry(tried).await;
+    }
+    Ok(attempt)
 }
 
-impl Fetcher {
-    /// Makes one attempt, and pauses if it needs a retry.
-    async fn fetch(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
-        let leader = self.leader.current();
-        let tried = leader.id();
-        let attempt = self.attempt(leader, deadline).await?;
-        if matches!(attempt, Attempt::Retry(_)) {
-            self.leader.pause_before_retry(tried).await;
-        }
-        Ok(attempt)
+/// Confirms leadership with a quorum, unless a test injects `Bug::LeaseRead`.
+async fn confirm_leadership(raft: &Raft, timeout: Duration) -> Result<Attempt, Unavailable> {
+    if fault_injection::bug(Bug::LeaseRead)
+        && let Some(id) = raft.metrics().borrow_watched().local_committed
+    {
+        let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
+        return Ok(Attempt::Index { read_index, is_local: true });
     }
-
-    /// Ends by `deadline`, plus a round-trip margin for a remote leader.
-    async fn attempt(&self, leader: Leader, deadline: Instant) -> Result<Attempt, Unavailable> {
-        let now = Instant::now();
-        let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
-        match leader {
-            Leader::Local(_) => self.confirm_leadership(timeout).await,
-            Leader::Remote(peer) => Ok(tokio::select! {
-                biased;
-                attempt = fetch_from_leader(&peer, timeout) => attempt,
-                () = self.leader.wait_for_change(Some(peer.id())) => Attempt::Retry("the leader has changed".to_owned()),
-            }),
-            Leader::Unknown => {
-                self.leader.wait_for_leader(timeout).await;
-                Ok(Attempt::Retry("no leader is known".to_owned()))
-            }
-        }
-    }
-
-    /// Confirms leadership with a quorum, unless a test injects `Bug::LeaseRead`.
-    async fn confirm_leadership(&self, timeout: Duration) -> Result<Attempt, Unavailable> {
-        if fault_injection::bug(Bug::LeaseRead)
-            && let Some(id) = self.raft.metrics().borrow_watched().local_committed
-        {
+    // A zero age forces a heartbeat round: a lease could have lapsed unnoticed.
+    let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
+    match raft.get_read_linearizer(option).await {
+        Ok(linearizer) => {
+            let id = *linearizer.read_log_id().log_id();
             let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
-            return Ok(Attempt::Index { read_index, is_local: true });
+            Ok(Attempt::Index { read_index, is_local: true })
         }
-        // A zero age forces a heartbeat round: a lease could have lapsed unnoticed.
-        let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
-        match self.raft.get_read_linearizer(option).await {
-            Ok(linearizer) => {
-                let id = *linearizer.read_log_id().log_id();
-                let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
-                Ok(Attempt::Index { read_index, is_local: true })
-            }
-            Err(RaftError::Fatal(fatal)) => Err(Unavailable::Fatal(fatal.to_string())),
-            Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err).to_owned())),
-        }
+        Err(RaftError::Fatal(fatal)) => Err(Unavailable::Fatal(fatal.to_string())),
+        Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err).to_owned())),
     }
 }
 
 async fn fetch_from_leader(peer: &LeaderPeer, timeout: Duration) -> Attempt {
     let request = v1::ReadIndexRequest { timeout_ms: convert::millis(timeout) };
-    match peer.read_index(timeout, request).await {
+    match peer.request(Lane::Control, timeout, |to, call| to.read_index(call, request)).await {
         Ok(v1::ReadIndexResponse { index, term, unavailable }) if unavailable.is_empty() => {
             Attempt::Index { read_index: ReadIndex { index, term }, is_local: false }
         }

@@ -46,7 +46,7 @@ impl ChangeTrace {
         let Some(spans) = &mut self.0 else { return };
         let target = match leader {
             Leader::Local(_) => Target::LocalLog,
-            Leader::Remote(peer) => Target::RemoteLeader(peer.id()),
+            Leader::Remote(peer) => Target::RemoteLeader(peer.id),
             Leader::Unknown => Target::NoLeader,
         };
         if target != spans.target {
@@ -56,7 +56,7 @@ impl ChangeTrace {
                 Leader::Local(_) => {}
                 Leader::Remote(peer) => {
                     spans.step = spans.root.context().rpc_client("forward to leader", "Propose");
-                    peer.member().describe(&spans.step);
+                    peer.member.describe(&spans.step);
                 }
                 Leader::Unknown => spans.step = spans.root.context().child("wait for leader"),
             }
