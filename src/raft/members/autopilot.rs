@@ -1,6 +1,7 @@
 //! Automatic membership changes: the leader promotes learners that have caught up, and removes dead members.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -28,28 +29,26 @@ pub(crate) struct CleanUp {
 }
 
 /// Makes the changes that are due while this replica is the leader.
-pub(in crate::raft) async fn run(members: Members, clean_up: Option<CleanUp>, ticks: Ticks) {
-    let me = members.inner.me;
+pub(in crate::raft) async fn run(members: Arc<Members>, clean_up: Option<CleanUp>, ticks: Ticks) {
     let mut ticks = ticks.every(INTERVAL);
-    let mut autopilot = Autopilot { members, clean_up, caught_up: BTreeMap::new() };
+    let mut autopilot = Autopilot { members: &members, clean_up, caught_up: BTreeMap::new() };
     let log_throttle = LogThrottle::default();
     loop {
         ticks.tick().await;
-        let members = autopilot.members.clone();
-        let metrics = members.metrics();
-        if metrics.current_leader != Some(me) {
+        let metrics = members.leader.metrics();
+        if metrics.current_leader != Some(members.me) {
             autopilot.caught_up.clear();
-            members.inner.down.clear();
+            members.down.clear();
             continue;
         }
         // Without a quorum, each attempt would only produce a log line.
-        let due = autopilot.next_action(&metrics, me).filter(|_| members.has_quorum());
+        let due = autopilot.next_action(&metrics).filter(|_| members.leader.has_quorum());
         let Some(change) = due else { continue };
         let result = match change {
             Action::CompleteJoint => members.complete_joint_config().await,
             Action::StoreTarget => members.store_target_voters().await,
             Action::Promote(id, slot) => members.promote_into(&metrics, id, slot).await,
-            Action::Change(change) => members.change_as_leader(change).await,
+            Action::Remove(id) => members.change_as_leader(Change::Remove(id)).await,
         };
         if let Err(err) = result
             && log_throttle.is_due(&err.to_string())
@@ -68,19 +67,19 @@ enum Action {
     /// Promote a learner into this slot.
     Promote(u64, VoterSlot),
     /// Remove a dead member.
-    Change(Change),
+    Remove(u64),
 }
 
 /// The autopilot's state during one leadership.
-struct Autopilot {
-    members: Members,
+struct Autopilot<'a> {
+    members: &'a Members,
     clean_up: Option<CleanUp>,
     /// Since when each learner has been caught up.
     caught_up: BTreeMap<u64, Instant>,
 }
 
-impl Autopilot {
-    fn next_action(&mut self, metrics: &Metrics, me: u64) -> Option<Action> {
+impl Autopilot<'_> {
+    fn next_action(&mut self, metrics: &Metrics) -> Option<Action> {
         let membership = metrics.membership_config.membership();
         if membership.get_joint_config().len() > 1 {
             // A change by this leader holds the lock until it is complete, so this cannot interfere.
@@ -88,7 +87,7 @@ impl Autopilot {
                 .then_some(Action::CompleteJoint);
         }
         self.observe(metrics);
-        self.members.inner.down.observe(metrics, me);
+        self.members.down.observe(metrics);
         if stored_target(membership) == 0 && self.members.target_voters(membership) > 0 {
             return Some(Action::StoreTarget);
         }
@@ -97,18 +96,17 @@ impl Autopilot {
         }
         let CleanUp { after, voters_min } = self.clean_up?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let is_dead =
-            |id: &u64| self.members.inner.down.down_for(*id).is_some_and(|time| time >= after);
+        let is_dead = |id: &u64| self.members.down.down_for(*id).is_some_and(|time| time >= after);
         let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead);
         let mut removable = dead.filter(|id| !voters.contains(id) || voters.len() > voters_min);
-        removable.next().map(|id| Action::Change(Change::Remove(id)))
+        removable.next().map(Action::Remove)
     }
 
     /// The highest-priority slot that a stable learner can take, and that learner.
     fn next_promotion(&self, membership: &Membership) -> Option<(VoterSlot, u64)> {
-        let (down, policy) = (&self.members.inner.down, self.members.policy());
+        let Members { down, policy, .. } = self.members;
         let voters = Voter::all(membership, |id| down.down_for(id));
-        let mut invited = self.members.inner.invited.among(membership);
+        let mut invited = self.members.invited_learners(membership);
         invited.retain(|id| down.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
         let target = self.members.target_voters(membership);
         let stable = self.caught_up.iter().filter(|(_, since)| since.elapsed() >= STABLE_FOR);

@@ -4,7 +4,6 @@
 //! was validated against is still current.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -17,10 +16,8 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderView};
-use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::followers::{ALIVE_FOR, time_since_ack};
 use crate::raft::requests::proposer::Proposer;
-use crate::raft::state::store::Raft;
 use crate::raft::transport::{Call, Lane, Peer};
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
@@ -28,7 +25,7 @@ use crate::telemetry::trace::Span;
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::error::error_from_pb;
 use super::transfer::{Cause, LeaderTransfer};
-use super::{down::DownTracker, invited::Invited, request::MembershipRequest, slots::Policy};
+use super::{down::DownTracker, slots::Policy};
 
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,40 +36,53 @@ const TOO_FEW: &str =
 /// Pause before a change is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// Changes the membership. Cheap to clone.
-#[derive(Clone)]
-pub(in crate::raft) struct Members {
-    pub(super) inner: Arc<Inner>,
+/// A requested membership change.
+#[derive(Debug, Clone)]
+pub(in crate::raft) struct MembershipRequest {
+    pub(in crate::raft) change: Change,
+    /// An operator's join may raise the target voter count.
+    pub(in crate::raft) by_operator: bool,
+    /// With a new target voter count: the names of the members to keep, if the operator gave them.
+    pub(in crate::raft) keep: Vec<String>,
 }
 
-pub(super) struct Inner {
-    raft: Raft,
+/// A replica's own request, such as its join.
+impl From<Change> for MembershipRequest {
+    fn from(change: Change) -> MembershipRequest {
+        MembershipRequest { change, by_operator: false, keep: Vec::new() }
+    }
+}
+
+/// Changes the membership.
+pub(in crate::raft) struct Members {
     pub(super) me: u64,
-    pub(super) peers: Arc<PeerPool>,
-    leader: LeaderView,
+    pub(super) leader: LeaderView,
     transfer: LeaderTransfer,
     proposer: Proposer,
-    pub(super) policy: Policy,
+    pub(in crate::raft) policy: Policy,
     pub(super) down: DownTracker,
-    pub(super) invited: Invited,
+    /// The learners that an operator has added through this replica. A voter slot is reserved for each.
+    pub(super) invited: parking_lot::Mutex<BTreeSet<u64>>,
     /// Serializes membership changes.
     changing: Mutex<()>,
 }
 
 impl Members {
     pub(in crate::raft) fn new(
-        raft: Raft,
-        peers: &Arc<PeerPool>,
-        leader: LeaderView,
         transfer: LeaderTransfer,
         proposer: Proposer,
         policy: Policy,
     ) -> Members {
-        let (me, peers) = (peers.me(), Arc::clone(peers));
-        let (down, invited, changing) = Default::default();
-        let inner =
-            Inner { raft, me, peers, leader, transfer, proposer, policy, down, invited, changing };
-        Members { inner: Arc::new(inner) }
+        Members {
+            me: transfer.me,
+            leader: transfer.leader.clone(),
+            transfer,
+            proposer,
+            policy,
+            down: DownTracker::default(),
+            invited: parking_lot::Mutex::default(),
+            changing: Mutex::default(),
+        }
     }
 
     /// Makes a change through the current leader, retrying until the deadline.
@@ -82,16 +92,16 @@ impl Members {
         deadline: Instant,
     ) -> Result<(), MembershipError> {
         let request = request.into();
-        let first_leader = self.metrics().current_leader;
+        let first_leader = self.leader.metrics().current_leader;
         loop {
-            let metrics = self.metrics();
+            let metrics = self.leader.metrics();
             // Leadership has moved; a retry would make the new leader transfer it again.
             if request.change == Change::TransferLeader(0)
                 && metrics.current_leader.zip(first_leader).is_some_and(|(now, first)| now != first)
             {
                 return Ok(());
             }
-            let error = match self.inner.leader.current() {
+            let error = match self.leader.current() {
                 Leader::Local(_) => self.change_as_leader(request.clone()).await.err(),
                 Leader::Remote(peer) => {
                     let MembershipRequest { change, by_operator, keep } = request.clone();
@@ -135,18 +145,16 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let MembershipRequest { change, by_operator, keep } = request.into();
         let _guard = self.lock_changes().await?;
-        let metrics = self.metrics();
-        if metrics.current_leader != Some(self.inner.me) {
+        let metrics = self.leader.metrics();
+        if metrics.current_leader != Some(self.me) {
             return Err(Retryable("this replica is not the leader".to_owned()));
         }
         match change {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
             Change::Promote(id) => self.promote(&metrics, id, None).await,
             Change::Remove(id) => self.remove(&metrics, id).await,
-            Change::TransferLeader(0) => self.inner.transfer.transfer(Cause::Requested).await,
-            Change::TransferLeader(id) => {
-                self.inner.transfer.transfer_to_exactly(&metrics, id).await
-            }
+            Change::TransferLeader(0) => self.transfer.transfer(Cause::Requested).await,
+            Change::TransferLeader(id) => self.transfer.transfer_to_exactly(&metrics, id).await,
             Change::WantVoters(voters) => {
                 self.set_target_voters(&metrics, voters as usize, keep).await
             }
@@ -154,8 +162,7 @@ impl Members {
             Change::Recover(_) => Err(Permanent("the cluster has a leader".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
-                let proposed =
-                    self.inner.proposer.propose_internal(group::Change::Upgrade, deadline);
+                let proposed = self.proposer.propose_internal(group::Change::Upgrade, deadline);
                 proposed.await.map_err(|unavailable| match unavailable {
                     Unavailable::NotUpgraded(why) => Permanent(why),
                     other => Retryable(other.to_string()),
@@ -166,26 +173,18 @@ impl Members {
 
     /// Takes the lock that serializes membership changes.
     pub(super) async fn lock_changes(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
-        let guard = timeout(CHANGE_TIMEOUT, self.inner.changing.lock()).await;
+        let guard = timeout(CHANGE_TIMEOUT, self.changing.lock()).await;
         guard.map_err(|_| Retryable("another membership change is in progress".to_owned()))
     }
 
     /// Completes a joint configuration that an earlier leader left, if there is one.
     pub(super) async fn complete_joint_config(&self) -> Result<(), MembershipError> {
         let _guard = self.lock_changes().await?;
-        let metrics = self.metrics();
+        let metrics = self.leader.metrics();
         if metrics.membership_config.membership().get_joint_config().len() < 2 {
             return Ok(());
         }
         self.submit(&metrics, ChangeMembers::AddVoterIds(BTreeSet::new())).await
-    }
-
-    pub(super) fn metrics(&self) -> Metrics {
-        self.inner.leader.metrics()
-    }
-
-    pub(in crate::raft) fn policy(&self) -> Policy {
-        self.inner.policy
     }
 
     async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), MembershipError> {
@@ -199,8 +198,8 @@ impl Members {
         let change = if voters.contains(&id) {
             let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
             self.check_quorum(&left, &format!("without {name}")).await?;
-            if id == self.inner.me {
-                self.inner.transfer.transfer(Cause::Removal).await?;
+            if id == self.me {
+                self.transfer.transfer(Cause::Removal).await?;
                 let why = "leadership was transferred first; retry the removal";
                 return Err(Retryable(why.to_owned()));
             }
@@ -222,7 +221,7 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let needed = voters.len() / 2 + 1;
         let up = self.count_responding(voters, needed).await;
-        if self.metrics().current_leader != Some(self.inner.me) {
+        if self.leader.metrics().current_leader != Some(self.me) {
             return Err(Retryable("this replica is no longer the leader".to_owned()));
         }
         if up < needed {
@@ -240,22 +239,17 @@ impl Members {
     async fn count_responding(&self, voters: &[u64], needed: usize) -> usize {
         let start = Instant::now();
         loop {
-            let metrics = self.metrics();
+            let metrics = self.leader.metrics();
             let responds = |voter: u64| {
                 time_since_ack(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
-                    && self.inner.transfer.stall_of(voter).is_none()
+                    && self.transfer.stall_of(voter).is_none()
             };
-            let up = voters.iter().filter(|id| **id == self.inner.me || responds(**id)).count();
+            let up = voters.iter().filter(|id| **id == self.me || responds(**id)).count();
             if up >= needed || start.elapsed() >= ALIVE_FOR {
                 return up;
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
-    }
-
-    /// Whether this leader has a quorum, as far as it knows.
-    pub(super) fn has_quorum(&self) -> bool {
-        self.inner.leader.has_quorum()
     }
 
     /// Commits a change, provided that the membership in `metrics` is still current.
@@ -264,14 +258,14 @@ impl Members {
         metrics: &Metrics,
         change: ChangeMembers<u64, Member>,
     ) -> Result<(), MembershipError> {
-        if !self.has_quorum() {
+        if !self.leader.has_quorum() {
             return Err(Retryable(TOO_FEW.to_owned()));
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
         let precondition = [Precondition::LastMembershipLogId { last_membership_log_id }];
         let span = Span::always_sampled("change members");
         span.set_text("quorumgate.change", &change);
-        let changed = self.inner.raft.change_membership_if(change, false, precondition);
+        let changed = self.leader.raft.change_membership_if(change, false, precondition);
         let changed = timeout(CHANGE_TIMEOUT, changed).await;
         if let Ok(Ok(response)) = &changed
             && let Some(membership) = &response.membership

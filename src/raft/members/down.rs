@@ -17,9 +17,9 @@ pub(super) struct DownTracker {
 
 impl DownTracker {
     /// Updates which of the other members are unresponsive.
-    pub(super) fn observe(&self, metrics: &Metrics, me: u64) {
+    pub(super) fn observe(&self, metrics: &Metrics) {
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
-        let silent = members.filter(|id| *id != me && !is_member_alive(metrics, *id));
+        let silent = members.filter(|id| *id != metrics.id && !is_member_alive(metrics, *id));
         let mut since = self.since.lock();
         let now = Instant::now();
         *since = silent.map(|id| (id, since.get(&id).copied().unwrap_or(now))).collect();

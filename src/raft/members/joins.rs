@@ -24,7 +24,7 @@ impl Members {
         &self,
         address: &str,
     ) -> Result<v1::Member, MembershipError> {
-        let peers = &self.inner.peers;
+        let peers = &self.leader.peers;
         let (call, request) = (peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
         let response = peers.request(address, Lane::Control, |peer| peer.identify(call, request));
         let failed =
@@ -79,10 +79,16 @@ impl Members {
         ];
         self.submit(metrics, ChangeMembers::Batch(changes)).await?;
         if by_operator {
-            self.inner.invited.add(id);
+            self.invited.lock().insert(id);
         }
         tracing::info!(node = %NodeId(id), name, address, "replica joined as a learner");
         Ok(())
+    }
+
+    /// The invited nodes that are still learners.
+    pub(super) fn invited_learners(&self, membership: &Membership) -> BTreeSet<u64> {
+        let invited = self.invited.lock();
+        membership.non_write_voter_ids().filter(|id| invited.contains(id)).collect()
     }
 
     /// The target voter count after an operator adds this replica: raised, if needed, to cover it, the
@@ -95,7 +101,7 @@ impl Members {
         if voters.contains(&id) || membership.nodes().any(is_voter_of_same_name) {
             return target;
         }
-        let mut invited = self.inner.invited.among(membership);
+        let mut invited = self.invited_learners(membership);
         invited.insert(id);
         raise_target(target, voters.len() + invited.len())
     }
@@ -104,7 +110,7 @@ impl Members {
     /// cluster is full. Fails if a live member has the name, or if the cluster stays full.
     fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, MembershipError> {
         let membership = metrics.membership_config.membership();
-        let is_alive = |id: u64| id == self.inner.me || is_member_alive(metrics, id);
+        let is_alive = |id: u64| id == self.me || is_member_alive(metrics, id);
         let namesakes = membership.nodes().filter(|(_, known)| known.name == name);
         let (live, dead): (Vec<u64>, Vec<u64>) =
             namesakes.map(|(other, _)| *other).partition(|other| is_alive(*other));
@@ -121,7 +127,7 @@ impl Members {
         // So would replicas that return under a new name each time.
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
-            .filter_map(|id| Some((self.inner.down.down_for(*id)?, *id)))
+            .filter_map(|id| Some((self.down.down_for(*id)?, *id)))
             .filter(|(down_for, _)| *down_for >= ALIVE_FOR)
             .collect();
         lost.sort_unstable();

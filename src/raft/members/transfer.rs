@@ -13,7 +13,6 @@ use crate::raft::leader::view::LeaderView;
 use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, time_since_ack};
 use crate::raft::peers::table::PeerTable;
-use crate::raft::state::store::Raft;
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
 
@@ -53,9 +52,8 @@ impl Cause {
 /// Transfers this replica's leadership, and remembers the latest transfer. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct LeaderTransfer {
-    raft: Raft,
-    me: u64,
-    leader: LeaderView,
+    pub(super) me: u64,
+    pub(super) leader: LeaderView,
     disk: DiskMonitor,
     peer_table: Arc<PeerTable>,
     /// The last term whose leader transferred leadership, and why.
@@ -64,21 +62,15 @@ pub(in crate::raft) struct LeaderTransfer {
 
 impl LeaderTransfer {
     pub(in crate::raft) fn new(
-        raft: Raft,
         leader: LeaderView,
         disk: DiskMonitor,
-        peer_table: &Arc<PeerTable>,
-    ) -> LeaderTransfer {
-        let peer_table = Arc::clone(peer_table);
-        LeaderTransfer { me: *raft.node_id(), raft, leader, disk, peer_table, last: Arc::default() }
+        peer_table: Arc<PeerTable>,
+    ) -> Self {
+        LeaderTransfer { me: leader.peers.me(), leader, disk, peer_table, last: Arc::default() }
     }
 
-    /// Records that the leader of `term`, another replica, is transferring leadership.
-    pub(in crate::raft) fn record_remote(&self, term: u64) {
-        self.record(term, Cause::Remote);
-    }
-
-    fn record(&self, term: u64, cause: Cause) {
+    /// Records that the leader of `term` is transferring leadership.
+    pub(in crate::raft) fn record(&self, term: u64, cause: Cause) {
         let mut last = self.last.lock();
         if last.is_none_or(|(recorded, _)| recorded < term) {
             *last = Some((term, cause));
@@ -96,10 +88,6 @@ impl LeaderTransfer {
         self.peer_table.report(id).is_ok_and(|report| report.disk_short)
     }
 
-    fn metrics(&self) -> Metrics {
-        self.leader.metrics()
-    }
-
     /// The stall of a member's disk, or of its link to this replica.
     pub(super) fn stall_of(&self, id: u64) -> Option<Fault> {
         let fault = self.peer_table.fault_under(self.me, id);
@@ -108,7 +96,8 @@ impl LeaderTransfer {
 
     /// Why this replica is a leader that should be replaced, if it is.
     pub(super) fn leader_fault(&self) -> Option<Fault> {
-        let metrics = Some(self.metrics()).filter(|it| it.current_leader == Some(self.me))?;
+        let metrics =
+            Some(self.leader.metrics()).filter(|it| it.current_leader == Some(self.me))?;
         let others = metrics.membership_config.voter_ids().filter(|id| *id != self.me);
         let faults: Vec<_> = others.map(|id| self.peer_table.fault_under(self.me, id)).collect();
         let has = |fault| faults.contains(&Some(fault)).then_some(fault);
@@ -121,19 +110,19 @@ impl LeaderTransfer {
 
     /// Ends the leadership of a replica that was elected during its own removal, once that is committed.
     pub(super) async fn step_down_if_removed(&self) {
-        let server = self.raft.server_metrics().borrow_watched().clone();
+        let server = self.leader.raft.server_metrics().borrow_watched().clone();
         let members = &server.membership_config;
         let is_removed =
             members.get_node(&self.me).is_none() && *members == server.committed_membership_config;
         if is_removed && server.state.is_leader() {
             // This fails only if Raft has stopped.
-            drop(self.raft.trigger().refresh_server_state(None, *members.log_id()).await);
+            drop(self.leader.raft.trigger().refresh_server_state(None, *members.log_id()).await);
         }
     }
 
     /// The most up-to-date other voter that can exchange log entries with a quorum.
     pub(super) fn successor_with_quorum(&self) -> Option<u64> {
-        let voters: Vec<u64> = self.metrics().membership_config.voter_ids().collect();
+        let voters: Vec<u64> = self.leader.metrics().membership_config.voter_ids().collect();
         let fault = |id| if id == self.me { self.disk.fault() } else { self.peer_table.fault(id) };
         let writes = |id: &u64| matches!(fault(*id), None | Some(Fault::DiskReads));
         let writing: Vec<u64> = voters.iter().copied().filter(writes).collect();
@@ -145,7 +134,7 @@ impl LeaderTransfer {
     /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
     /// with enough disk space.
     pub(in crate::raft) async fn transfer(&self, cause: Cause) -> Result<(), MembershipError> {
-        if self.metrics().current_leader != Some(self.me) {
+        if self.leader.metrics().current_leader != Some(self.me) {
             return Ok(());
         }
         let best = self.successor_with_space().or_else(|| {
@@ -167,7 +156,7 @@ impl LeaderTransfer {
 
     /// The most up-to-date other voter that is alive and satisfies `fits`.
     fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {
-        let (metrics, me) = (self.metrics(), self.me);
+        let (metrics, me) = (self.leader.metrics(), self.me);
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         // Only a leader knows what is replicated.
         let matched = metrics.replication.iter().flatten();
@@ -191,14 +180,14 @@ impl LeaderTransfer {
             return Err(Retryable(format!("{name} cannot become the leader yet: {lag}")));
         }
         self.transfer_to(to, Cause::Requested).await?;
-        let other = self.metrics().current_leader.filter(|leader| *leader != to);
+        let other = self.leader.metrics().current_leader.filter(|leader| *leader != to);
         let Some(other) = other else { return Ok(()) };
         Err(Retryable(format!("{} became the leader, not {name}", name_of(metrics, other))))
     }
 
     /// Transfers leadership to this voter. Also succeeds if another voter wins the election.
     pub(super) async fn transfer_to(&self, to: u64, cause: Cause) -> Result<(), MembershipError> {
-        let metrics = self.metrics();
+        let metrics = self.leader.metrics();
         let name = name_of(&metrics, to);
         if to == self.me {
             return Ok(());
@@ -237,11 +226,16 @@ impl LeaderTransfer {
 
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
-        self.raft.trigger().transfer_leader(to).await.map_err(|err| Retryable(err.to_string()))?;
+        self.leader
+            .raft
+            .trigger()
+            .transfer_leader(to)
+            .await
+            .map_err(|err| Retryable(err.to_string()))?;
         self.leader.resign_after(TRANSFER_TIMEOUT / 2 + 3 * self.disk.latency());
         let start = Instant::now();
         loop {
-            let leader = self.metrics().current_leader;
+            let leader = self.leader.metrics().current_leader;
             if leader.is_some_and(|id| id != self.me) {
                 return Ok(());
             }

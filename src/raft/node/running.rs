@@ -92,7 +92,7 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) peers: Arc<PeerPool>,
     pub(in crate::raft) proposer: Proposer,
     pub(in crate::raft) reader: Reader,
-    pub(in crate::raft) members: Members,
+    pub(in crate::raft) members: Arc<Members>,
     pub(in crate::raft) transfer: LeaderTransfer,
     pub(in crate::raft) peer_table: Arc<PeerTable>,
     pub(in crate::raft) contact: Arc<ContactHistory>,
@@ -192,13 +192,12 @@ impl Running {
         let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
         let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
-        let transfer = LeaderTransfer::new(raft.clone(), leader.clone(), disk.clone(), &table);
-        let members =
-            Members::new(raft.clone(), &peers, leader, transfer.clone(), proposer.clone(), voters);
+        let transfer = LeaderTransfer::new(leader, disk.clone(), Arc::clone(&table));
+        let members = Arc::new(Members::new(transfer.clone(), proposer.clone(), voters));
         let tasks = [
             spawn(disk.clone().run(Arc::clone(&log), Arc::clone(&committer.disk_space), ticks)),
             spawn(link_monitor::run(raft.clone(), network, table.clone(), disk.clone(), ticks)),
-            spawn(autopilot::run(members.clone(), clean_up, ticks)),
+            spawn(autopilot::run(Arc::clone(&members), clean_up, ticks)),
             spawn(step_down::run(transfer.clone(), Arc::clone(&committer.disk_space), ticks)),
             spawn(heartbeat::run(campaign.clone(), formats, ticks, heartbeat, election)),
             spawn(campaign.run()),
@@ -259,7 +258,7 @@ impl Running {
             return Ok(());
         }
         fault_injection::at(FailPoint::InitializeBefore).map_err(raft_error)?;
-        let members = members_with_target(&members, self.members.policy().expect);
+        let members = members_with_target(&members, self.members.policy.expect);
         self.raft.initialize(members).await.map_err(raft_error)?;
         fault_injection::at(FailPoint::InitializeAfter).map_err(raft_error)
     }

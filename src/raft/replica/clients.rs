@@ -11,7 +11,7 @@ use super::timeouts::diagnose;
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
 use crate::pb::v1::change_members_request::Change as PbChange;
 use crate::raft::error::Unavailable;
-use crate::raft::members::{error::MembershipError, request::MembershipRequest};
+use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
 use crate::raft::node::running::Running;
 use crate::raft::requests::attempt::Applied;
 
@@ -121,7 +121,8 @@ impl Replica {
                 PbChange::Join(running()?.members.invite(&address).await?)
             }
         };
-        running()?.members.change(MembershipRequest::from_operator(change), deadline).await
+        let request = MembershipRequest { by_operator: true, ..change.into() };
+        running()?.members.change(request, deadline).await
     }
 
     /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.

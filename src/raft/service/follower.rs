@@ -20,6 +20,7 @@ use crate::pb::v1;
 use crate::raft::fault::Fault;
 use crate::raft::leader::contact::{self, LeaderContact};
 use crate::raft::log::backpressure::{WAITING_APPENDS_MAX, wait_for_capacity};
+use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
 use crate::raft::peers::followers::{QUORUM_AGE_UNKNOWN, has_quorum};
 use crate::raft::runtime::pipeline::pipelined;
@@ -56,7 +57,7 @@ pub(in crate::raft) async fn vote(
     }
     if is_transfer {
         // The successor's vote request may arrive before the old leader's transfer request.
-        running.transfer.record_remote(request.vote.leader_id.term.saturating_sub(1));
+        running.transfer.record(request.vote.leader_id.term.saturating_sub(1), Cause::Remote);
     }
     // This only makes openraft skip its own lease, which is much longer: see `node::engine`.
     let request = VoteRequest { leadership_transfer_from: running.votes.newest(), ..request };

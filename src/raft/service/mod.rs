@@ -16,7 +16,7 @@ use crate::telemetry::trace::{Context, Span, key};
 
 use super::log::sample::Sample;
 use super::members::error::{self, MembershipError};
-use super::members::request::MembershipRequest;
+use super::members::{changes::MembershipRequest, transfer::Cause};
 use super::node::running::Running;
 use super::peers::info::{labels_differ, sample_from_pb};
 use super::peers::links::View;
@@ -182,7 +182,7 @@ impl Service {
     ) -> Result<v1::TransferLeaderResponse, CallError> {
         let running = self.admit(route)?;
         let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
-        running.transfer.record_remote(decoded.from_leader().leader_id.term);
+        running.transfer.record(decoded.from_leader().leader_id.term, Cause::Remote);
         // The successor first makes the leader's last entries durable.
         running
             .election_timer
@@ -263,7 +263,7 @@ impl Service {
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
             running.peers.record_address(*node_id, address);
         }
-        let change = MembershipRequest::from_node(route.from, change).with_kept_names(request.keep);
+        let change = MembershipRequest { change, by_operator: route.from == 0, keep: request.keep };
         let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
             0 => running.members.change(change, Instant::now() + timeout).await,

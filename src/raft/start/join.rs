@@ -150,7 +150,7 @@ impl Joiner<'_> {
 /// count once. The flag of a new member is ignored.
 async fn update_target_voters(replica: &Replica, running: &Running) {
     let (expect, before) =
-        (running.members.policy().expect as u64, replica.state().metadata.bootstrap_expect);
+        (running.members.policy.expect as u64, replica.state().metadata.bootstrap_expect);
     if expect == 0 || before == expect {
         return;
     }

@@ -10,8 +10,8 @@ use super::soon;
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
+use crate::raft::members::changes::MembershipRequest;
 use crate::raft::members::error::MembershipError;
-use crate::raft::members::request::MembershipRequest;
 use crate::raft::members::target::{effective_target, members_with_target};
 use crate::raft::replica::MemberChange;
 use crate::raft::service::Service;
@@ -131,7 +131,7 @@ async fn a_member_added_by_an_operator_raises_the_target() {
     // A retry does not raise the target again.
     assert_eq!(request_change(0, joins(99, "y")).await, "");
     assert_eq!(target_at(&cluster, leader), 4);
-    let request_by_operator = MembershipRequest::from_operator(joins(100, "z"));
+    let request_by_operator = MembershipRequest { by_operator: true, ..joins(100, "z").into() };
     cluster
         .replica(leader)
         .running()
