@@ -92,11 +92,9 @@ impl LeaderView {
     /// Waits until the current leader is no longer `leader`.
     pub(in crate::raft) async fn wait_for_change(&self, leader: Option<u64>) {
         let mut metrics = self.raft.server_metrics();
-        while metrics.borrow_watched().current_leader == leader {
-            if metrics.changed().await.is_err() {
-                // Raft has stopped; do not let the caller spin.
-                std::future::pending::<()>().await;
-            }
+        if metrics.wait_until(|it| it.current_leader != leader).await.is_err() {
+            // Raft has stopped; do not let the caller spin.
+            std::future::pending::<()>().await;
         }
     }
 

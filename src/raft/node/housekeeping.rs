@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::LogIdOptionExt as _;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
@@ -18,7 +19,7 @@ use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
-use crate::raft::types::{Command, LogId, Metrics, TypeConfig};
+use crate::raft::types::{Command, Metrics, TypeConfig};
 use crate::storage::RaftLog;
 use crate::telemetry::trace::Context;
 
@@ -114,11 +115,11 @@ impl Housekeeper {
     /// Takes one step towards two snapshots at the end of the log, so that all of it can be purged.
     async fn free_space(&self, is_oversized: bool) -> Result<(), Fatal> {
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let (newest, older) = (index(metrics.snapshot), self.snapshots.second_newest_index());
-        if index(metrics.purged) < older || self.snapshots.is_postponed() {
+        let (newest, older) = (metrics.snapshot.index(), self.snapshots.second_newest_index());
+        if metrics.purged.index() < older || self.snapshots.is_postponed() {
             return Ok(());
         }
-        if index(metrics.last_applied) > newest {
+        if metrics.last_applied.index() > newest {
             return self.raft.trigger().snapshot().await;
         }
         let is_idle =
@@ -145,7 +146,7 @@ impl Housekeeper {
             self.snapshots.second_newest_index().filter(|_| !self.votes.is_election_pending());
         let Some(upto) = upto else { return Ok(()) };
         let metrics = self.raft.metrics().borrow_watched().clone();
-        let purged = index(metrics.purged);
+        let purged = metrics.purged.index();
         if purged >= Some(upto) {
             *retention = Retention::default();
             return Ok(());
@@ -181,7 +182,7 @@ impl SinceSnapshot {
         let (applied, snapshot) = {
             let metrics = keeper.raft.metrics();
             let metrics = metrics.borrow_watched();
-            (index(metrics.last_applied), index(metrics.snapshot))
+            (metrics.last_applied.index(), metrics.snapshot.index())
         };
         let appended = keeper.meter.bytes();
         // Raft reports no snapshot while it starts.
@@ -220,17 +221,13 @@ impl SinceSnapshot {
 
 type Fatal = openraft::errors::Fatal<TypeConfig>;
 
-fn index(id: Option<LogId>) -> Option<u64> {
-    id.map(|id| id.index)
-}
-
 /// Whether a member that responded within `timeout` lacks an entry up to `upto`. The timeout is long
 /// because a member does not respond while it installs a snapshot.
 fn is_needed_by_member(metrics: &Metrics, upto: u64, timeout: Duration) -> bool {
     let mut matched = metrics.replication.iter().flatten();
     matched.any(|(id, matched)| {
         let is_alive = time_since_ack(metrics, *id).is_some_and(|silence| silence < timeout);
-        *id != metrics.id && is_alive && index(*matched) < Some(upto)
+        *id != metrics.id && is_alive && matched.index() < Some(upto)
     })
 }
 

@@ -156,7 +156,6 @@ fn new_committer(
     let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(table), clock };
     let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
     Arc::new(Committer {
-        raft: raft.clone(),
         leader: LeaderView {
             raft: raft.clone(),
             peers: Arc::clone(&network.peers),

@@ -37,9 +37,11 @@ impl ElectionTracer {
     }
 
     /// Ends the span with the election's outcome.
-    async fn finish_span(self, span: Span, term: u64, metrics: MetricsReceiver) {
-        let leader = wait_for_leader(term, metrics);
-        let elected = tokio::time::timeout(SPAN_DURATION_MAX, leader).await.ok().flatten();
+    async fn finish_span(self, span: Span, term: u64, mut metrics: MetricsReceiver) {
+        let leader =
+            metrics.wait_until(|it| it.current_term >= term && it.current_leader.is_some());
+        let elected =
+            tokio::time::timeout(SPAN_DURATION_MAX, leader).await.ok().and_then(Result::ok);
         self.0.lock().1 = elected.as_ref().map(|elected| elected.current_term);
         let Some(elected) = elected else {
             span.set_number(key::TERM, term).set_text(key::OUTCOME, "undecided");
@@ -51,16 +53,5 @@ impl ElectionTracer {
         if let Some(leader) = elected.current_leader.and_then(|id| members.get_node(&id)) {
             span.set_text("quorumgate.leader", &leader.name);
         }
-    }
-}
-
-/// Waits for a leader in `term` or later. Returns `None` if Raft has stopped.
-async fn wait_for_leader(term: u64, mut metrics: MetricsReceiver) -> Option<Metrics> {
-    loop {
-        let now = metrics.borrow_watched().clone();
-        if now.current_term >= term && now.current_leader.is_some() {
-            return Some(now);
-        }
-        metrics.changed().await.ok()?;
     }
 }

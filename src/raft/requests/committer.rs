@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use openraft::errors::decompose::DecomposeResult as _;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
@@ -29,7 +30,6 @@ use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
-use crate::raft::state::store::Raft;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
 use crate::storage::RaftLog;
@@ -48,7 +48,6 @@ const NO_QUORUM: &str = "the leader cannot reach a quorum";
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
-    pub(in crate::raft) raft: Raft,
     pub(in crate::raft) leader: LeaderView,
     pub(in crate::raft) formats: Arc<FormatSelector>,
     pub(in crate::raft) machine: Arc<Machine>,
@@ -208,7 +207,8 @@ impl Committer {
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let members =
+            Arc::clone(&self.leader.raft.server_metrics().borrow_watched().membership_config);
         let is_full = self.time.peer_table.is_quorum_full(self.time.me, members.membership());
         let reservations =
             waiting.iter().map(|w| self.disk_space.try_reserve_for(&w.mutation, is_full));
@@ -360,17 +360,13 @@ impl Committer {
         &self,
         command: Command,
         after: Option<LogId>,
-    ) -> Result<ClientWriteResult<TypeConfig>, Fatal<TypeConfig>> {
+    ) -> Result<ClientWriteResult<TypeConfig>, RaftError<TypeConfig>> {
         let Some(after) = after else {
-            return match self.raft.client_write(command).await {
-                Ok(response) => Ok(Ok(response)),
-                Err(RaftError::APIError(err)) => Ok(Err(err)),
-                Err(RaftError::Fatal(fatal)) => Err(fatal),
-            };
+            return self.leader.raft.client_write(command).await.decompose();
         };
         let (responder, response) = ProgressResponder::complete_only();
-        self.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
-        response.await.map_err(|_closed| Fatal::Stopped)
+        self.leader.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
+        response.await.map_err(|_closed| Fatal::Stopped.into())
     }
 }
 

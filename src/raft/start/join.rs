@@ -83,11 +83,9 @@ impl Joiner<'_> {
             let known = members.get_node(&self.running.identity.node);
             known.is_some_and(|it| self.me.has_same_name_and_address(it))
         };
-        while is_known(&metrics.borrow_watched()) != present {
-            if metrics.changed().await.is_err() {
-                // Raft has stopped. Never return, so that the caller does not spin.
-                std::future::pending::<()>().await;
-            }
+        if metrics.wait_until(|it| is_known(it) == present).await.is_err() {
+            // Raft has stopped. Never return, so that the caller does not spin.
+            std::future::pending::<()>().await;
         }
     }
 

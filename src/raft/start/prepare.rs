@@ -148,15 +148,8 @@ async fn wait_for_metrics(replica: &Replica) -> Result<(), Error> {
     let running = replica.running().map_err(raft_error)?;
     let mut metrics = running.raft.server_metrics();
     let me = running.identity.node;
-    loop {
-        let known = {
-            let metrics = metrics.borrow_watched();
-            metrics.current_leader == Some(me)
-                && metrics.membership_config.membership().get_node(&me).is_some()
-        };
-        if known {
-            return Ok(());
-        }
-        metrics.changed().await.map_err(raft_error)?;
-    }
+    let leads = metrics.wait_until(|it| {
+        it.current_leader == Some(me) && it.membership_config.get_node(&me).is_some()
+    });
+    leads.await.map(drop).map_err(raft_error)
 }
