@@ -5,16 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
+use openraft::network::RPCTypes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
-use crate::raft::transport::{CallError, ResponseStream};
+use crate::raft::transport::{Call, CallError, ResponseStream, Route};
 use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;
 
 use super::followers::Followers;
-use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
+use super::rpc_errors::{RpcResult, protocol_error, rpc_error};
 use super::snapshot_transfer;
 
 /// Timeout for an append, plus twice its transfer time. openraft itself would wait forever.
@@ -92,12 +93,13 @@ impl PendingAppends {
 pub(super) fn decode_with_timeout(
     responses: ResponseStream<v1::AppendResponse>,
     pending: Arc<PendingAppends>,
-    errors: RpcErrorMapper,
+    route: Route,
 ) -> impl Stream<Item = RpcResult<AppendResult>> {
     stream::try_unfold(responses, move |mut responses| {
         let pending = Arc::clone(&pending);
         async move {
-            let to_rpc_error = errors.with_timeout(APPEND_TIMEOUT);
+            let call = Call { route, timeout: APPEND_TIMEOUT };
+            let to_rpc_error = move |err| rpc_error(err, RPCTypes::AppendEntries, call);
             let response = loop {
                 let deadline =
                     pending.deadline().unwrap_or_else(|| Instant::now() + APPEND_TIMEOUT);

@@ -34,7 +34,7 @@ use super::connections::PeerPool;
 use super::elections::ElectionTracer;
 use super::followers::{Followers, QUORUM_AGE_UNKNOWN, has_quorum, quorum_age};
 use super::heartbeats::{Heartbeats, Responses};
-use super::rpc_errors::{RpcErrorMapper, RpcResult, protocol_error};
+use super::rpc_errors::{RpcResult, protocol_error, rpc_error};
 use super::{commit_notices, snapshot_transfer};
 
 /// Timeout for opening an append stream, which takes one round trip, or two on a new connection.
@@ -128,15 +128,10 @@ impl Connection {
         self.network.peers.call(self.target, timeout)
     }
 
-    fn error_mapper(&self, action: RPCTypes) -> RpcErrorMapper {
-        RpcErrorMapper { me: self.network.me, target: self.target, action }
-    }
-
     async fn open_append_stream(
         &self,
         requests: BoxStream<'static, AppendRequest>,
     ) -> RpcResult<Responses> {
-        let errors = self.error_mapper(RPCTypes::AppendEntries);
         let pending = Arc::new(PendingAppends::new(&self.network.followers));
         let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.network.metrics));
         let member = Arc::clone(&self.member);
@@ -152,8 +147,8 @@ impl Connection {
         });
         let call = self.call(APPEND_OPEN_TIMEOUT);
         let responses = self.request(self.lane, |peer| peer.append(call, requests.boxed())).await;
-        let responses = responses.map_err(errors.with_timeout(APPEND_OPEN_TIMEOUT))?;
-        Ok(decode_with_timeout(responses, pending, errors).boxed())
+        let responses = responses.map_err(|err| rpc_error(err, RPCTypes::AppendEntries, call))?;
+        Ok(decode_with_timeout(responses, pending, call.route).boxed())
     }
 
     /// Tells openraft where to try next if the target lacks the entry that a request follows. Without a
@@ -191,8 +186,9 @@ impl Connection {
         let open = |requests| self.open_append_stream(requests);
         let mut heartbeats = self.heartbeats.lock().await;
         let response = tokio::time::timeout(timeout, heartbeats.send(request, open)).await;
-        let to_rpc_error = self.error_mapper(RPCTypes::AppendEntries).with_timeout(timeout);
-        response.map_err(|_| to_rpc_error(CallError::Timeout))?
+        response.map_err(|_| {
+            rpc_error(CallError::Timeout, RPCTypes::AppendEntries, self.call(timeout))
+        })?
     }
 
     async fn request_vote(
@@ -213,8 +209,8 @@ impl Connection {
         if let Ok(response) = &response {
             span.set_text(key::OUTCOME, if response.granted { "granted" } else { "denied" });
         }
-        let to_rpc_error = self.error_mapper(RPCTypes::Vote).with_timeout(timeout);
-        let response = span.disarm().end(response).map_err(to_rpc_error)?;
+        let response =
+            span.disarm().end(response).map_err(|err| rpc_error(err, RPCTypes::Vote, call))?;
         convert::vote_reply_from_pb(&response).map_err(|err| protocol_error(&err))
     }
 }
@@ -291,8 +287,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             closed = cancel => return Err(StreamingError::Closed(closed)),
             response = span.scope(sending) => span.disarm().end(response),
         };
-        let response =
-            response.map_err(self.error_mapper(RPCTypes::InstallSnapshot).with_timeout(timeout))?;
+        let response = response.map_err(|err| rpc_error(err, RPCTypes::InstallSnapshot, call))?;
         let vote = response.vote.as_ref().map(convert::vote_from_pb);
         let vote = vote.ok_or_else(|| protocol_error(&"the snapshot response has no vote"))?;
         Ok(SnapshotResponse::new(vote))
@@ -303,11 +298,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
-        let timeout = option.soft_ttl();
-        let (call, pb) = (self.call(timeout), convert::transfer_to_pb(&request));
+        let call = self.call(option.soft_ttl());
+        let pb = convert::transfer_to_pb(&request);
         let response = self.request(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;
-        let response =
-            response.map_err(self.error_mapper(RPCTypes::TransferLeader).with_timeout(timeout))?;
+        let response = response.map_err(|err| rpc_error(err, RPCTypes::TransferLeader, call))?;
         Ok(convert::transfer_reply_from_pb(&response, &request))
     }
 }
