@@ -6,7 +6,6 @@
 pub(super) mod backpressure;
 pub(super) mod disk_monitor;
 pub(super) mod disk_space;
-pub(super) mod meter;
 pub(super) mod sample;
 pub(super) mod store;
 pub(super) mod tail;

@@ -6,10 +6,10 @@ use std::io;
 
 use openraft::EntryPayload;
 
-use crate::raft::types::{Entry, LogId, convert};
+use crate::raft::types::{Entry, LogId};
 use crate::storage::RaftLog;
 
-use super::store::known_committed;
+use super::store::{entry_at, known_committed};
 
 /// The bytes of a batch that are hashed. They identify it, since they hold its time and first request.
 const PREFIX_BYTES: usize = 1024;
@@ -52,10 +52,4 @@ impl Sample {
         let here = entry_at(log, self.id.index)?;
         Ok(here.is_some_and(|entry| Sample::from_entry(&entry) != Some(*self)))
     }
-}
-
-/// The entry at `index`; `None`: it was compacted, or does not exist yet.
-fn entry_at(log: &RaftLog, index: u64) -> io::Result<Option<Entry>> {
-    let records = log.read(index..index + 1, 1).map_err(io::Error::other)?;
-    records.into_iter().next().map(|record| convert::decode_entry(record.bytes)).transpose()
 }

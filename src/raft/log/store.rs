@@ -20,8 +20,8 @@ use super::tail::LogTail;
 use super::traced::TraceContexts;
 use super::votes::Votes;
 
-/// The byte limit of one limited read, so that a message to a peer stays small.
-const READ_BYTES_MAX: usize = 4 << 20;
+/// The byte limit of one read, so that a message to a peer stays small.
+pub(in crate::raft) const READ_BYTES_MAX: usize = 4 << 20;
 /// openraft keeps up to 2,048 entries in memory while they wait to be applied. Larger batches than this
 /// wait in the log instead.
 const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
@@ -30,7 +30,7 @@ const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone)]
 pub(in crate::raft) struct LogStore {
     log: Arc<RaftLog>,
-    tail: Arc<LogTail>,
+    pub(in crate::raft) tail: Arc<LogTail>,
     traced: Arc<TraceContexts>,
     pub(in crate::raft) votes: Votes,
     /// The log's data directory and identity, for marking it as untrusted.
@@ -75,6 +75,14 @@ impl LogStore {
         }
     }
 
+    /// Submits a change, and waits until the log's thread reports that it is durable, or has failed.
+    async fn write(&self, change: impl FnOnce(&RaftLog, OnDurable)) -> io::Result<()> {
+        let (sender, result) = oneshot::channel();
+        // The receiver is gone during a shutdown.
+        self.submit(|log| change(log, Box::new(move |result| drop(sender.send(result)))));
+        result.await.unwrap_or_else(|_| Err(io::Error::other("the log thread has stopped")))
+    }
+
     /// The entry that is twice as far from the end of the log as `index`, if the log still has it.
     pub(in crate::raft) fn step_back(&self, index: u64) -> Option<LogId> {
         let distance = self.log.last_index()?.saturating_sub(index);
@@ -90,11 +98,6 @@ impl LogStore {
         let index = entry.log_id.index;
         let read = self.limited_get_log_entries(index, index + 1).await?.pop();
         read.filter(|read| read.log_id == entry.log_id).ok_or_else(|| unreadable(index))
-    }
-
-    /// The in-memory cache of the newest entries.
-    pub(in crate::raft) fn tail(&self) -> Arc<LogTail> {
-        Arc::clone(&self.tail)
     }
 
     /// Waits while reading the entry at `index` would hang on a simulated disk.
@@ -149,15 +152,15 @@ fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
 /// The id of the last entry, even if that was compacted.
 pub(in crate::raft) fn last_log_id(log: &RaftLog) -> io::Result<Option<LogId>> {
     match log.last_index() {
-        Some(last) => log_id_at(log, last),
+        Some(last) => Ok(entry_at(log, last)?.map(|entry| entry.log_id)),
         None => last_purged(log),
     }
 }
 
-fn log_id_at(log: &RaftLog, index: u64) -> io::Result<Option<LogId>> {
+/// The entry at `index`; `None`: it was compacted, or does not exist yet.
+pub(super) fn entry_at(log: &RaftLog, index: u64) -> io::Result<Option<Entry>> {
     let records = log.read(index..index + 1, READ_BYTES_MAX).map_err(io::Error::other)?;
-    let entry = records.into_iter().next().map(|record| convert::decode_entry(record.bytes));
-    Ok(entry.transpose()?.map(|entry| entry.log_id))
+    records.into_iter().next().map(|record| convert::decode_entry(record.bytes)).transpose()
 }
 
 /// The last entry known to be committed. The stored commit hint causes everything up to it to be
@@ -165,7 +168,7 @@ fn log_id_at(log: &RaftLog, index: u64) -> io::Result<Option<LogId>> {
 pub(in crate::raft) fn known_committed(log: &RaftLog) -> io::Result<Option<LogId>> {
     let hint = log.committed().map(|bytes| convert::decode_log_id(&bytes)).transpose()?;
     let Some(id) = hint else { return Ok(None) };
-    Ok(log_id_at(log, id.index)?.filter(|found| *found == id))
+    Ok(entry_at(log, id.index)?.map(|entry| entry.log_id).filter(|found| *found == id))
 }
 
 fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
@@ -180,21 +183,6 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
         Bound::Unbounded => u64::MAX,
     };
     start..end
-}
-
-/// A callback for the log thread, and the receiver of the result that it is called with.
-fn completion() -> (OnDurable, oneshot::Receiver<io::Result<()>>) {
-    let (sender, receiver) = oneshot::channel();
-    let done: OnDurable = Box::new(move |result| {
-        // The receiver is gone during a shutdown.
-        let _ignored = sender.send(result);
-    });
-    (done, receiver)
-}
-
-/// Waits for the log thread to report that a write is durable, or has failed.
-async fn durable(receiver: oneshot::Receiver<io::Result<()>>) -> io::Result<()> {
-    receiver.await.unwrap_or_else(|_| Err(io::Error::other("the log thread has stopped")))
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -266,11 +254,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         fault_injection::at(FailPoint::VoteSaveBefore)?;
-        let write = async {
-            let (done, receiver) = completion();
-            self.submit(|log| log.save_vote(convert::encode_vote(vote), done));
-            durable(receiver).await
-        };
+        let write = self.write(|log, done| log.save_vote(convert::encode_vote(vote), done));
         self.votes.save(*vote, write).await?;
         fault_injection::at(FailPoint::VoteSaveAfter)
     }
@@ -312,10 +296,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {
         blocking::in_place(|| self.guard_committed(last_kept))?;
-        self.tail.truncate_after(last_kept.map(|id| id.index));
-        let (done, receiver) = completion();
-        self.submit(|log| log.truncate_after(last_kept.map(|id| id.index), done));
-        durable(receiver).await
+        let last_kept = last_kept.map(|id| id.index);
+        self.tail.truncate_after(last_kept);
+        self.write(|log, done| log.truncate_after(last_kept, done)).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! The background task that triggers snapshots and compacts the log.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::LogIdOptionExt as _;
@@ -9,7 +10,6 @@ use openraft::async_runtime::WatchReceiver;
 use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
 use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
 use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::log::meter::LogMeter;
 use crate::raft::log::tail::LogTail;
 use crate::raft::log::votes::Votes;
 use crate::raft::peers::followers::{Followers, time_since_ack};
@@ -44,7 +44,7 @@ pub(super) struct Housekeeper {
     pub(super) raft: Raft,
     pub(super) log: Arc<RaftLog>,
     pub(super) votes: Votes,
-    pub(super) meter: Arc<LogMeter>,
+    pub(super) logged: Arc<AtomicU64>,
     pub(super) tail: Arc<LogTail>,
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) machine: Arc<Machine>,
@@ -155,7 +155,7 @@ impl Housekeeper {
         let newest = self.snapshots.newest().map_or(0, |file| file.bytes);
         let needed = has_space
             && is_needed_by_member(&metrics, upto, SNAPSHOT_TIMEOUT + transfer_time(newest));
-        if needed && retention.may_grow(entries, self.meter.bytes(), self.policy) {
+        if needed && retention.may_grow(entries, self.logged.load(Ordering::Relaxed), self.policy) {
             return Ok(());
         }
         *retention = Retention::default();
@@ -184,7 +184,7 @@ impl SinceSnapshot {
             let metrics = metrics.borrow_watched();
             (metrics.last_applied.index(), metrics.snapshot.index())
         };
-        let appended = keeper.meter.bytes();
+        let appended = keeper.logged.load(Ordering::Relaxed);
         // Raft reports no snapshot while it starts.
         if snapshot > self.snapshot {
             if self.postponed {

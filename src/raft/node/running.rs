@@ -131,7 +131,7 @@ async fn start_raft(
 ) -> Result<(Campaign, Arc<LogTail>), Error> {
     let (Recovered { identity, log, data_dir, .. }, timing) = (recovered, options.timing);
     let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
-    let (tail, votes) = (log_store.tail(), log_store.votes.clone());
+    let LogStore { tail, votes, .. } = log_store.clone();
     let network = Network::new(
         PeerPool::new(Arc::clone(&options.transport), route),
         log_store.clone(),
@@ -188,7 +188,7 @@ impl Running {
         let committer = new_committer(&recovered, &options, &campaign, stored);
         let Campaign { raft, timer, exits, votes, disk, table, network } = campaign.clone();
         let (Network { peers, followers, .. }, stall) = (network.clone(), StallMonitor::default());
-        let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
+        let Recovered { identity, machine, log, logged, snapshots, writer, data_dir } = recovered;
         let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
         let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
         let transfer = LeaderTransfer::new(leader, disk.clone(), Arc::clone(&table));
@@ -208,7 +208,7 @@ impl Running {
             raft: raft.clone(),
             log: Arc::clone(&log),
             votes: votes.clone(),
-            meter,
+            logged,
             tail,
             snapshots: Arc::clone(&snapshots),
             machine: Arc::clone(&machine),

@@ -7,6 +7,7 @@ use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
 use crate::raft::log::store::known_committed;
 use crate::raft::recovery::content::{Checkpoint, DiskContent, repair_point};
+use crate::raft::recovery::recovered::for_each_record;
 use crate::raft::replica::export::SnapshotExport;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{LogId, convert};
@@ -18,9 +19,6 @@ use super::owner::ChownGuard;
 use super::rebuild::{ExistingData, InitialState, new_identity, rebuild, write};
 use super::snapshot::clusters_of;
 use super::summary::{NewReplica, StateSummary};
-
-/// Limit on the bytes of log read at once.
-const READ_BYTES_MAX: usize = 4 << 20;
 
 /// A stopped replica's verified data, with its entire log applied.
 pub(crate) struct OfflineReplica {
@@ -63,7 +61,11 @@ impl OfflineReplica {
         let certain = machine.last_applied().index().unwrap_or(0).max(hint);
         // Entries that follow a lost tail are older than the lost ones.
         if repair_point.is_none() || !lost_tail {
-            apply_rest(&machine, &log)?;
+            let next = machine.last_applied().index().map_or(0, |index| index + 1);
+            for_each_record(&log, next, |record| {
+                let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
+                machine.apply(&entry).map(drop).map_err(unreadable)
+            })?;
         }
         let last_applied = machine.last_applied();
         let applied =
@@ -120,30 +122,11 @@ pub(super) fn check_is_dir(path: &Path) -> Result<(), Error> {
     path.is_dir().then_some(()).ok_or_else(|| Error::NothingToRecover { path: path.into(), why })
 }
 
-fn unreadable(source: std::io::Error) -> Error {
-    ReplicaError::Decode { what: "the log", source }.into()
+fn unreadable(source: std::io::Error) -> ReplicaError {
+    ReplicaError::Decode { what: "the log", source }
 }
 
 fn vote_term(log: &RaftLog) -> Result<u64, Error> {
     let vote = log.vote().map(|bytes| convert::decode_vote(&bytes)).transpose();
     Ok(vote.map_err(unreadable)?.map_or(0, |vote| vote.leader_id.term))
-}
-
-/// Applies the log entries that `machine` has not applied yet, committed or not.
-fn apply_rest(machine: &Machine, log: &RaftLog) -> Result<(), Error> {
-    let Some(last) = log.last_index() else { return Ok(()) };
-    let mut next = machine.last_applied().index().map_or(0, |index| index + 1);
-    while next <= last {
-        let records = log.read(next..last + 1, READ_BYTES_MAX)?;
-        let Some(newest) = records.last() else {
-            let missing = std::io::Error::other(format!("entry {next} is missing"));
-            return Err(unreadable(missing));
-        };
-        next = newest.index + 1;
-        for record in records {
-            let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
-            machine.apply(&entry).map_err(unreadable)?;
-        }
-    }
-    Ok(())
 }

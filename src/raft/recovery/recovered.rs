@@ -5,13 +5,13 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::EntryPayload;
 
 use crate::group::Change;
 use crate::raft::error::Error;
-use crate::raft::log::meter::LogMeter;
-use crate::raft::log::store::{LogStore, last_log_id};
+use crate::raft::log::store::{LogStore, READ_BYTES_MAX, last_log_id};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::{Machine, decode};
 use crate::raft::state::snapshots::{self, Snapshots};
@@ -24,15 +24,13 @@ use crate::telemetry::Metrics;
 use super::content::{Checkpoint, DiskContent, describe_corruption, repair_point};
 use super::data_dir::Options;
 
-/// Limit on the bytes of log read at once.
-const READ_BYTES: usize = 4 << 20;
-
 /// A replica's recovered state, with its open log, snapshots and state database.
 pub(in crate::raft) struct Recovered {
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) log: Arc<RaftLog>,
-    pub(in crate::raft) meter: Arc<LogMeter>,
+    /// Bytes written to the log by this process, plus those not covered by a snapshot when it started.
+    pub(in crate::raft) logged: Arc<AtomicU64>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
     pub(in crate::raft) data_dir: Arc<DataDir>,
@@ -46,15 +44,14 @@ impl Recovered {
         options: &Options,
         metrics: &Metrics,
     ) -> Result<Recovered, Error> {
-        let meter = Arc::new(LogMeter::default());
+        let logged = Arc::new(AtomicU64::new(0));
         let log_options = LogOptions {
-            on_sync: meter.observer(metrics),
             #[cfg(test)]
             manual_writer: options
                 .log_driver
                 .as_ref()
                 .map(crate::raft::tests::sim::LogDriver::hooks),
-            ..LogOptions::default()
+            ..observed_log(Arc::clone(&logged), metrics.clone())
         };
         let content = DiskContent::read(&data_dir, &identity, log_options)?;
         let DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable } =
@@ -84,18 +81,19 @@ impl Recovered {
             path = %path.display(),
             "recovered the state"
         );
-        meter.set_initial(log_bytes_after(&log, snapshots.newest().map(|file| file.index))?);
+        let uncovered = log_bytes_after(&log, snapshots.newest().map(|file| file.index))?;
+        logged.store(uncovered, Ordering::Relaxed);
         let machine = Arc::new(Machine::new(store, last_applied, metrics.clone()));
         #[cfg(test)]
         if options.log_driver.is_some() {
             let (log, writer) = (Arc::new(log), StateWriter::absent());
-            return Ok(Recovered { identity, machine, log, meter, snapshots, writer, data_dir });
+            return Ok(Recovered { identity, machine, log, logged, snapshots, writer, data_dir });
         }
         let (dir, reserve) = (Arc::clone(&data_dir), options.disk_free_min);
         let writer =
             StateWriter::start(db, dir, Arc::clone(&machine), Arc::clone(&snapshots), reserve)
                 .map_err(|source| Error::Thread { source })?;
-        Ok(Recovered { identity, machine, log: Arc::new(log), meter, snapshots, writer, data_dir })
+        Ok(Recovered { identity, machine, log: Arc::new(log), logged, snapshots, writer, data_dir })
     }
 
     /// Whether the disk holds part of its cluster's log.
@@ -166,6 +164,18 @@ pub(in crate::raft) fn unreadable_entry(source: std::io::Error) -> Error {
     Error::Decode { what: "a log entry", source }
 }
 
+/// The options of a log that counts its written bytes in `logged`, and its fsyncs in `metrics`.
+fn observed_log(logged: Arc<AtomicU64>, metrics: Metrics) -> LogOptions {
+    let on_sync = Box::new(move |took, records, bytes| {
+        logged.fetch_add(bytes as u64, Ordering::Relaxed);
+        metrics.observe_log_fsync(took);
+        if records > 0 {
+            metrics.observe_log_append(records);
+        }
+    });
+    LogOptions { on_sync, ..LogOptions::default() }
+}
+
 /// The size of the log entries after the snapshot at this index.
 fn log_bytes_after(log: &RaftLog, snapshot: Option<u64>) -> Result<u64, Error> {
     let mut bytes = 0;
@@ -177,13 +187,13 @@ fn log_bytes_after(log: &RaftLog, snapshot: Option<u64>) -> Result<u64, Error> {
 }
 
 /// Calls `visit` for each log record from index `next` on.
-fn for_each_record(
+pub(in crate::raft) fn for_each_record(
     log: &RaftLog,
     mut next: u64,
     mut visit: impl FnMut(Record) -> Result<(), Error>,
 ) -> Result<(), Error> {
     while log.last_index() >= Some(next) {
-        let records = log.read(next..u64::MAX, READ_BYTES)?;
+        let records = log.read(next..u64::MAX, READ_BYTES_MAX)?;
         let Some(last) = records.last() else { break };
         next = last.index + 1;
         records.into_iter().try_for_each(&mut visit)?;
