@@ -115,7 +115,9 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
             None
         }
         Ok(report) => reported(report.cannot_follow.clone()),
-        Err(why) => (!reachable).then(|| (Fault::from_call_error(why), why.clone())),
+        Err(why) => {
+            (!reachable).then(|| why.to_string()).map(|it| (Fault::from_call_error(&it), it))
+        }
     };
     let obstacle = obstacle.or_else(|| {
         let leader = metrics.current_leader.filter(|_| has_leader)?;
@@ -149,7 +151,11 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         detail: obstacle.map(|(_, detail)| detail).unwrap_or_default(),
         match_index,
         lag: None,
-        applied: if is_me { Some(local_applied(running)) } else { reported_applied(&report) },
+        applied: if is_me {
+            Some(local_applied(running))
+        } else {
+            report.as_ref().ok().and_then(reported_applied)
+        },
         version: match report {
             _ if is_me => BuildInfo::current().version.to_owned(),
             Ok(report) => report.version,
@@ -187,7 +193,6 @@ pub(in crate::raft) fn local_applied(running: &Running) -> (u64, u128) {
     (last_applied.index().unwrap_or(0), view.digest())
 }
 
-fn reported_applied(report: &Result<v1::IdentifyResponse, String>) -> Option<(u64, u128)> {
-    let report = report.as_ref().ok()?;
+fn reported_applied(report: &v1::IdentifyResponse) -> Option<(u64, u128)> {
     Some((report.applied_index, u128::from_be_bytes(report.digest.as_ref().try_into().ok()?)))
 }

@@ -362,7 +362,7 @@ impl fmt::Display for SilentAddress {
             write!(f, "{} at ", self.name)?;
         }
         let cause = match &self.cause {
-            Cause::Lookup(err) => err.clone(),
+            Cause::Lookup(err) => err.to_string(),
             Cause::Call(err) => err.describe_first_call(),
             Cause::Foreign(replica, mismatch) => mismatched(replica, *mismatch),
         };

@@ -24,6 +24,15 @@ pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
     a.since(b).max(b.since(a))
 }
 
+/// Why there is no recent probe response from a member.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::raft) enum NoReport {
+    #[error("not probed yet")]
+    NotProbed,
+    #[error(transparent)]
+    Failed(CallError),
+}
+
 impl PeerTable {
     /// Resets the member records to their persisted durable indexes. Called before Raft starts.
     pub(in crate::raft) fn reset_members(&self, known: &PeerDurableIndexes) {
@@ -53,7 +62,7 @@ impl PeerTable {
         health.record(sent, response, committed);
         match &health.failure {
             Some(err) if was_reachable => {
-                tracing::warn!(replica = name, err, "replica is unreachable");
+                tracing::warn!(replica = name, %err, "replica is unreachable");
             }
             None if !was_reachable => tracing::info!(replica = name, "replica is reachable"),
             _ => {}
@@ -61,12 +70,12 @@ impl PeerTable {
     }
 
     /// A member's last probe response if it is recent, or else the reason why there is none.
-    pub(in crate::raft) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, String> {
+    pub(in crate::raft) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, NoReport> {
         let entries = self.lock();
         let health = entries.members.get(&node);
         let failure = health.and_then(|health| health.failure.clone());
         let recent = health.and_then(MemberHealth::recent).cloned();
-        recent.ok_or_else(|| failure.unwrap_or_else(|| "not probed yet".to_owned()))
+        recent.ok_or_else(|| failure.map_or(NoReport::NotProbed, NoReport::Failed))
     }
 
     /// Why another member cannot accept entries from any leader, according to the probes.

@@ -26,7 +26,7 @@ pub(super) struct Report {
 pub(super) struct MemberHealth {
     pub(super) last: Option<Report>,
     /// Why the last probe failed, if it did.
-    pub(super) failure: Option<String>,
+    pub(super) failure: Option<CallError>,
     /// Since when the member has been unreachable or unable to accept the leader's entries.
     pub(super) failing_since: Option<Instant>,
     /// The highest log index that is known to be committed and durable on the member.
@@ -60,7 +60,7 @@ impl MemberHealth {
                 self.last = Some(Report { sent, at: now, response });
             }
             Err(err) => {
-                if self.failure.replace(err.to_string()).is_none() {
+                if self.failure.replace(err).is_none() {
                     self.failing_since = Some(self.last.as_ref().map_or(now, |last| last.at));
                 }
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::raft::transport::resolver::Resolver;
+use crate::raft::transport::resolver::{LookupError, Resolver};
 
 use super::info::PeerInfo;
 
@@ -16,7 +16,7 @@ pub(super) struct Target {
     pub(super) name: String,
     /// Keyed by the address that peers use. For a name with a single IP address that is the name
     /// itself, so that the replica is still found after its IP address changes.
-    pub(super) addresses: Result<BTreeMap<String, SocketAddr>, String>,
+    pub(super) addresses: Result<BTreeMap<String, SocketAddr>, LookupError>,
 }
 
 /// Asks DNS. Last known addresses are no substitute: the name may cover other replicas by now.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tokio::time::Instant;
 
-use crate::raft::transport::CallError;
+use crate::raft::transport::{CallError, resolver::LookupError};
 use crate::storage::ReplicaRef;
 
 use super::info::{Contact, Mismatch, PeerInfo};
@@ -12,8 +12,7 @@ use super::info::{Contact, Mismatch, PeerInfo};
 /// Why an address has no usable peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Cause {
-    /// The DNS lookup failed.
-    Lookup(String),
+    Lookup(LookupError),
     Call(CallError),
     /// A replica responded, but has another `--cluster.label` or belongs to a clone.
     Foreign(ReplicaRef, Mismatch),

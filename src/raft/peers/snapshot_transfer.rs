@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
 use crate::pb::v1;
-use crate::raft::log::disk_space::Reservation;
+use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::blocking;
 use crate::raft::state::snapshots::{SnapshotData, Snapshots};
 use crate::raft::transport::{CallError, RequestStream};
@@ -70,11 +71,11 @@ fn read_chunk(mut file: File) -> io::Result<(File, Bytes, u32)> {
     Ok((file, Bytes::from(data), crc32))
 }
 
-/// Receives a snapshot file and stores it durably once complete. `reserve` reserves disk space.
+/// Receives a snapshot file and stores it durably once complete.
 pub(in crate::raft) async fn receive(
     snapshots: &Snapshots,
     mut chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin,
-    reserve: impl FnOnce(u64) -> Result<Reservation, String>,
+    space: &Arc<DiskSpace>,
 ) -> Result<(Vote, SnapshotData), CallError> {
     let failed = |err: &dyn std::fmt::Display| CallError::Failed(format!("snapshot: {err}"));
     let mut next = chunks.next().await;
@@ -82,7 +83,7 @@ pub(in crate::raft) async fn receive(
     let header = header.ok_or_else(|| failed(&"the first chunk has no header"))?;
     let vote = header.vote.as_ref().map(convert::vote_from_pb);
     let vote = vote.ok_or_else(|| failed(&"the header has no vote"))?;
-    let _reservation = reserve(header.bytes).map_err(|err| failed(&err))?;
+    let _reservation = space.try_reserve(header.bytes).map_err(|err| failed(&err))?;
 
     let mut incoming = blocking::in_place(|| snapshots.receive()).map_err(|err| failed(&err))?;
     let mut bytes = 0;

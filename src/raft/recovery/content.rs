@@ -3,6 +3,7 @@
 //! The log is the source of truth. The state database and the snapshots are checkpoints of it, and a
 //! corrupt checkpoint is replaced by another one.
 
+use std::io;
 use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
@@ -120,24 +121,24 @@ pub(in crate::raft) fn load_state(
     match decode_checkpoint(items, hash_key) {
         Ok(checkpoint) => Ok((Some(db), Some(checkpoint))),
         Err(reason) => {
-            tracing::warn!(reason, "the state database is inconsistent; rebuilding it");
+            tracing::warn!(%reason, "the state database is inconsistent; rebuilding it");
             Ok((None, None))
         }
     }
 }
 
-fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Checkpoint, String> {
+fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> io::Result<Checkpoint> {
     let mut restore = Restore::new(hash_key);
     let mut last_applied = None;
     for (key, value) in items {
         if key == LAST_APPLIED_KEY {
-            last_applied = Some(LastApplied::decode(&value).map_err(|err| err.to_string())?);
+            last_applied = Some(LastApplied::decode(&value)?);
         } else {
-            restore.push(&key, &value).map_err(|err| err.to_string())?;
+            restore.push(&key, &value).map_err(io::Error::other)?;
         }
     }
-    let last_applied = last_applied.ok_or("it has no log position")?;
-    Ok(Checkpoint { store: restore.finish().map_err(|err| err.to_string())?, last_applied })
+    let last_applied = last_applied.ok_or_else(|| io::Error::other("it has no log position"))?;
+    Ok(Checkpoint { store: restore.finish().map_err(io::Error::other)?, last_applied })
 }
 
 fn from_snapshot(file: &storage::SnapshotFile, hash_key: [u8; 16]) -> Result<Checkpoint, Error> {

@@ -40,7 +40,7 @@ impl PersistedMemberState {
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
         let last_id = last_log_id(&recovered.log).map_err(unreadable_entry)?;
         let history = committed_history(&memberships, committed.min(Some(last_index)));
-        let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
+        let (_, membership) = memberships.pop().expect("the first is the applied membership");
         Ok(PersistedMemberState {
             last_index,
             last_term: last_id.max(last_applied.log_id).map(|id| id.leader_id.term),

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
-use crate::raft::members::error::MembershipError;
+use crate::raft::members::error::MembershipError::{self, Permanent, Retryable};
 use crate::raft::node::reason::{BootstrapBlocker, Reason};
 use crate::raft::node::state::{NodeState, Phase};
 use crate::raft::runtime::blocking;
@@ -17,7 +17,7 @@ use crate::raft::runtime::blocking;
 pub(in crate::raft) struct RecoveryRequest {
     pub(in crate::raft) dry_run: bool,
     /// Receives the outcome, with the reason if nothing was changed.
-    pub(in crate::raft) reply: oneshot::Sender<Result<(), String>>,
+    pub(in crate::raft) reply: oneshot::Sender<Result<(), MembershipError>>,
 }
 
 /// The node's state, and the data directory that stores its metadata.
@@ -100,14 +100,12 @@ impl LocalState {
 
     /// Asks the supervisor to replace the cluster with a new one, and waits for the outcome.
     pub(in crate::raft) async fn recover(&self, dry_run: bool) -> Result<(), MembershipError> {
+        if self.state().options.address.is_empty() {
+            return Err(Permanent("a standalone replica has no quorum to lose".to_owned()));
+        }
         let (reply, outcome) = oneshot::channel();
-        let outcome = if self.state().options.address.is_empty() {
-            Err("a standalone replica has no quorum to lose".to_owned())
-        } else {
-            self.recoveries.lock().push_back(RecoveryRequest { dry_run, reply });
-            outcome.await.unwrap_or_else(|_| Err("the replica has stopped; see its log".to_owned()))
-        };
-        outcome.map_err(MembershipError::Permanent)
+        self.recoveries.lock().push_back(RecoveryRequest { dry_run, reply });
+        outcome.await.map_err(|_| Permanent("the replica has stopped; see its log".to_owned()))?
     }
 
     /// The oldest request for a recovery whose client still waits.
@@ -122,7 +120,7 @@ impl LocalState {
     pub(in crate::raft) fn unfence(&self) -> Result<(), MembershipError> {
         let state = self.state();
         let Some(cluster) = state.fenced_by() else {
-            return Err(MembershipError::Permanent("this replica is not fenced".to_owned()));
+            return Err(Permanent("this replica is not fenced".to_owned()));
         };
         // A duplicate is of the same cluster, and fences this replica again if it still runs.
         let kind = state.metadata.fence.as_ref().map(|fence| fence.kind);
@@ -132,7 +130,7 @@ impl LocalState {
                 meta.lineage.overridden.insert(0, cluster);
             }
         });
-        lifted.map_err(|err| MembershipError::Retryable(err.to_string()))?;
+        lifted.map_err(|err| Retryable(err.to_string()))?;
         tracing::warn!(reason = state.wait_reason(), "an operator has lifted the fence");
         Ok(())
     }

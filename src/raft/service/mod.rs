@@ -163,9 +163,8 @@ impl Service {
         if running.is_only_voter() {
             return Err(CallError::Refused("this replica is the only voter of its log".to_owned()));
         }
-        let reserve =
-            |bytes| running.disk_space.try_reserve(bytes).map_err(|full| full.to_string());
-        let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;
+        let (vote, file) =
+            snapshot_transfer::receive(&running.snapshots, chunks, &running.disk_space).await?;
         let index = file.index;
         Span::current().set_log_id(index, file.term).set_number(key::BYTES, file.bytes);
         let snapshot = snapshots::describe(file).map_err(invalid_request)?;

@@ -7,6 +7,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::raft::error::Error;
 use crate::raft::leader::format::new_cluster_id;
+use crate::raft::members::error::MembershipError;
 use crate::raft::node::engine::raft_error;
 use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::node::state::{Disk, Phase};
@@ -230,7 +231,7 @@ impl Supervisor {
 
     /// Does what `quorumgate recover` does to a stopped replica. The next step starts from the disk.
     /// The inner error leaves the old data in place.
-    async fn force_new_cluster(&mut self) -> Result<Result<(), String>, Error> {
+    async fn force_new_cluster(&mut self) -> Result<Result<(), MembershipError>, Error> {
         self.stop().await?;
         if let Some(recovered) = self.recovered.take() {
             close(recovered).await?;
@@ -243,7 +244,7 @@ impl Supervisor {
             Err(err) => {
                 tracing::error!(err = %err, "cannot create a new cluster; keeping the old one");
                 blocking::in_place(|| data_dir.remove_staging())?;
-                return Ok(Err(err.to_string()));
+                return Ok(Err(MembershipError::Permanent(err.to_string())));
             }
         };
         let moved_to = replica.local().replace_identity(identity, || {

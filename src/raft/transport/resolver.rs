@@ -28,6 +28,28 @@ type Lookup = dyn Fn(&str, Done) + Send + Sync;
 /// One key for all names, so that an outage is logged once.
 const OUTAGE: &str = "dns";
 
+/// Why a name has no current address. The health signals recognize the cause by the text's prefix.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}: {}", Fault::Dns.text(), self.cause())]
+pub(crate) enum LookupError {
+    TooMany,
+    TimedOut,
+    NoAddress,
+    /// The error of the system's resolver.
+    System(String),
+}
+
+impl LookupError {
+    fn cause(&self) -> &str {
+        match self {
+            LookupError::TooMany => "too many lookups are running",
+            LookupError::TimedOut => "timed out",
+            LookupError::NoAddress => "DNS returned no address",
+            LookupError::System(text) => text,
+        }
+    }
+}
+
 /// The resolver that a replica's connections and probes share. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Resolver {
@@ -52,7 +74,7 @@ struct Record {
     /// The number of completed lookups.
     lookups: u64,
     /// Why the last completed lookup failed.
-    error: Option<String>,
+    error: Option<LookupError>,
     /// Whether the failure was noticed, and then whether it was the one that was logged.
     logged: Option<bool>,
 }
@@ -73,11 +95,11 @@ impl Resolver {
         &self,
         name: &str,
         patience: Duration,
-    ) -> Result<Vec<SocketAddr>, String> {
+    ) -> Result<Vec<SocketAddr>, LookupError> {
         if let Ok(address) = name.parse() {
             return Ok(vec![address]);
         }
-        let record = self.record(name).ok_or_else(|| describe("too many lookups are running"))?;
+        let record = self.record(name).ok_or(LookupError::TooMany)?;
         let (since, lookups) = self.start(name, &record);
         let (mut updates, left) = (record.subscribe(), patience.saturating_sub(since.elapsed()));
         drop(tokio::time::timeout(left, updates.wait_for(|it| it.lookups > lookups)).await);
@@ -87,11 +109,11 @@ impl Resolver {
         if is_recent && record.error.is_none() {
             return Ok(record.addresses.clone());
         }
-        Err(failure.unwrap_or_else(|| describe("timed out")))
+        Err(failure.unwrap_or(LookupError::TimedOut))
     }
 
     /// The addresses to connect to: the current ones if DNS responds at once, or else the last known.
-    pub(crate) async fn usable(&self, name: &str) -> Result<Vec<SocketAddr>, String> {
+    pub(crate) async fn usable(&self, name: &str) -> Result<Vec<SocketAddr>, LookupError> {
         let known = self.last_known(name);
         if known.is_empty() {
             return self.current(name, PEER_LOOKUP_TIMEOUT).await;
@@ -106,12 +128,13 @@ impl Resolver {
         moved.ok().map(|record| record.addresses.clone())
     }
 
-    /// The error text if lookups of `name` fail or hang. Logs the start and the end of an outage.
-    pub(crate) fn failure(&self, name: &str) -> Option<String> {
+    /// The error if lookups of `name` fail or hang. Logs the start and the end of an outage.
+    pub(crate) fn failure(&self, name: &str) -> Option<LookupError> {
         let mut failure = None;
         self.record(name)?.send_modify(|record| {
             let hangs = record.running_since.is_some_and(|at| at.elapsed() >= PEER_LOOKUP_OVERDUE);
-            let err = record.error.as_deref().or_else(|| hangs.then_some("timed out"));
+            failure = record.error.clone().or_else(|| hangs.then_some(LookupError::TimedOut));
+            let err = failure.as_ref().map(LookupError::cause);
             if err.is_none() && record.logged.take() == Some(true) {
                 tracing::info!(name, "DNS lookups succeed again");
             } else if err.is_some() && record.logged.is_none() && !record.addresses.is_empty() {
@@ -120,7 +143,6 @@ impl Resolver {
                     tracing::warn!(name, err, "DNS lookup failed; using last known addresses");
                 }
             }
-            failure = err.map(describe);
         });
         failure
     }
@@ -197,19 +219,14 @@ fn complete(record: &watch::Sender<Record>, result: io::Result<Vec<SocketAddr>>)
     record.send_modify(|record| {
         (record.running_since, record.lookups) = (None, record.lookups + 1);
         record.error = match result {
-            Ok(found) if found.is_empty() => Some("DNS returned no address".to_owned()),
+            Ok(found) if found.is_empty() => Some(LookupError::NoAddress),
             Ok(found) => {
                 (record.addresses, record.resolved_at) = (found, Some(Instant::now()));
                 None
             }
-            Err(err) => Some(err.to_string()),
+            Err(err) => Some(LookupError::System(err.to_string())),
         };
     });
-}
-
-/// The health signals recognize the cause by this prefix.
-fn describe(why: &str) -> String {
-    format!("{}: {why}", Fault::Dns.text())
 }
 
 #[cfg(test)]
@@ -229,7 +246,7 @@ mod tests {
         let resolver = Resolver::with_lookup(Arc::new(move |_, done| done(next())));
         assert_eq!(resolver.usable(NAME).await, Ok(at(1)));
         let failure = resolver.current(NAME, PEER_LOOKUP_TIMEOUT).await.unwrap_err();
-        assert_eq!(Fault::from_call_error(&failure), Fault::Dns);
+        assert_eq!(Fault::from_call_error(&failure.to_string()), Fault::Dns);
         assert_eq!(resolver.usable(NAME).await, Ok(at(1)));
     }
 

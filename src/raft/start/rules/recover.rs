@@ -3,6 +3,7 @@
 //! Silence proves nothing: a voter's disk counts as lost only if a replica with its name responds
 //! with another node id.
 
+use crate::raft::members::error::MembershipError::{self, Permanent};
 use crate::raft::node::reason::Reason;
 use crate::raft::node::state::NodeState;
 use crate::raft::peers::info::{Contact, PeerInfo};
@@ -17,10 +18,10 @@ pub(in crate::raft::start) fn check_recovery(
     state: &NodeState,
     round: &ProbeRound,
     action: &Action,
-) -> Result<(), String> {
+) -> Result<(), MembershipError> {
     let me = &round.me;
     if me.has_live_leader() || round.in_cluster(me.cluster).any(PeerInfo::has_live_leader) {
-        return Err("the cluster has a leader, or had one a moment ago".to_owned());
+        return Err(Permanent("the cluster has a leader, or had one a moment ago".to_owned()));
     }
     let is_usable = match action {
         Action::Continue(watchdog) => me.initialized && !watchdog.is_suspect,
@@ -28,28 +29,33 @@ pub(in crate::raft::start) fn check_recovery(
         _ => false,
     };
     if !is_usable {
-        return Err("this replica has no usable log; `quorumgate ctl status` shows why".to_owned());
+        return Err(Permanent(
+            "this replica has no usable log; `quorumgate ctl status` shows why".to_owned(),
+        ));
     }
     check_peers(round)?;
     let Some(best) = recovery_candidate(&Input { state, round, me }) else {
-        return Err("enough disks are usable to elect a leader".to_owned());
+        return Err(Permanent("enough disks are usable to elect a leader".to_owned()));
     };
     let mut survivors = round.responding_members().filter(|peer| peer.initialized);
     if let Some(peer) = survivors.find(|peer| peer.last_term.is_none()) {
-        return Err(format!(
+        return Err(Permanent(format!(
             "{} runs an older version and may have the newest log; stop all replicas, and compare \
              their disks with `quorumgate recover --dry-run`",
             peer.member.name
-        ));
+        )));
     }
     if best.replica != me.member.name {
-        return Err(format!("{} has the newest log; run the command there", best.replica));
+        return Err(Permanent(format!(
+            "{} has the newest log; run the command there",
+            best.replica
+        )));
     }
     Ok(())
 }
 
 /// Checks that every voter and listed peer responds, and that none has a conflicting history.
-fn check_peers(round: &ProbeRound) -> Result<(), String> {
+fn check_peers(round: &ProbeRound) -> Result<(), MembershipError> {
     let me = &round.me;
     let responds = |name: &str| {
         let peers = round.peers.values().filter(|peer| peer.contact > Contact::Called);
@@ -60,20 +66,20 @@ fn check_peers(round: &ProbeRound) -> Result<(), String> {
     let listed = round.silent.iter().filter(|it| it.is_listed).map(|it| &it.name);
     let loading = round.peers.values().filter(|it| it.is_loading).map(|it| &it.member.name);
     if let Some(name) = voters.chain(listed).chain(loading).next() {
-        return Err(format!(
+        return Err(Permanent(format!(
             "{name} is not up, and may still have its disk; start it, with an empty data \
              directory if its disk is lost"
-        ));
+        )));
     }
     let conflicts =
         |peer: &&PeerInfo| peer.contradicts || ![NO_CLUSTER, me.cluster].contains(&peer.cluster);
     let others = round.peers.values().filter(conflicts);
     match others.chain(&round.duplicates).chain(&round.clones).next() {
-        Some(peer) => Err(format!(
+        Some(peer) => Err(Permanent(format!(
             "{} has another cluster's log, a conflicting one or a copy of this one; stop all \
              replicas, and compare their disks with `quorumgate recover --dry-run`",
             peer.member.name
-        )),
+        ))),
         None => Ok(()),
     }
 }

@@ -61,7 +61,10 @@ impl Connection {
         listener: impl FnOnce() -> Option<Process>,
     ) -> Result<(), CallError> {
         if !self.state.lock().peer.as_ref().is_some_and(Process::is_alive) {
-            self.resolver.usable(&self.address).await.map_err(CallError::Unreachable)?;
+            self.resolver
+                .usable(&self.address)
+                .await
+                .map_err(|err| CallError::Unreachable(err.to_string()))?;
             let mut state = self.state.lock();
             (state.peer, state.stalled_since) = (listener(), [None; 2]);
         }

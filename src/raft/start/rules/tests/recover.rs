@@ -12,7 +12,8 @@ fn rejection(state: &NodeState, peers: &[PeerInfo], absent: &[u64]) -> String {
         round.add(peer.clone());
     }
     round.silent = absent.iter().copied().map(silent).collect();
-    check_recovery(state, &round, &action(state, peers, absent, LATE)).err().unwrap_or_default()
+    let allowed = check_recovery(state, &round, &action(state, peers, absent, LATE));
+    allowed.map_or_else(|err| err.to_string(), |()| String::new())
 }
 
 #[test]
