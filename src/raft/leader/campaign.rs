@@ -18,7 +18,7 @@ use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::raft::timings::MONITOR_INTERVAL;
 use crate::raft::transport::{CallError, Lane};
-use crate::raft::types::{Member, Metrics, Vote, name_of};
+use crate::raft::types::{Member, Metrics, Vote, is_majority, name_of};
 
 /// How many turns a replica that would be a bad leader leaves to the others.
 const TURNS_SKIPPED: u32 = 4;
@@ -166,10 +166,9 @@ impl Campaign {
     }
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
-        let voters = || metrics.membership_config.membership().voter_ids();
-        let linked =
-            voters().filter(|id| self.table.links.between(metrics.id, *id) != Some(Fault::Link));
-        self.disk.fault().is_none() && linked.count() > voters().count() / 2
+        let is_linked = |id| self.table.links.between(metrics.id, id) != Some(Fault::Link);
+        self.disk.fault().is_none()
+            && is_majority(metrics.membership_config.membership(), is_linked)
     }
 
     /// Lets the voters save their votes while this candidate's slow disk saves its own. Their responses

@@ -53,7 +53,7 @@ use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
 use crate::raft::state::writer::StateWriter;
 use crate::raft::transport::{Route, Transport};
-use crate::raft::types::{Member, Metrics};
+use crate::raft::types::{Member, Metrics, is_majority};
 use crate::storage::{DataDir, Identity, RaftLog};
 use crate::telemetry;
 use crate::time::clock::Clock;
@@ -338,9 +338,9 @@ impl Running {
         let leader = metrics.current_leader.unwrap_or(me);
         let is_down =
             |id| table.failing_since(id).is_some() || table.links.between(leader, id).is_some();
-        let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
-        let others = voters.iter().filter(|id| **id != me && !is_down(**id));
-        voters.contains(&me) && others.count() <= voters.len() / 2
+        let members = metrics.membership_config.membership();
+        members.voter_ids().any(|id| id == me)
+            && !is_majority(members, |id| id != me && !is_down(id))
     }
 
     /// An upper bound on the age of the applied state; `None` if unknown.

@@ -9,7 +9,7 @@ use crate::pb::v1;
 use crate::raft::fault::Fault;
 use crate::raft::timings::REACHABLE_FOR;
 use crate::raft::transport::CallError;
-use crate::raft::types::Membership;
+use crate::raft::types::{Membership, is_majority};
 use crate::storage::PeerDurableIndexes;
 use crate::time::clock::UnixNanos;
 
@@ -105,8 +105,7 @@ impl PeerTable {
 
     /// Whether so many followers have full disks that the other voters are no quorum, even if all are up.
     pub(in crate::raft) fn is_majority_full(&self, membership: &Membership) -> bool {
-        let others = membership.voter_ids().filter(|id| self.fault(*id) != Some(Fault::Space));
-        others.count() <= membership.voter_ids().count() / 2
+        !is_majority(membership, |id| self.fault(id) != Some(Fault::Space))
     }
 
     /// Whether a member has responded to a probe that was sent at `since` or later.

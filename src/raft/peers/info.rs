@@ -10,7 +10,7 @@ use crate::raft::log::sample::Sample;
 use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Member, Membership, convert};
+use crate::raft::types::{Member, Membership, convert, is_majority};
 use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.
@@ -181,13 +181,12 @@ impl PeerInfo {
     /// If this replica's cluster has moved away from `source`, the log index where that began. Moved
     /// means: most voters have other addresses here, `source` too, and it never announced that one.
     pub(in crate::raft) fn moved_from(&self, source: &PeerInfo) -> Option<u64> {
-        let voters: Vec<u64> = source.membership.voter_ids().collect();
-        let moved = voters.iter().filter(|id| self.address_of(**id) != source.address_of(**id));
+        let has_moved = |id| self.address_of(id) != source.address_of(id);
         let is_replaced = self.address_of(source.node).is_some_and(|at| {
             at != source.member.address && !source.moves.contains(&stable_hash([at]))
         });
         let index = self.history.continues(&source.history)?;
-        (moved.count() * 2 > voters.len() && is_replaced).then_some(index)
+        (is_majority(&source.membership, has_moved) && is_replaced).then_some(index)
     }
 
     /// Whether the two have one cluster id, and have committed different memberships at one index.

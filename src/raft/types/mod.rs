@@ -108,6 +108,11 @@ impl fmt::Display for NodeId {
     }
 }
 
+/// Whether more than half of the voters satisfy `counts`. A joint configuration counts as one set.
+pub(super) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
+    membership.voter_ids().filter(|id| counts(*id)).count() * 2 > membership.voter_ids().count()
+}
+
 /// A member's name, or its node id if it is not a member.
 pub(super) fn name_of(metrics: &Metrics, id: u64) -> String {
     let member = metrics.membership_config.membership().get_node(&id);

@@ -11,6 +11,7 @@ use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::peers::info::{Contact, Mismatch, PeerInfo, labels_differ};
 use crate::raft::peers::round::Cause;
 use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
+use crate::raft::types::is_majority;
 use crate::storage::{Fence, FenceKind, NO_CLUSTER};
 
 use super::identity::{has_member_named, is_configured_for};
@@ -172,9 +173,8 @@ fn rank(peer: &PeerInfo) -> impl Ord {
 
 /// Whether enough voters of the peer's cluster are present, with usable disks, to elect a leader.
 fn has_quorum_present(input: &Input<'_>, peer: &PeerInfo) -> bool {
-    let voters: Vec<u64> = peer.membership.voter_ids().collect();
-    let members = input.round.in_cluster(peer.cluster);
-    members.filter(|it| !it.is_fenced && voters.contains(&it.node)).count() * 2 > voters.len()
+    let usable = input.round.in_cluster(peer.cluster).filter(|it| !it.is_fenced);
+    is_majority(&peer.membership, |id| usable.clone().any(|it| it.node == id))
 }
 
 /// Whether all expected peers respond, and none has a usable disk of `cluster` or a third cluster.

@@ -12,7 +12,7 @@ use crate::raft::node::reason::{
 };
 use crate::raft::peers::info::{Contact, PeerInfo};
 use crate::raft::recovery::member_state::PersistedMemberState;
-use crate::raft::types::Membership;
+use crate::raft::types::{Membership, is_majority};
 
 use super::identity::is_linked_to;
 use super::{Action, Input};
@@ -169,12 +169,12 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
         let mut all = input.round.peers.values().chain([me]);
         all.any(|peer| peer.node != id && Some(&peer.member.name) == name)
     };
-    let is_usable = |id: &u64| match members.clone().find(|peer| peer.node == *id) {
-        _ if *id == me.node => is_mine_usable,
+    let is_usable = |id: u64| match members.clone().find(|peer| peer.node == id) {
+        _ if id == me.node => is_mine_usable,
         Some(peer) => !peer.is_fenced,
-        None => !has_new_disk(*id),
+        None => !has_new_disk(id),
     };
-    if membership.voter_ids().filter(is_usable).count() * 2 > membership.voter_ids().count() {
+    if is_majority(membership, is_usable) {
         return None;
     }
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);

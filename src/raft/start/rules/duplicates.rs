@@ -6,6 +6,7 @@
 use crate::raft::node::reason::Reason;
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::timings::CALL_WAIT;
+use crate::raft::types::is_majority;
 use crate::storage::FenceKind;
 
 use super::clusters::{store_fence, stored_fence};
@@ -64,7 +65,6 @@ fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
     let me = input.me;
     let Some(moved) = me.moved_from(source) else { return false };
     let members = input.round.in_cluster(me.cluster).filter(|peer| peer.initialized).chain([me]);
-    let voters: Vec<u64> = me.membership.voter_ids().collect();
     // The cluster may have served before it moved, and `source` may be an old copy.
     let is_shared = |index: u64| {
         let is_sample_older = me.committed.is_some_and(|sample| sample.id.index <= index);
@@ -72,7 +72,7 @@ fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
     };
     me.unserved_since.is_some_and(is_shared)
         && members.clone().all(|member| is_unserved(member, moved))
-        && members.filter(|member| voters.contains(&member.node)).count() * 2 > voters.len()
+        && is_majority(&me.membership, |id| members.clone().any(|member| member.node == id))
 }
 
 /// Whether the peer knows of no client change since before the move at log index `moved`.
