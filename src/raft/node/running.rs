@@ -95,8 +95,8 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) members: Arc<Members>,
     pub(in crate::raft) transfer: LeaderTransfer,
     pub(in crate::raft) peer_table: Arc<PeerTable>,
-    pub(in crate::raft) contact: Arc<ContactHistory>,
-    pub(in crate::raft) incarnations: Arc<Incarnations>,
+    pub(in crate::raft) contact: ContactHistory,
+    pub(in crate::raft) incarnations: Incarnations,
     leader: LeaderView,
     pub(in crate::raft) election_timer: ElectionTimer,
     pub(in crate::raft) exits: ExitDetector,
@@ -187,18 +187,20 @@ impl Running {
         let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
         let committer = new_committer(&recovered, &options, &campaign, stored);
         let Campaign { raft, timer, exits, votes, disk, table, network } = campaign.clone();
-        let (Network { peers, followers, .. }, stall) = (network.clone(), StallMonitor::default());
+        let Network { peers, followers, .. } = network.clone();
         let Recovered { identity, machine, log, logged, snapshots, writer, data_dir } = recovered;
-        let (proposer, ticks) = (Proposer::start(Arc::clone(&committer)), Ticks::starting_now());
-        let (leader, formats) = (committer.leader.clone(), Arc::clone(&committer.formats));
-        let transfer = LeaderTransfer::new(leader, disk.clone(), Arc::clone(&table));
+        let Committer { leader, formats, time, disk_space, .. } = &*committer;
+        let proposer = Proposer::start(Arc::clone(&committer));
+        let ticks = Ticks::starting_now();
+        let stall = StallMonitor::default();
+        let transfer = LeaderTransfer::new(leader.clone(), disk.clone(), Arc::clone(&table));
         let members = Arc::new(Members::new(transfer.clone(), proposer.clone(), voters));
         let tasks = [
-            spawn(disk.clone().run(Arc::clone(&log), Arc::clone(&committer.disk_space), ticks)),
+            spawn(disk.clone().run(Arc::clone(&log), Arc::clone(disk_space), ticks)),
             spawn(link_monitor::run(raft.clone(), network, table.clone(), disk.clone(), ticks)),
             spawn(autopilot::run(Arc::clone(&members), clean_up, ticks)),
-            spawn(step_down::run(transfer.clone(), Arc::clone(&committer.disk_space), ticks)),
-            spawn(heartbeat::run(campaign.clone(), formats, ticks, heartbeat, election)),
+            spawn(step_down::run(transfer.clone(), Arc::clone(disk_space), ticks)),
+            spawn(heartbeat::run(campaign.clone(), formats.clone(), ticks, heartbeat, election)),
             spawn(campaign.run()),
             spawn(stall.clone().run(raft.clone(), ticks)),
             spawn(expiry::run(Arc::clone(&committer), proposer.clone(), ticks)),
@@ -212,22 +214,22 @@ impl Running {
             tail,
             snapshots: Arc::clone(&snapshots),
             machine: Arc::clone(&machine),
-            disk_space: Arc::clone(&committer.disk_space),
+            disk_space: Arc::clone(disk_space),
             policy: options.snapshots,
             followers,
         };
         Ok(Running {
             identity,
-            reader: Reader::start(committer.leader.clone()),
+            reader: Reader::start(leader.clone()),
             raft,
             peers,
             proposer,
             members,
             transfer,
             peer_table: table,
-            contact: Arc::default(),
-            incarnations: Arc::default(),
-            leader: committer.leader.clone(),
+            contact: ContactHistory::default(),
+            incarnations: Incarnations::default(),
+            leader: leader.clone(),
             election_timer: timer,
             exits,
             votes,
@@ -237,13 +239,13 @@ impl Running {
             log,
             snapshots,
             writer,
-            time: committer.time.clone(),
-            formats: Arc::clone(&committer.formats),
+            time: time.clone(),
+            formats: Arc::clone(formats),
             leader_changes: AtomicU64::new(0),
             started_at: Instant::now(),
             timing: options.timing,
             ticks,
-            disk_space: Arc::clone(&committer.disk_space),
+            disk_space: Arc::clone(disk_space),
             housekeeping: Mutex::new(Some(spawn(housekeeper.run(ticks)))),
             tasks,
             join_error: Mutex::default(),

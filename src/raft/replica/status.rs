@@ -30,7 +30,7 @@ pub(crate) struct LogStatus {
 }
 
 /// The cluster status, as served by the API and shown by `ctl` and the web UI.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ClusterStatus {
     /// The name of the reporting replica.
     pub(crate) replica: String,
@@ -114,12 +114,9 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
         healthy,
         voters_wanted: target_voters(running, &metrics) as u64,
         failure_tolerance: if healthy { failure_tolerance(running, &up, voters) as u64 } else { 0 },
-        waits_for: None,
-        waits_at: None,
-        fenced: false,
         troubles,
         members,
-        stored_members: Vec::new(),
+        ..ClusterStatus::default()
     }
 }
 
@@ -144,22 +141,13 @@ pub(in crate::raft) fn without_cluster(state: &NodeState, peers: &PeerTable) -> 
     ClusterStatus {
         replica: state.identity.name.clone(),
         cluster_id: state.persisted().map(|_| state.identity.cluster),
-        leader: None,
-        term: 0,
-        applied_index: 0,
-        digest: 0,
-        checkpoint: None,
-        log: None,
-        healthy: false,
-        voters_wanted: 0,
-        failure_tolerance: 0,
         waits_for: Some(state.wait_reason()),
         waits_at: Some((state.identity.node, state.options.address.clone()))
             .filter(|at| !at.1.is_empty()),
         fenced: state.fenced_by().is_some(),
         troubles,
-        members: Vec::new(),
         stored_members: stored_members(state, peers),
+        ..ClusterStatus::default()
     }
 }
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use crate::pb::v1;
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
-use crate::raft::node::running::Running;
+use crate::raft::node::{engine::raft_error, running::Running};
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::prober::{Probe, Prober, RaftParts};
 use crate::raft::peers::round::ProbeRound;
@@ -30,7 +30,7 @@ use super::starting::Starting;
 /// Runs the rounds of probes for the supervisor, or alone on a replica without one.
 pub(super) struct Monitor {
     replica: Replica,
-    prober: Prober,
+    pub(super) prober: Prober,
     /// The number of rounds since Raft started.
     rounds: u64,
     /// The peers' durable indexes as last persisted.
@@ -58,11 +58,6 @@ impl Monitor {
             storing: None,
             throttle: Arc::default(),
         }
-    }
-
-    /// Makes later rounds also probe the addresses that the replicas of `cluster` reported.
-    pub(super) fn learn_addresses(&mut self, round: &ProbeRound, cluster: [u8; 16]) {
-        self.prober.learn_addresses(round, cluster);
     }
 
     /// Probes forever, for a replica without a supervisor. Returns only with a fatal error.
@@ -207,7 +202,7 @@ fn raft_parts(running: &Running) -> RaftParts<'_> {
 }
 
 fn decode_description(description: &v1::IdentifyResponse) -> Result<PeerInfo, Error> {
-    PeerInfo::from_pb(description, &PeerInfo::default()).map_err(|err| Error::Raft(err.to_string()))
+    PeerInfo::from_pb(description, &PeerInfo::default()).map_err(raft_error)
 }
 
 /// Logs a failed write, throttled. A later round retries it.

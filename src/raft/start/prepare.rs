@@ -97,13 +97,9 @@ async fn supervise_standalone(starting: Starting, mut started: Result<bool, Erro
 
 /// Starts Raft without a peer port. Returns whether the cluster has learners.
 async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
-    let Starting { replica, data_dir, .. } = starting;
     let mut identity = starting.stored_identity()?;
     if identity.cluster == NO_CLUSTER {
-        identity.cluster = new_cluster_id();
-        replica
-            .local()
-            .replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
+        identity = starting.store_cluster_id(new_cluster_id())?;
     }
     let recovered = starting.recover(&identity).await?;
     let persisted = PersistedMemberState::read(&recovered)?;

@@ -78,6 +78,14 @@ impl Starting {
         Ok(identity)
     }
 
+    /// Stores the id of the cluster that an empty disk joins or forms, and returns the new identity.
+    pub(super) fn store_cluster_id(&self, cluster: [u8; 16]) -> Result<Identity, Error> {
+        let identity = Identity { cluster, ..self.replica.state().identity.clone() };
+        let write = || self.data_dir.write_identity(&identity);
+        self.replica.local().replace_identity(identity.clone(), write)?;
+        Ok(identity)
+    }
+
     /// Reads the state from the disk.
     pub(super) async fn recover(&self, identity: &Identity) -> Result<Recovered, Error> {
         #[cfg(test)]
@@ -160,7 +168,8 @@ pub(super) async fn blocking<T: Send + 'static>(
     spawn_blocking(work).await.map_err(raft_error)?
 }
 
-/// Closes a recovered disk that Raft will not run on.
-pub(super) async fn close(recovered: Recovered) -> Result<(), Error> {
+/// Closes a recovered disk that Raft will not run on, if there is one.
+pub(super) async fn close(recovered: Option<Recovered>) -> Result<(), Error> {
+    let Some(recovered) = recovered else { return Ok(()) };
     spawn_blocking(move || recovered.close()).await.map_err(raft_error)
 }

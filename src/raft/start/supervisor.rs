@@ -20,7 +20,7 @@ use crate::raft::replica::local::RecoveryRequest;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
-use crate::storage::{Identity, Lineage, NO_CLUSTER, PeerDurableIndexes};
+use crate::storage::{Lineage, NO_CLUSTER, PeerDurableIndexes};
 
 use super::join;
 use super::monitor::Monitor;
@@ -65,9 +65,7 @@ impl Supervisor {
             .replica
             .local()
             .change_state(|state| (state.disk, state.phase) = (Disk::Unread(known), DISK_FULL));
-        if let Some(recovered) = self.recovered.take() {
-            close(recovered).await?;
-        }
+        close(self.recovered.take()).await?;
         self.starting.wait_for_space(err).await;
         Ok(())
     }
@@ -185,7 +183,9 @@ impl Supervisor {
                 }
                 Err(err) => return Err(err),
                 // The replica had found a cluster, but has none of its log yet.
-                Ok(empty) if !empty.is_initialized() => close(empty).await.map(|()| Disk::Empty)?,
+                Ok(empty) if !empty.is_initialized() => {
+                    close(Some(empty)).await.map(|()| Disk::Empty)?
+                }
                 Ok(recovered) => {
                     let recovered = self.recovered.insert(recovered);
                     let persisted = blocking::in_place(|| starting.read_member_state(recovered))?;
@@ -202,9 +202,7 @@ impl Supervisor {
     /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
     async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
         let Starting { replica, data_dir, storage, .. } = &self.starting;
-        if let Some(recovered) = self.recovered.take() {
-            close(recovered).await?;
-        }
+        close(self.recovered.take()).await?;
         // An empty disk takes the configured name: the stored one may be that of the copied node.
         let state = replica.state();
         let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
@@ -233,9 +231,7 @@ impl Supervisor {
     /// The inner error leaves the old data in place.
     async fn force_new_cluster(&mut self) -> Result<Result<(), MembershipError>, Error> {
         self.stop().await?;
-        if let Some(recovered) = self.recovered.take() {
-            close(recovered).await?;
-        }
+        close(self.recovered.take()).await?;
         let Starting { replica, data_dir, .. } = &self.starting;
         let locked = Arc::clone(data_dir);
         let stage = move || OfflineReplica::read_locked(locked)?.stage_new_cluster();
@@ -277,12 +273,8 @@ impl Supervisor {
         first: FirstAction,
         round: &ProbeRound,
     ) -> Result<(), Error> {
-        let Starting { replica, data_dir, .. } = &self.starting;
-        let identity = Identity { cluster, ..replica.state().identity.clone() };
-        replica
-            .local()
-            .replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
-        self.monitor.learn_addresses(round, cluster);
+        let identity = self.starting.store_cluster_id(cluster)?;
+        self.monitor.prober.learn_addresses(round, cluster);
         self.record_start(lineage, round)?;
         let recovered = self.starting.recover(&identity).await?;
         self.start(recovered, first, false).await

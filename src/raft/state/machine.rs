@@ -363,12 +363,6 @@ impl Machine {
         Changes { last_applied, dirty: state.store.get_mut().take_dirty() }
     }
 
-    /// The entire state, for rewriting the state database. Change tracking restarts here.
-    pub(super) fn restart_changes(&self) -> (View, LastApplied) {
-        let Changes { last_applied, dirty } = self.take_changes();
-        (dirty.into_view(), last_applied)
-    }
-
     /// Replaces the entire state with that of a received snapshot.
     pub(in crate::raft) fn replace(&self, store: GroupStore, last_applied: LastApplied) {
         let index = last_applied.index();

@@ -174,11 +174,6 @@ pub(in crate::raft) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::R
     restore.finish().map_err(io::Error::other)
 }
 
-/// The log position and membership in a snapshot's metadata.
-pub(super) fn last_applied(meta: &SnapshotMeta) -> LastApplied {
-    LastApplied { log_id: meta.last_log_id, membership: meta.last_membership.clone() }
-}
-
 /// Wraps a snapshot file with the metadata that openraft needs.
 pub(in crate::raft) fn describe(file: SnapshotData) -> io::Result<Snapshot> {
     let LastApplied { log_id, membership } = LastApplied::decode(&file.meta)?;

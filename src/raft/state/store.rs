@@ -71,7 +71,9 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         data: SnapshotData,
     ) -> io::Result<()> {
         let machine = Arc::clone(&self.machine);
-        let (last_applied, hash_key) = (snapshots::last_applied(meta), self.hash_key);
+        let last_applied =
+            LastApplied { log_id: meta.last_log_id, membership: meta.last_membership.clone() };
+        let hash_key = self.hash_key;
         let snapshots = Arc::clone(&self.snapshots);
         let installed = blocking::spawn_blocking(move || {
             let store = snapshots::restore(&data, hash_key)?;

@@ -286,7 +286,9 @@ impl Thread {
             Ok(db) => db,
             Err(err) => return self.handle_failure(&err),
         };
-        let (view, last_applied) = self.machine.restart_changes();
+        // Change tracking restarts with the state that is written.
+        let Changes { last_applied, dirty } = self.machine.take_changes();
+        let view = dirty.into_view();
         match write_all(&mut db, &view, &last_applied) {
             Ok(()) => {
                 self.overhead = db.bytes_on_disk().saturating_sub(2 * view.state_bytes());
