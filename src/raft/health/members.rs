@@ -77,9 +77,10 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
     let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
-    let (target, policy) = (running.members.target_voters(membership), running.members.policy);
+    let target = running.members.target_voters(membership);
+    let replace_after = running.members.policy.replace_after;
     for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {
-        if let Err(blocker) = slot_for(&learner.name, &voters, target, policy.replace_after) {
+        if let Err(blocker) = slot_for(&learner.name, &voters, target, replace_after) {
             learner.detail = blocker.to_string();
         }
     }

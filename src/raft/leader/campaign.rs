@@ -90,7 +90,8 @@ impl Campaign {
     /// Starts an election whenever the leader has exited, until Raft stops. All followers notice that
     /// together, so they take turns.
     async fn replace_exited_leaders(&self) -> Option<()> {
-        let (turn, mut seen) = (self.timer.turn(), 0);
+        let turn = self.timer.turn();
+        let mut seen = 0;
         loop {
             let leader = self.exits.next_exit(&mut seen).await?;
             for attempt in 0..EARLY_ATTEMPTS {

@@ -57,7 +57,8 @@ impl ElectionTimer {
 
     /// Records a call from a leader. One that is transferring its leadership delays no election.
     pub(in crate::raft) fn on_leader_contact(&self, leader: Vote) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         if state.leader != Some((leader, None)) {
             *state = TimerState {
                 until: now + self.timeout,

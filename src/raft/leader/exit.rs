@@ -67,7 +67,8 @@ impl ExitDetector {
 
     /// Records a stream from a leader. `None`: the leader is outdated, or its version has no process id.
     pub(in crate::raft) fn on_stream(&self, vote: Vote, process: u64) -> Option<StreamGuard> {
-        let (leader, mut is_counted) = ((vote, process), false);
+        let leader = (vote, process);
+        let mut is_counted = false;
         self.streams.send_if_modified(|streams| {
             if streams.leader.is_none_or(|(known, _)| known < vote) {
                 (streams.leader, streams.open) = (Some(leader), 0);

@@ -117,7 +117,8 @@ impl LeaderView {
     /// Waits briefly until a quorum has acknowledged this new leader. openraft rejects writes before that.
     pub(in crate::raft) async fn wait_for_first_ack(&self) {
         let is_new = |it: &Metrics| it.state.is_leader() && it.last_quorum_acked.is_none();
-        let (mut metrics, until) = (self.raft.metrics(), Instant::now() + FIRST_ACK_WAIT);
+        let mut metrics = self.raft.metrics();
+        let until = Instant::now() + FIRST_ACK_WAIT;
         while is_new(&metrics.borrow_watched()) {
             let Ok(Ok(())) = tokio::time::timeout_at(until, metrics.changed()).await else {
                 return;

@@ -77,8 +77,8 @@ pub(in crate::raft) struct DowngradeWindow {
 
 impl DowngradeWindow {
     pub(in crate::raft) fn new(length: Duration, time: &AgreedTime, stored: StoredWindow) -> Self {
-        let (time, stored) = (time.clone(), Mutex::new(stored));
-        Self { length, time, stored, log_throttle: LogThrottle::default() }
+        let stored = Mutex::new(stored);
+        Self { length, time: time.clone(), stored, log_throttle: LogThrottle::default() }
     }
 
     /// When this replica was upgraded to this version; `None`: not stored yet.
@@ -120,7 +120,8 @@ impl DowngradeWindow {
 
     /// The record to store; `None` while there is no agreed time.
     fn record(&self) -> Option<UpgradeRecord> {
-        let (format, peer_table) = (BatchFormat::NEWEST.number(), &self.time.peer_table);
+        let format = BatchFormat::NEWEST.number();
+        let peer_table = &self.time.peer_table;
         let term = self.time.raft.metrics().borrow_watched().current_term;
         let StoredWindow { is_blank, term: first_term, last_entry_at, .. } = *self.stored.lock();
         // A replica that joins during the window does not extend it.

@@ -125,7 +125,8 @@ impl DiskMonitor {
 
 /// Samples the free space while the log writes. An idle log does so with each probe.
 async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
-    let (mut ticks, mut is_unknown) = (ticks.every(MONITOR_INTERVAL), false);
+    let mut ticks = ticks.every(MONITOR_INTERVAL);
+    let mut is_unknown = false;
     let mut sampled_at = None;
     loop {
         ticks.tick().await;

@@ -116,7 +116,9 @@ impl LogStore {
         }
         // Old entries come from the disk.
         blocking::in_place(|| {
-            let (mut entries, mut bytes, mut next) = (Vec::new(), 0, start);
+            let mut entries = Vec::new();
+            let mut bytes = 0;
+            let mut next = start;
             while next < end && bytes < bytes_max {
                 let records =
                     self.log.read(next..end, bytes_max - bytes).map_err(io::Error::other)?;
@@ -276,7 +278,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         fault_injection::at(FailPoint::LogAppendBefore)?;
-        let (mut records, mut kept, mut spans) = (Vec::new(), Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut kept = Vec::new();
+        let mut spans = Vec::new();
         for entry in entries {
             spans.extend(traces::span_of(&entry, |trace| trace.child("append and fsync")));
             self.traced.remember(&entry);

@@ -25,7 +25,8 @@ impl Members {
         address: &str,
     ) -> Result<v1::Member, MembershipError> {
         let peers = &self.leader.peers;
-        let (call, request) = (peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
+        let call = peers.call(0, INVITE_TIMEOUT);
+        let request = v1::IdentifyRequest::default();
         let response = peers.request(address, Lane::Control, |peer| peer.identify(call, request));
         let failed =
             |err: CallError| Retryable(format!("{address}: {}", err.describe_first_call()));

@@ -17,7 +17,8 @@ const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Watches the leader's disk and links.
 pub(in crate::raft) async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
-    let (mut ticks, mut waited) = (ticks.every(MONITOR_INTERVAL), Duration::ZERO);
+    let mut ticks = ticks.every(MONITOR_INTERVAL);
+    let mut waited = Duration::ZERO;
     loop {
         ticks.tick().await;
         transfer.step_down_if_removed().await;

@@ -156,12 +156,14 @@ impl LeaderTransfer {
 
     /// The most up-to-date other voter that is alive and satisfies `fits`.
     fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {
-        let (metrics, me) = (self.leader.metrics(), self.me);
+        let metrics = self.leader.metrics();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         // Only a leader knows what is replicated.
         let matched = metrics.replication.iter().flatten();
         matched
-            .filter(|(id, _)| **id != me && voters.contains(id) && is_member_alive(&metrics, **id))
+            .filter(|(id, _)| {
+                **id != self.me && voters.contains(id) && is_member_alive(&metrics, **id)
+            })
             .filter(|(id, _)| fits(**id))
             .max_by_key(|(_, matched)| matched.map(|id| id.index))
             .map(|(id, _)| *id)

@@ -64,7 +64,8 @@ impl NodeState {
 
     /// Describes this replica while Raft is running.
     pub(in crate::raft) fn describe_running(&self, running: &Running) -> v1::IdentifyResponse {
-        let (metrics, table) = (running.metrics(), &running.peer_table);
+        let metrics = running.metrics();
+        let table = &running.peer_table;
         let membership = metrics.membership_config.membership();
         let (applied_index, digest) = running.machine.digest();
         let history = running.machine.history().merge(&self.metadata.memberships);

@@ -103,7 +103,8 @@ impl Housekeeper {
 
     /// Whether the log has (nearly) filled the disk and snapshots would free much of it.
     fn needs_space(&self) -> bool {
-        let (reserve, state) = (self.disk_space.reserve(), self.machine.view().state_bytes());
+        let reserve = self.disk_space.reserve();
+        let state = self.machine.view().state_bytes();
         let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
         let log = || blocking::in_place(|| self.log.stats()).map_or(0, |log| log.bytes_on_disk);
         self.disk_space.free().is_some_and(|free| free < short)

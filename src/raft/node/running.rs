@@ -139,7 +139,8 @@ async fn start_raft(
     );
     let state_store = recovered.state_store(log_store.clone());
     let raft = engine::start(timing, network.clone(), log_store, state_store).await?;
-    let (timer, disk) = (ElectionTimer::new(timing.election), DiskMonitor::default());
+    let timer = ElectionTimer::new(timing.election);
+    let disk = DiskMonitor::default();
     let exits = ExitDetector::new(raft.clone(), Arc::clone(&network.peers), timing.election / 2);
     Ok((Campaign { raft, timer, exits, votes, disk, table, network }, tail))
 }
@@ -152,8 +153,12 @@ fn new_committer(
     stored: window::StoredWindow,
 ) -> Arc<Committer> {
     let Recovered { identity, machine, .. } = recovered;
-    let (me, clock) = (identity.node, options.clock.clone());
-    let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(table), clock };
+    let time = AgreedTime {
+        raft: raft.clone(),
+        me: identity.node,
+        peer_table: Arc::clone(table),
+        clock: options.clock.clone(),
+    };
     let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
     Arc::new(Committer {
         leader: LeaderView {
@@ -336,7 +341,9 @@ impl Running {
 
     /// Whether this replica is a voter, and so many others are known to be down that a quorum needs it.
     pub(in crate::raft) fn is_needed_for_quorum(&self) -> bool {
-        let (metrics, me, table) = (self.metrics(), self.identity.node, &self.peer_table);
+        let metrics = self.metrics();
+        let me = self.identity.node;
+        let table = &self.peer_table;
         let leader = metrics.current_leader.unwrap_or(me);
         let is_down =
             |id| table.failing_since(id).is_some() || table.links.between(leader, id).is_some();
@@ -347,7 +354,8 @@ impl Running {
 
     /// An upper bound on the age of the applied state; `None` if unknown.
     pub(in crate::raft) fn staleness(&self) -> Option<Duration> {
-        let (vote, applied) = (self.metrics().vote, self.machine.last_applied());
+        let vote = self.metrics().vote;
+        let applied = self.machine.last_applied();
         // Entries that earlier leaders acknowledged precede a new leader's first entry. Until that is
         // applied, the leader is only as fresh as it was as a follower.
         let known_commit = contact::commit_known_to(&vote, applied.log_id);

@@ -54,7 +54,8 @@ impl<S: Stream<Item = AppendRequest> + Unpin> Coalescer<S> {
                 () = &mut self.timer, if held.is_some() => None,
             };
             let Some(request) = request else { return held };
-            let (now, has_advanced) = (Instant::now(), request.leader_commit > self.commit);
+            let now = Instant::now();
+            let has_advanced = request.leader_commit > self.commit;
             self.commit = request.leader_commit;
             if !request.entries.is_empty() || !has_advanced {
                 self.expects_entry = self.noticed_at.is_some_and(|at| now < at + DELAY_MAX);

@@ -179,7 +179,8 @@ impl PeerTable {
     pub(super) fn clock_bounds(&self, node: u64, now: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
         let entries = self.lock();
         let Report { sent, at, response } = entries.members.get(&node)?.last.as_ref()?;
-        let (reported, elapsed) = (UnixNanos(response.clock_nanos?), sent.at.elapsed());
+        let reported = UnixNanos(response.clock_nanos?);
+        let elapsed = sent.at.elapsed();
         let is_steady = distance(sent.wall_clock.plus(elapsed), now) <= CLOCK_TOLERANCE;
         is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
     }

@@ -118,7 +118,8 @@ pub(in crate::raft) async fn run(
     ticks: Ticks,
 ) {
     let Network { peers, followers, .. } = network;
-    let (mut ticks, mut links) = (ticks.every(MONITOR_INTERVAL), BTreeMap::<u64, Link>::new());
+    let mut ticks = ticks.every(MONITOR_INTERVAL);
+    let mut links = BTreeMap::<u64, Link>::new();
     loop {
         let now = ticks.tick().await;
         let metrics = raft.metrics().borrow_watched().clone();
@@ -151,7 +152,8 @@ pub(in crate::raft) async fn run(
                 continue;
             };
             let is_retry = link.failure.is_some() && table.report(*id).is_ok();
-            let (peers, address) = (Arc::clone(&peers), member.address.clone());
+            let peers = Arc::clone(&peers);
+            let address = member.address.clone();
             let check = tokio::spawn(check(peers, *id, address, view.clone(), is_retry));
             (link.check, link.sent) =
                 (Some(AbortOnDropHandle::new(check)), Some((now, view.clone())));
@@ -170,8 +172,8 @@ async fn check(
 ) -> Result<(), Fault> {
     let send = |lane, padding, timeout| {
         let faults = view.faults.iter().map(|(id, fault)| (*id, i32::from(*fault))).collect();
-        let (call, request) =
-            (peers.call(id, timeout), CheckRequest { faults, padding, slow_disk: view.slow_disk });
+        let call = peers.call(id, timeout);
+        let request = CheckRequest { faults, padding, slow_disk: view.slow_disk };
         peers.request_node(id, &address, lane, move |peer| peer.check_link(call, request))
     };
     let to_fault = |err: CallError| Fault::from_call_error(&err.to_string());

@@ -67,8 +67,8 @@ impl Network {
     ) {
         let others = members.voter_ids().filter(|id| *id != self.me);
         for (id, member) in others.filter_map(|id| Some((id, members.get_node(&id)?))) {
-            let (connection, request) =
-                (self.connection(id, member, Lane::Control), request.clone());
+            let connection = self.connection(id, member, Lane::Control);
+            let request = request.clone();
             tokio::spawn(
                 async move { connection.request_vote(request, DISK_TIMEOUT, false).await },
             );
@@ -76,7 +76,8 @@ impl Network {
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
-        let (network, member) = (self.clone(), Arc::new(member.clone()));
+        let network = self.clone();
+        let member = Arc::new(member.clone());
         Connection {
             network,
             target,
@@ -133,7 +134,8 @@ impl Connection {
         requests: BoxStream<'static, AppendRequest>,
     ) -> RpcResult<Responses> {
         let pending = Arc::new(PendingAppends::new(&self.network.followers));
-        let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.network.metrics));
+        let tracker = Arc::clone(&pending);
+        let metrics = Arc::clone(&self.network.metrics);
         let member = Arc::clone(&self.member);
         let requests = requests.map(move |request| {
             let age = metrics.get().and_then(|metrics| quorum_age(&metrics.borrow_watched()));
@@ -203,7 +205,8 @@ impl Connection {
         let name = if pre_vote { "request pre-vote" } else { "request vote" };
         let span = election.unwrap_or_default().rpc_client(name, "Vote").fail_on_drop("timed out");
         self.member.describe(span.set_number(key::TERM, term));
-        let (call, request) = (self.call(timeout), convert::vote_request_to_pb(&request, pre_vote));
+        let call = self.call(timeout);
+        let request = convert::vote_request_to_pb(&request, pre_vote);
         let response =
             span.scope(self.request(Lane::Control, |peer| peer.vote(call, request))).await;
         if let Ok(response) = &response {
@@ -277,7 +280,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let file = &snapshot.snapshot;
         let timeout = option.hard_ttl() + snapshot_transfer::transfer_time(file.bytes);
-        let (chunks, call) = (snapshot_transfer::chunks(vote, file), self.call(timeout));
+        let chunks = snapshot_transfer::chunks(vote, file);
+        let call = self.call(timeout);
         let span = Span::always_sampled("send snapshot").fail_on_drop("cancelled");
         span.set_log_id(file.index, file.term).set_number(key::BYTES, file.bytes);
         self.member.describe(&span);

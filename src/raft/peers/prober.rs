@@ -76,15 +76,14 @@ impl Prober {
         table: Arc<PeerTable>,
         join: Vec<String>,
     ) -> Prober {
-        let (learned, responders, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
         Prober {
             resolver: transport.resolver(),
             transport,
             table,
             join,
-            learned,
-            responders,
-            resolved,
+            learned: BTreeSet::new(),
+            responders: Vec::new(),
+            resolved: Vec::new(),
             resolving: None,
         }
     }
@@ -205,7 +204,9 @@ impl Prober {
         probe: &Probe<'_>,
         request: &v1::IdentifyRequest,
     ) -> Vec<ProbeResult> {
-        let (me, mut results, mut sockets) = (&probe.me, Vec::new(), BTreeMap::new());
+        let me = &probe.me;
+        let mut results = Vec::new();
+        let mut sockets = BTreeMap::new();
         let is_member = |name: &str| {
             let mut others = me.membership.nodes().filter(|(id, _)| **id != me.node);
             probe.raft.is_some() && others.any(|(_, member)| member.address == name)
@@ -246,7 +247,8 @@ impl Prober {
         if probe.raft.is_some() || !me.initialized {
             return Vec::new();
         }
-        let (mut known, mut sockets) = (self.known_addresses(me), Vec::new());
+        let mut known = self.known_addresses(me);
+        let mut sockets = Vec::new();
         for Target { name, .. } in self.resolved.iter().filter(|it| it.addresses.is_err()) {
             sockets.extend(by_address(name, known.remove(name).into_iter().flatten().collect()));
         }
@@ -319,10 +321,12 @@ async fn probe_member(
     address: &str,
     request: &v1::IdentifyRequest,
 ) -> (Option<PeerInfo>, Result<v1::IdentifyResponse, CallError>) {
-    let (call, found) = (raft.connections.call(id, PROBE_TIMEOUT), Arc::new(OnceLock::new()));
+    let call = raft.connections.call(id, PROBE_TIMEOUT);
+    let found = Arc::new(OnceLock::new());
     let call_result = raft.connections.request_node(id, address, Lane::Control, |peer| {
         let response = peer.identify(call, request.clone());
-        let (me, found) = (Arc::clone(me), Arc::clone(&found));
+        let me = Arc::clone(me);
+        let found = Arc::clone(&found);
         // An error here closes the connection, so that the member's name is resolved again.
         let checked = async move {
             let response = response.await?;

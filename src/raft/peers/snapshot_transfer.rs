@@ -48,7 +48,8 @@ async fn read_chunks(
     header: v1::SnapshotHeader,
     sender: &mpsc::Sender<v1::SnapshotChunk>,
 ) -> io::Result<()> {
-    let (path, mut header) = (snapshot.path.clone(), Some(header));
+    let path = snapshot.path.clone();
+    let mut header = Some(header);
     let mut file = blocking::spawn_blocking(move || File::open(path)).await??;
     loop {
         let (data, crc32);

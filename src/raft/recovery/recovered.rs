@@ -86,10 +86,12 @@ impl Recovered {
         let machine = Arc::new(Machine::new(store, last_applied, metrics.clone()));
         #[cfg(test)]
         if options.log_driver.is_some() {
-            let (log, writer) = (Arc::new(log), StateWriter::absent());
+            let log = Arc::new(log);
+            let writer = StateWriter::absent();
             return Ok(Recovered { identity, machine, log, logged, snapshots, writer, data_dir });
         }
-        let (dir, reserve) = (Arc::clone(&data_dir), options.disk_free_min);
+        let dir = Arc::clone(&data_dir);
+        let reserve = options.disk_free_min;
         let writer =
             StateWriter::start(db, dir, Arc::clone(&machine), Arc::clone(&snapshots), reserve)
                 .map_err(|source| Error::Thread { source })?;

@@ -31,7 +31,8 @@ pub(in crate::raft) struct LocalState {
 
 impl LocalState {
     pub(in crate::raft) fn new(state: NodeState, data_dir: Arc<DataDir>) -> LocalState {
-        let (writing, recoveries) = (Mutex::default(), Mutex::default());
+        let writing = Mutex::default();
+        let recoveries = Mutex::default();
         LocalState { state: Mutex::new(Arc::new(state)), data_dir, writing, recoveries }
     }
 
@@ -73,7 +74,8 @@ impl LocalState {
     ) -> Result<T, storage::Error> {
         blocking::in_place(|| {
             let _guard = self.writing.lock();
-            let (written, meta) = (write()?, self.data_dir.metadata(&identity)?);
+            let written = write()?;
+            let meta = self.data_dir.metadata(&identity)?;
             self.change_state(|state| (state.identity, state.metadata) = (identity, meta));
             Ok(written)
         })

@@ -51,7 +51,8 @@ impl Replica {
 
     fn is_needed(&self, since: Instant) -> bool {
         let Ok(running) = self.running() else { return false };
-        let (status, me) = (self.status(), running.identity.node);
+        let status = self.status();
+        let me = running.identity.node;
         let voters = status.members.iter().filter(|member| member.voter);
         if self.is_leaving() || voters.clone().all(|voter| voter.id != me) {
             return false;

@@ -46,7 +46,8 @@ pub(in crate::raft) async fn read(
         return Ok(read_local(running, running.metrics().current_term, age));
     }
     // The limit may be shorter than the time between two heartbeats of a healthy leader.
-    let (started, timeout) = (Instant::now(), running.timing.election);
+    let started = Instant::now();
+    let timeout = running.timing.election;
     if age.is_some_and(|age| may_have_healthy_leader(age, timeout))
         && let Ok(term) = catch_up(running, deadline.min(started + timeout)).await
     {

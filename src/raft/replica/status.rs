@@ -187,9 +187,11 @@ fn stored_members(state: &NodeState, peers: &PeerTable) -> Vec<MemberStatus> {
 
 /// The Raft and storage gauges of the self-metrics.
 pub(in crate::raft) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
-    let (view, metrics) = (running.machine.view(), running.metrics());
+    let view = running.machine.view();
+    let metrics = running.metrics();
     let log = running.disk.is_readable().then(|| running.log.stats().ok()).flatten();
-    let (snapshot, upgrade) = (running.snapshots.newest(), running.formats.status());
+    let snapshot = running.snapshots.newest();
+    let upgrade = running.formats.status();
     let members = members(running, &metrics);
     let count = |matches: fn(&MemberStatus) -> bool| {
         members.iter().filter(|member| matches(member)).count() as u64

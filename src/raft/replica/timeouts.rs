@@ -34,7 +34,8 @@ fn despite_quorum(
     started: Instant,
     detail: &str,
 ) -> Option<Unavailable> {
-    let (issues, metrics) = (current_issues(running, None, state), running.metrics());
+    let issues = current_issues(running, None, state);
+    let metrics = running.metrics();
     let has = |issue| issues.iter().any(|finding| finding.issue == issue);
     if [HealthIssue::NoQuorum, HealthIssue::NoCluster, HealthIssue::Removed].into_iter().any(has) {
         return None;

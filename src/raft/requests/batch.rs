@@ -61,7 +61,8 @@ impl Batch {
 
 /// Splits mutations into the fewest consecutive parts that each fit into a log entry.
 pub(super) fn split_into_runs(mutations: Vec<Mutation>) -> Vec<Vec<Mutation>> {
-    let (mut runs, mut bytes) = (Vec::<Vec<Mutation>>::new(), 0);
+    let mut runs = Vec::<Vec<Mutation>>::new();
+    let mut bytes = 0;
     for mutation in mutations {
         let more = weight(&mutation);
         if let Some(run) = runs.last_mut().filter(|run| fits(run.len() + 1, bytes + more)) {

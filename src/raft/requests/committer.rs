@@ -84,7 +84,8 @@ impl Committer {
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // A forwarded change is never forwarded again.
-            let (tried, is_remote) = (leader.id(), matches!(leader, Leader::Remote(_)));
+            let tried = leader.id();
+            let is_remote = matches!(leader, Leader::Remote(_));
             for one in waiting.iter_mut().filter(|w| !w.forwarded || !is_remote) {
                 one.trace.start_attempt(&leader);
             }
@@ -254,7 +255,8 @@ impl Committer {
         // Written even if it is empty: once it is applied, so is everything proposed before it.
         let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
         let (first, mut last) = self.write(header, &others, deadline).await;
-        let (mut other_results, mut detail) = (first.results.into_iter(), first.detail);
+        let mut other_results = first.results.into_iter();
+        let mut detail = first.detail;
         let mut results = Vec::with_capacity(waiting.len());
         for one in waiting {
             match (import_of(one), last) {

@@ -78,7 +78,8 @@ impl Proposer {
         mutations: Vec<Mutation>,
         deadline: Instant,
     ) -> Vec<Decision> {
-        let (count, mut results) = (mutations.len(), Vec::new());
+        let count = mutations.len();
+        let mut results = Vec::new();
         for run in split_into_runs(mutations) {
             results.extend(self.propose_run(run, deadline).await);
             if let Some(error) = results.iter().find(|result| result.is_err()).cloned() {
@@ -142,7 +143,8 @@ impl Proposer {
         deadline: Instant,
         forwarded: bool,
     ) -> Vec<Decision> {
-        let (mut run, mut responses) = (Vec::with_capacity(mutations.len()), Vec::new());
+        let mut run = Vec::with_capacity(mutations.len());
+        let mut responses = Vec::new();
         let has_selectors = mutations.iter().any(|mutation| mutation.change.has_selectors());
         let _permit = match self.selector_permit(has_selectors, deadline).await {
             Ok(permit) => permit,
@@ -220,7 +222,9 @@ where
     let in_flight = Arc::new(Semaphore::new(BATCHES_IN_FLIGHT * SHARES_PER_BATCH));
     let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let others = to_u32((BATCHES_IN_FLIGHT - 1) * SHARES_PER_BATCH);
-    let (mut left, mut last_start, mut last_len) = (None, Instant::now(), 0);
+    let mut left = None;
+    let mut last_start = Instant::now();
+    let mut last_len = 0;
     loop {
         let first = match left.take() {
             None => queue.recv().await,
@@ -233,7 +237,8 @@ where
         let Ok(mut whole) = whole.await else { return };
         let mut batch = Batch::new(first);
         batch.fill(&mut queue);
-        let (mut expected, latest) = (last_len, last_start + spacing);
+        let mut expected = last_len;
+        let latest = last_start + spacing;
         if !batch.is_full() && in_flight.try_acquire_many(others).is_err() {
             drop(timeout_at(latest, in_flight.acquire_many(others)).await);
             batch.fill(&mut queue);

@@ -85,7 +85,8 @@ impl ChangeTrace {
 
 impl Spans {
     fn end_step(&mut self) {
-        let (step, attempts) = (std::mem::take(&mut self.step), std::mem::take(&mut self.attempts));
+        let step = std::mem::take(&mut self.step);
+        let attempts = std::mem::take(&mut self.attempts);
         if let Target::RemoteLeader(_) = self.target {
             step.set_number("quorumgate.attempts", attempts);
             if let Some(why) = &self.last_error {

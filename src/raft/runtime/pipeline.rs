@@ -14,7 +14,8 @@ pub(in crate::raft) fn pipelined<F: Future>(
     futures: impl Stream<Item = F>,
     limit: usize,
 ) -> impl Stream<Item = F::Output> {
-    let (mut futures, mut started) = (Box::pin(futures.fuse()), VecDeque::new());
+    let mut futures = Box::pin(futures.fuse());
+    let mut started = VecDeque::new();
     stream::poll_fn(move |cx| {
         while started.len() < limit
             && let Poll::Ready(Some(future)) = futures.poll_next_unpin(cx)

@@ -183,7 +183,8 @@ fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
     }
     let flushed = running.raft.watch_log_progress().get().filter(|it| it.vote == request.vote);
     let is_durable = request.prev_log_id <= flushed.and_then(|it| it.last_log_id);
-    let (vote, metrics) = (running.votes.newest(), running.raft.metrics());
+    let vote = running.votes.newest();
+    let metrics = running.raft.metrics();
     let metrics = metrics.borrow_watched();
     let is_confirmed = is_durable && Some(request.vote) >= vote && metrics.running_state.is_ok();
     let has_news = Some(request.vote) != vote || request.leader_commit > metrics.local_committed;

@@ -84,7 +84,8 @@ impl Service {
         route: Route,
         request: &v1::IdentifyRequest,
     ) -> v1::IdentifyResponse {
-        let (mut description, table) = (self.replica.describe(), self.replica.peer_table());
+        let mut description = self.replica.describe();
+        let table = self.replica.peer_table();
         table.record_call(route, request, &description);
         // An empty replica of an older version joins only under its own label, as in a rollback.
         if request.sender.is_none() && table.is_unlabelled(route.from) {
@@ -199,10 +200,10 @@ impl Service {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
         self.replica.local().mark_served();
-        let (leader, traces) = (&running.proposer, &request.traces);
         let mutations = decode_mutations(request.mutations).map_err(invalid_request)?;
-        let trace = |at| Context::from_pb(traces, at);
-        Ok(attempt::results_to_pb(leader.propose_as_leader(mutations, deadline, trace).await))
+        let trace = |at| Context::from_pb(&request.traces, at);
+        let results = running.proposer.propose_as_leader(mutations, deadline, trace).await;
+        Ok(attempt::results_to_pb(results))
     }
 
     pub(crate) async fn read_index(

@@ -92,7 +92,8 @@ impl Joiner<'_> {
     /// Sends the join request to each peer in turn until one succeeds. Peers forward it to the leader,
     /// which may be unable to reach a replica at a new address.
     async fn request_join(&self, why: &str) {
-        let (running, node_id) = (self.running, self.running.identity.node);
+        let running = self.running;
+        let node_id = running.identity.node;
         let Member { name, address, .. } = self.me.clone();
         let change = Change::Join(v1::Member { node_id, name, address, ..Default::default() });
         let report = |address: &str, detail: &str| {
@@ -131,7 +132,8 @@ impl Joiner<'_> {
     /// The addresses to send the join request to, each with the `--cluster.label` to send: the
     /// peer's own if it is known, because older versions reject any other, even during a rollout.
     fn targets(&self) -> Vec<(String, String)> {
-        let (running, label) = (self.running, self.replica.state().options.label.clone());
+        let running = self.running;
+        let label = self.replica.state().options.label.clone();
         let peers = running.peer_table.cluster_peers();
         running.peers.record_addresses(peers.iter());
         let metrics = running.metrics();
@@ -147,8 +149,8 @@ impl Joiner<'_> {
 /// If `--cluster.bootstrap-expect` changed since the last start, updates the cluster's target voter
 /// count once. The flag of a new member is ignored.
 async fn update_target_voters(replica: &Replica, running: &Running) {
-    let (expect, before) =
-        (running.members.policy.expect as u64, replica.state().metadata.bootstrap_expect);
+    let expect = running.members.policy.expect as u64;
+    let before = replica.state().metadata.bootstrap_expect;
     if expect == 0 || before == expect {
         return;
     }

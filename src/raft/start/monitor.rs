@@ -92,7 +92,8 @@ impl Monitor {
             me.committed =
                 running.disk.try_read(move || Sample::newest(&log).ok()?).await.flatten();
         }
-        let (committed, raft) = (me.committed, running.map(raft_parts));
+        let committed = me.committed;
+        let raft = running.map(raft_parts);
         let mut round = self.prober.probe(Probe { sender, me, is_full, raft }).await;
         if round.me.cluster != storage::NO_CLUSTER {
             self.prober.learn_addresses(&round, round.me.cluster);
@@ -104,7 +105,8 @@ impl Monitor {
             mark_contradictions(&recovered.log, &mut round).map_err(unreadable_entry)?;
         }
         if let Some(running) = running.filter(|_| is_full) {
-            let (log, mut marked) = (Arc::clone(&running.log), round.clone());
+            let log = Arc::clone(&running.log);
+            let mut marked = round.clone();
             let compare = move || {
                 let _unreadable = mark_contradictions(&log, &mut marked);
                 marked
@@ -170,8 +172,10 @@ impl Monitor {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
-        let (replica, throttle) = (self.replica.clone(), Arc::clone(&self.throttle));
-        let (data_dir, node) = (Arc::clone(&running.data_dir), round.me.node);
+        let replica = self.replica.clone();
+        let throttle = Arc::clone(&self.throttle);
+        let data_dir = Arc::clone(&running.data_dir);
+        let node = round.me.node;
         let store = move || {
             if replica.state().identity.node == node {
                 let written = known.map_or(Ok(()), |it| data_dir.write_peer_durable_indexes(&it));

@@ -62,7 +62,8 @@ impl Starting {
 
     /// The identity on disk. Completes a first start or a reset that a full disk has interrupted.
     pub(super) fn stored_identity(&self) -> Result<Identity, Error> {
-        let (state, dir) = (self.replica.state(), &self.data_dir);
+        let state = self.replica.state();
+        let dir = &self.data_dir;
         let is_new = state.identity.cluster == NO_CLUSTER;
         if !is_new && state.phase != DISK_FULL {
             return Ok(state.identity.clone());
@@ -92,8 +93,10 @@ impl Starting {
         if let Some(by_hand) = &self.storage.log_driver {
             by_hand.until_closed().await;
         }
-        let (data_dir, identity) = (Arc::clone(&self.data_dir), identity.clone());
-        let (storage, metrics) = (self.storage.clone(), self.run.metrics.clone());
+        let data_dir = Arc::clone(&self.data_dir);
+        let identity = identity.clone();
+        let storage = self.storage.clone();
+        let metrics = self.run.metrics.clone();
         blocking(move || Recovered::open(data_dir, identity, &storage, &metrics)).await
     }
 
@@ -127,7 +130,9 @@ impl Starting {
         first: FirstAction,
         was_member: bool,
     ) -> Result<(), Error> {
-        let (replica, run, state) = (self.replica.clone(), self.run.clone(), self.replica.state());
+        let replica = self.replica.clone();
+        let run = self.run.clone();
+        let state = self.replica.state();
         let Identity { cluster, node: from, .. } = state.identity;
         let (incarnation, process) = (state.incarnation(), state.process);
         let route = Route { cluster, from, to: 0, incarnation, process };

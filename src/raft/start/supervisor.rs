@@ -173,7 +173,8 @@ impl Supervisor {
 
     /// Reads the disk, and records whether it is empty, intact or corrupt.
     async fn load(&mut self) -> Result<(), Error> {
-        let (starting, identity) = (&self.starting, self.starting.stored_identity()?);
+        let starting = &self.starting;
+        let identity = starting.stored_identity()?;
         let disk = match identity.cluster {
             NO_CLUSTER => Disk::Empty,
             _ => match starting.recover(&identity).await {
@@ -282,7 +283,8 @@ impl Supervisor {
 
     /// Persists the metadata for a start of Raft, with a higher incarnation than any peer has seen.
     fn record_start(&self, lineage: Lineage, round: &ProbeRound) -> Result<(), Error> {
-        let (replica, state) = (&self.starting.replica, self.starting.replica.state());
+        let replica = &self.starting.replica;
+        let state = replica.state();
         let peers = round.in_cluster(state.identity.cluster);
         let known = peers.map(|peer| peer.known_incarnation).max().unwrap_or(0);
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };

@@ -175,7 +175,8 @@ impl Machine {
     /// Applies one committed entry. One that cannot be decoded is an error and stops the replica: skipping
     /// it would make replicas diverge.
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
-        let (started, index) = (Instant::now(), entry.log_id.index);
+        let started = Instant::now();
+        let index = entry.log_id.index;
         fault_injection::at(FailPoint::ApplyBefore)?;
         let reply = if let EntryPayload::Normal(command) = &entry.payload {
             let reply = self.apply_batch(entry.log_id, &command.0)?;

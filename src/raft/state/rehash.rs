@@ -52,7 +52,8 @@ impl Rehash {
     /// [`Rehash::ready`].
     pub(in crate::raft) fn prepare(&self, view: impl FnOnce() -> View) -> Option<HashKey> {
         let mut prepared = self.prepared.lock();
-        let (key, view) = (self.announced()?, Some(view()).filter(|it| !it.has_hash_key())?);
+        let key = self.announced()?;
+        let view = Some(view()).filter(|it| !it.has_hash_key())?;
         let series = if let Some(so_far) = prepared.as_mut().filter(|it| it.key() == Some(key)) {
             so_far.catch_up(view)
         } else {

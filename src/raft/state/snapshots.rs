@@ -154,7 +154,9 @@ impl Snapshots {
 
 /// A placeholder: openraft needs a file even for "no snapshot", and never reads it.
 fn no_file() -> SnapshotData {
-    let (meta, path, created) = (Bytes::new(), PathBuf::new(), UnixNanos::default());
+    let meta = Bytes::new();
+    let path = PathBuf::new();
+    let created = UnixNanos::default();
     Arc::new(SnapshotFile { index: 0, term: 0, meta, path, bytes: 0, created })
 }
 

@@ -111,7 +111,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         span.set_log_id(index, term).set_number(key::SERIES, self.view.series_count());
         // The log below a snapshot will be compacted, so make the state database durable first.
         self.state_store.writer.checkpoint().await;
-        let (view, last_applied) = (self.view.clone(), self.last_applied.clone());
+        let view = self.view.clone();
+        let last_applied = self.last_applied.clone();
         let snapshots = Arc::clone(&self.state_store.snapshots);
         let written =
             blocking::spawn_blocking(move || snapshots.write(&view, &last_applied)).await?;

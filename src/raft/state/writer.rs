@@ -327,7 +327,8 @@ fn pieces(
     changes: impl Iterator<Item = storage::Change>,
     last_applied: &LastApplied,
 ) -> impl Iterator<Item = Vec<storage::Change>> {
-    let (mut changes, mut is_first) = (changes.peekable(), true);
+    let mut changes = changes.peekable();
+    let mut is_first = true;
     let mut position = Some(Vec::from(last_applied.encode()));
     std::iter::from_fn(move || {
         position.as_ref()?;

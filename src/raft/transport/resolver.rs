@@ -101,9 +101,11 @@ impl Resolver {
         }
         let record = self.record(name).ok_or(LookupError::TooMany)?;
         let (since, lookups) = self.start(name, &record);
-        let (mut updates, left) = (record.subscribe(), patience.saturating_sub(since.elapsed()));
+        let mut updates = record.subscribe();
+        let left = patience.saturating_sub(since.elapsed());
         drop(tokio::time::timeout(left, updates.wait_for(|it| it.lookups > lookups)).await);
-        let (failure, record) = (self.failure(name), record.borrow());
+        let failure = self.failure(name);
+        let record = record.borrow();
         // The previous response counts too, or a DNS server slower than `patience` would never be heard.
         let is_recent = record.resolved_at.is_some_and(|at| at.elapsed() < PEER_LOOKUP_TIMEOUT);
         if is_recent && record.error.is_none() {
@@ -173,7 +175,8 @@ impl Resolver {
         if name.parse::<SocketAddr>().is_ok() {
             return None;
         }
-        let (mut names, used_at) = (self.names.lock(), Instant::now());
+        let mut names = self.names.lock();
+        let used_at = Instant::now();
         if names.len() >= PEER_NAMES_MAX && !names.contains_key(name) {
             let idle = names.iter().filter(|(_, it)| it.record.borrow().running_since.is_none());
             let oldest = idle.min_by_key(|(_, it)| it.used_at)?.0.clone();

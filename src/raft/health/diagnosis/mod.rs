@@ -272,7 +272,8 @@ pub(super) fn client_summary(inputs: &HealthInputs) -> String {
 /// Describes how many voters follow the leader, and why the others do not.
 fn describe_voters(inputs: &HealthInputs) -> String {
     let missing = voters(inputs).filter(|m| !m.follows()).map(MemberStatus::describe_problem);
-    let (count, why) = (voters_reachable(inputs), missing.collect::<Vec<_>>().join("; "));
+    let count = voters_reachable(inputs);
+    let why = missing.collect::<Vec<_>>().join("; ");
     if why.is_empty() { count } else { format!("{count} ({why})") }
 }
 

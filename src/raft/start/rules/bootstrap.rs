@@ -114,7 +114,8 @@ fn form(input: &Input<'_>) -> Action {
 
 /// Why these replicas, sorted by name, cannot form a cluster.
 fn blocker(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
-    let (me, silent) = (input.me, input.round.listed_silent());
+    let me = input.me;
+    let silent = input.round.listed_silent();
     let here: Vec<String> = all.iter().map(|peer| peer.member.name.clone()).collect();
     if me.expect == 0 {
         return Some(BootstrapBlocker::NotExpected { here, silent });

@@ -68,7 +68,7 @@ pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
 
 /// Before Raft starts, waits a limited time for silent peers that could still fence this replica.
 pub(super) fn silent_peers(input: &Input<'_>) -> Option<Action> {
-    let (me, round) = (input.me, input.round);
+    let Input { me, round, .. } = *input;
     if input.is_running() {
         return None;
     }
@@ -78,7 +78,8 @@ pub(super) fn silent_peers(input: &Input<'_>) -> Option<Action> {
         if let Some(peer) = round.listed().find(|peer| peer.is_loading) {
             return Some(Action::Wait(Reason::PeerLoading(peer.member.name.clone())));
         }
-        let (silent, responding) = (round.listed_silent(), round.listed().count());
+        let silent = round.listed_silent();
+        let responding = round.listed().count();
         // A headless Service has no address for a pod that is not up.
         let lacks_peers = me.is_provisional && responding + 1 < me.expect;
         if (!silent.is_empty() || lacks_peers) && input.elapsed() < SILENCE_WAIT {

@@ -19,7 +19,8 @@ use super::{Action, Input};
 
 /// Decides for a readable disk: resume, wait for confirmation, or stop trusting it.
 pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Action {
-    let (me, stored) = (input.me, &input.state.metadata.distrust_reason);
+    let me = input.me;
+    let stored = &input.state.metadata.distrust_reason;
     if !stored.is_empty() {
         return untrusted(input, Distrust::Stored(stored.clone()));
     }
@@ -86,7 +87,8 @@ fn is_redundant(input: &Input<'_>) -> bool {
 
 /// Detects an old copy of a disk: a peer knows of later entries or a later start (incarnation).
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
-    let (me, mut members) = (input.me, input.round.responding_members());
+    let me = input.me;
+    let mut members = input.round.responding_members();
     let knows_most = members.clone().max_by_key(|peer| peer.known_index);
     if let Some(peer) = knows_most.filter(|peer| peer.known_index > me.last_index) {
         return Some(missing_entries(me, peer));
@@ -137,7 +139,7 @@ pub(super) fn excluding_me<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a
 
 /// Returns the details if too few voters responded to form a majority with this replica.
 fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed> {
-    let (me, round) = (input.me, input.round);
+    let Input { me, round, .. } = *input;
     // A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
     let trusted = round.responding_members().filter(|peer| !peer.is_fenced && !peer.contradicts);
     let present: BTreeSet<u64> = trusted.map(|peer| peer.node).collect();
@@ -150,13 +152,15 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let responded = round.peers.values().filter(|peer| peer.contact > Contact::Called);
     let foreign =
         responded.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::to_ref).collect();
-    let (silent, recovery) = (round.silent.clone(), recovery_candidate(input));
+    let silent = round.silent.clone();
+    let recovery = recovery_candidate(input);
     Some(Unconfirmed { confirmed, needed, silent, foreign, recovery })
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.
 pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate> {
-    let (me, members) = (input.me, input.round.responding_members());
+    let me = input.me;
+    let members = input.round.responding_members();
     let has_voters = |peer: &&PeerInfo| peer.membership.voter_ids().next().is_some();
     let newest = members.clone().filter(has_voters).max_by_key(|it| (!it.is_fenced, it.last_index));
     let membership = &newest.or_else(|| Some(me).filter(has_voters))?.membership;

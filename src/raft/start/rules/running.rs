@@ -10,7 +10,8 @@ use super::outvoted::outvoted;
 use super::{Action, Input};
 
 pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
-    let (me, now) = (input.me, input.round.started_at);
+    let me = input.me;
+    let now = input.round.started_at;
     let is_member = me.membership.get_node(&me.node).is_some();
     let has_contact = input.round.in_cluster(me.cluster).any(|peer| peer.initialized);
     let mut next = Watchdog {
@@ -55,7 +56,8 @@ fn superseded(input: &Input<'_>) -> Option<Action> {
 
 /// Why the running replica must stop using its disk, if it must.
 fn distrust(input: &Input<'_>) -> Option<Distrust> {
-    let (me, name) = (input.me, |peer: &PeerInfo| peer.member.name.clone());
+    let me = input.me;
+    let name = |peer: &PeerInfo| peer.member.name.clone();
     if let Some(peer) = outvoted(input.round) {
         return Some(Distrust::Outvoted(name(peer)));
     }
