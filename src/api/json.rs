@@ -101,6 +101,8 @@ mod tests {
         let body = success(&"<<é>&\u{2028}\u{2029}\"\n\u{8}\u{1f}/").concat();
         let data = r#""\u003c\u003cé\u003e\u0026\u2028\u2029\"\n\b\u001f/""#;
         assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
+        let text = to_chunks(&"\\\r\t\0'\u{7f}", |_| true).unwrap().concat();
+        assert_eq!(text, b"\"\\\\\\r\\t\\u0000'\x7f\"");
     }
 
     #[test]

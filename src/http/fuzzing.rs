@@ -6,10 +6,11 @@ use std::sync::LazyLock;
 use http::{Method, Uri};
 
 use super::capacity::budget::MemoryBudget;
-use super::handlers::{api_v1, web_ui};
+use super::handlers::web_ui;
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
+use super::response::metric_json::AllGroups;
 use super::routes::{self, Optional};
 use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::{ParseRules, parse_text};
@@ -108,9 +109,7 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
 
 /// Renders a state for the JSON API and the web UI.
 pub(crate) fn render(view: &View) {
-    let mut lease = MemoryBudget::for_responses(&Limits::default()).lease();
-    let Ok(json) = api_v1::write_groups(view, &mut lease) else { return };
-    let json = json.concat();
+    let json = crate::api::json::success(&AllGroups(view)).concat();
     assert!(std::str::from_utf8(&json).is_ok(), "the response is UTF-8");
     // Only tests parse the output; fuzz builds check the encoding alone.
     #[cfg(test)]

@@ -1,104 +1,170 @@
-//! Writes one stored metric in the JSON format of `/api/v1/metrics`.
+//! The stored groups and their metrics in the JSON format of `/api/v1/metrics`.
+//!
+//! The Pushgateway builds groups and metrics as Go maps, so their keys are sorted. Sample values are
+//! strings. One metric at a time is converted, while the document is written.
 
 use std::collections::BTreeMap;
 
-use super::gojson::JsonWriter;
+use serde::{Serialize, Serializer};
+
 use super::native::{self, NativeBucket};
 use crate::exposition::float;
-use crate::exposition::wire::{Count, HistogramRef, MetricRef, SummaryRef, ValueRef};
+use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
+use crate::group::{Group, StoredFamily, View};
 use crate::limits::API_BUCKETS_MAX;
 use crate::pb::client::MetricType;
+use crate::time::clock::rfc3339;
 
-/// Writes the metric as an object, with keys sorted as Go sorts map keys.
-pub(crate) fn write_metric(json: &mut JsonWriter, metric: MetricRef<'_>, kind: MetricType) {
-    json.begin_object();
-    match (metric.value(kind), kind) {
+/// Serializes as the list of all groups.
+pub(crate) struct AllGroups<'a>(pub(crate) &'a View);
+
+impl Serialize for AllGroups<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.groups().map(members))
+    }
+}
+
+/// One member of a group's object.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Member<'a> {
+    Labels(BTreeMap<&'a str, &'a str>),
+    Flag(bool),
+    Time(String),
+    Family {
+        time_stamp: String,
+        #[serde(rename = "type")]
+        kind: &'static str,
+        #[serde(skip_serializing_if = "str::is_empty")]
+        help: &'a str,
+        metrics: Metrics<'a>,
+    },
+}
+
+/// Families share the object with the fixed members, and win if names collide.
+fn members(group: &Group) -> BTreeMap<&str, Member<'_>> {
+    let mut members = BTreeMap::from([
+        ("labels", Member::Labels(group.key().labels().collect())),
+        ("last_push_successful", Member::Flag(group.last_push_successful())),
+    ]);
+    members.extend(group.is_aggregated().then_some(("aggregated", Member::Flag(true))));
+    let deadlines = group.deadlines();
+    members.extend(deadlines.expires_at.map(|at| ("expires_at", Member::Time(rfc3339(at)))));
+    members.extend(deadlines.expected.map(|push| ("expected_by", Member::Time(rfc3339(push.by)))));
+    for family in group.families() {
+        let member = Member::Family {
+            time_stamp: rfc3339(family.pushed_at()),
+            kind: family.kind().as_str_name(),
+            help: family.help(),
+            metrics: Metrics(family),
+        };
+        members.insert(family.name(), member);
+    }
+    members
+}
+
+struct Metrics<'a>(&'a StoredFamily);
+
+impl Serialize for Metrics<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let encoded = self.0.metrics();
+        serializer
+            .collect_seq(MetricsIter::new(&encoded).map(|it| MetricJson::new(it, self.0.kind())))
+    }
+}
+
+struct Labels<'a>(MetricRef<'a>);
+
+impl Serialize for Labels<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.labels())
+    }
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum MetricJson<'a> {
+    Number { labels: Labels<'a>, value: String },
+    Summary { count: String, labels: Labels<'a>, quantiles: BTreeMap<String, String>, sum: String },
+    Histogram { buckets: Buckets, count: String, labels: Labels<'a>, sum: String },
+}
+
+impl<'a> MetricJson<'a> {
+    fn new(metric: MetricRef<'a>, kind: MetricType) -> Self {
+        let labels = Labels(metric);
         // The Pushgateway does not show the contents of a gauge histogram.
-        (_, MetricType::GaugeHistogram) | (None, _) => write_number(json, metric, 0.0),
-        (Some(ValueRef::Number(value)), _) => write_number(json, metric, value),
-        (Some(ValueRef::Summary(summary)), _) => write_summary(json, metric, summary),
-        (Some(ValueRef::Histogram(histogram)), _) => write_histogram(json, metric, histogram),
-    }
-    json.end_object();
-}
-
-fn write_labels(json: &mut JsonWriter, metric: MetricRef<'_>) {
-    json.key("labels");
-    json.strings(metric.labels());
-}
-
-fn write_number(json: &mut JsonWriter, metric: MetricRef<'_>, value: f64) {
-    write_labels(json, metric);
-    json.key("value");
-    json.quoted_float(value);
-}
-
-fn write_summary(json: &mut JsonWriter, metric: MetricRef<'_>, summary: SummaryRef<'_>) {
-    json.key("count");
-    json.quoted_integer(summary.count());
-    write_labels(json, metric);
-    json.key("quantiles");
-    let quantiles = summary.quantiles().map(|(quantile, value)| (quantile, Count::Float(value)));
-    write_by_bound(json, quantiles);
-    json.key("sum");
-    json.quoted_float(summary.sum());
-}
-
-fn write_histogram(json: &mut JsonWriter, metric: MetricRef<'_>, histogram: HistogramRef<'_>) {
-    json.key("buckets");
-    if histogram.has_spans() {
-        json.begin_array();
-        for bucket in native::decode_buckets(metric, API_BUCKETS_MAX) {
-            write_native_bucket(json, &bucket);
+        match metric.value(kind).filter(|_| kind != MetricType::GaugeHistogram) {
+            None => MetricJson::Number { labels, value: format_float(0.0) },
+            Some(ValueRef::Number(value)) => {
+                MetricJson::Number { labels, value: format_float(value) }
+            }
+            Some(ValueRef::Summary(summary)) => MetricJson::Summary {
+                count: summary.count().to_string(),
+                labels,
+                quantiles: by_bound(summary.quantiles(), format_float),
+                sum: format_float(summary.sum()),
+            },
+            Some(ValueRef::Histogram(histogram)) => MetricJson::Histogram {
+                buckets: Buckets::new(metric, histogram),
+                count: format_count(histogram.count()),
+                labels,
+                sum: format_float(histogram.sum()),
+            },
         }
-        json.end_array();
-    } else {
-        write_by_bound(json, histogram.buckets());
     }
-    json.key("count");
-    write_count(json, histogram.count());
-    write_labels(json, metric);
-    json.key("sum");
-    json.quoted_float(histogram.sum());
 }
 
-/// Writes quantiles or classic buckets as an object. Of several equal bounds, the last one wins.
-fn write_by_bound(json: &mut JsonWriter, entries: impl Iterator<Item = (f64, Count)>) {
-    let entries = entries.take(API_BUCKETS_MAX).map(|(bound, value)| (format_float(bound), value));
-    json.begin_object();
-    for (bound, value) in entries.collect::<BTreeMap<_, _>>() {
-        json.key(&bound);
-        write_count(json, value);
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Buckets {
+    Classic(BTreeMap<String, String>),
+    /// The boundary rule, the lower and the upper bound, and the count of each bucket.
+    Native(Vec<(u8, String, String, String)>),
+}
+
+impl Buckets {
+    fn new(metric: MetricRef<'_>, histogram: HistogramRef<'_>) -> Buckets {
+        if !histogram.has_spans() {
+            return Buckets::Classic(by_bound(histogram.buckets(), format_count));
+        }
+        let fields = |NativeBucket { boundaries, lower, upper, count }| {
+            (boundaries as u8, format_float(lower), format_float(upper), format_count(count))
+        };
+        Buckets::Native(
+            native::decode_buckets(metric, API_BUCKETS_MAX).into_iter().map(fields).collect(),
+        )
     }
-    json.end_object();
 }
 
-fn write_native_bucket(json: &mut JsonWriter, bucket: &NativeBucket) {
-    json.begin_array();
-    json.integer(bucket.boundaries as u64);
-    json.quoted_float(bucket.lower);
-    json.quoted_float(bucket.upper);
-    write_count(json, bucket.count);
-    json.end_array();
+/// Quantiles or classic buckets by their bound. Of several equal bounds, the last one wins.
+fn by_bound<T>(
+    entries: impl Iterator<Item = (f64, T)>,
+    format: fn(T) -> String,
+) -> BTreeMap<String, String> {
+    entries
+        .take(API_BUCKETS_MAX)
+        .map(|(bound, value)| (format_float(bound), format(value)))
+        .collect()
 }
 
-fn write_count(json: &mut JsonWriter, count: Count) {
+fn format_count(count: Count) -> String {
     match count {
-        Count::Integer(count) => json.quoted_integer(count),
-        Count::Float(count) => json.quoted_float(count),
+        Count::Integer(count) => count.to_string(),
+        Count::Float(count) => format_float(count),
     }
 }
 
 fn format_float(value: f64) -> String {
     let mut text = Vec::new();
     float::write_float_signed_zero(&mut text, value);
-    String::from_utf8(text).unwrap_or_default()
+    String::from_utf8(text).expect("a number is ASCII")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exposition::wire::{MetricsIter, encode_metrics};
+    use crate::api::json;
+    use crate::exposition::wire::encode_metrics;
     use crate::pb::client::{
         Bucket, BucketSpan, Counter, Gauge, Histogram, LabelPair, Metric, Quantile, Summary,
         Untyped,
@@ -107,9 +173,8 @@ mod tests {
     fn check(metric: &Metric, kind: MetricType, expected: &str) {
         let label = vec![LabelPair { name: Some("job".into()), value: Some("<j>".into()) }];
         let stored = encode_metrics(&[Metric { label, ..metric.clone() }]);
-        let mut json = JsonWriter::default();
-        write_metric(&mut json, MetricsIter::new(&stored).next().unwrap(), kind);
-        let text = String::from_utf8(json.finish().concat()).unwrap();
+        let shown = MetricJson::new(MetricsIter::new(&stored).next().unwrap(), kind);
+        let text = String::from_utf8(json::to_chunks(&shown, |_| true).unwrap().concat()).unwrap();
         assert_eq!(text, expected);
     }
 

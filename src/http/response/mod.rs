@@ -3,7 +3,6 @@
 pub(super) mod denial;
 pub(super) mod document;
 pub(super) mod error;
-pub(super) mod gojson;
 pub(super) mod metric_json;
 pub(super) mod native;
 pub(super) mod otlp;
