@@ -6,13 +6,10 @@ use std::sync::Arc;
 use super::access::AccessGuard;
 use super::jobs::limits::JobLimitRules;
 use super::request::adding::AddRules;
-use super::request::consistency;
 use super::request::otlp::OtlpRules;
 use super::request::schedule::TtlRules;
-use super::response::error::ApiResult;
 use super::routing::GroupPath;
 use crate::exposition::ParseOptions;
-use crate::raft::Consistency;
 use crate::settings::Settings;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::UnixNanos;
@@ -37,11 +34,6 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// The consistency that a read with this query gets.
-    pub(super) fn consistency(&self, query: Option<&str>) -> ApiResult<Consistency> {
-        consistency::from_query(query, self.settings.stale_reads, self.settings.max_staleness)
-    }
-
     /// The group that this path names, if it has the form of one.
     pub(super) fn group_path(&self, raw_path: &str) -> Option<GroupPath> {
         GroupPath::split(

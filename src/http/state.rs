@@ -16,7 +16,7 @@ use super::capacity::parsers::ParserPool;
 use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
 use super::options::Options;
-use super::request::consistency::read_timeout;
+use super::request::consistency::{self, read_timeout};
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::GroupPath;
@@ -177,7 +177,7 @@ impl AppState {
 
     /// Reads the state with the consistency that the request specifies, or else the default.
     pub(super) async fn read(&self, ctx: &RequestContext) -> ApiResult<ReadResult> {
-        let consistency = self.options.consistency(ctx.query())?;
+        let consistency = consistency::from_query(ctx.query(), self.settings())?;
         Ok(self.replica.read(consistency, self.read_deadline(ctx)).await?)
     }
 

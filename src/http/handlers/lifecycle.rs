@@ -5,6 +5,7 @@ use axum::response::IntoResponse as _;
 use http::header::{ALLOW, HeaderValue};
 use http::{Method, StatusCode, Uri};
 
+use crate::http::request::consistency;
 use crate::http::request::parameters::Parameters;
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
@@ -33,7 +34,7 @@ pub(crate) fn healthy(health: &Health) -> Reply {
 /// `--read.consistency` has no effect here: a probe must opt in.
 pub(crate) fn readiness(state: &AppState, query: Option<&str>) -> Reply {
     let opts_in = Parameters::from_query(query).all("consistency").any(|value| value == "stale");
-    let health = match opts_in.then(|| state.options.consistency(query)) {
+    let health = match opts_in.then(|| consistency::from_query(query, state.settings())) {
         Some(Ok(Consistency::Stale(max))) => state.replica.health_for_stale_reads(max),
         Some(Err(error)) => return error.into_response(),
         Some(Ok(Consistency::Linearizable)) | None => state.replica.health(),

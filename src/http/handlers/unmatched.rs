@@ -118,7 +118,7 @@ fn group_path_hint(prefix: &str, raw_path: &str) -> String {
     let path = routing::url::decode_path(raw_path).unwrap_or_default();
     let (prefix, rest, note) = match path.strip_prefix(prefix.as_bytes()) {
         Some(rest) => (prefix, rest, ""),
-        None => ("PREFIX", path.as_slice(), ", where PREFIX is the --web.route-prefix"),
+        None => ("PREFIX", &*path, ", where PREFIX is the --web.route-prefix"),
     };
     let mode = PathKind::of(rest).prefix();
     format!("the path of a group is {prefix}{mode}/metrics/job/JOB[/LABEL/VALUE...]{note}")

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName};
 
+use super::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::http::routing::url;
 use crate::raft::Consistency;
+use crate::settings::Settings;
 
 const STALENESS_MAX: Duration = Duration::from_hours(24);
 const SCRAPE_TIMEOUT: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout-seconds");
@@ -24,13 +25,11 @@ pub(crate) fn read_timeout(headers: &HeaderMap, max: Duration) -> Duration {
     }
 }
 
-/// Parses `?consistency=linearizable|stale` and `?max_staleness=5s`. `stale` and `max` are defaults.
-pub(crate) fn from_query(
-    query: Option<&str>,
-    mut stale: bool,
-    mut max: Duration,
-) -> ApiResult<Consistency> {
-    for (name, value) in url::query_pairs(query.unwrap_or_default()) {
+/// Parses `?consistency=linearizable|stale` and `?max_staleness=5s`. The flags are the defaults.
+pub(crate) fn from_query(query: Option<&str>, settings: &Settings) -> ApiResult<Consistency> {
+    let mut stale = settings.stale_reads;
+    let mut max = settings.max_staleness;
+    for (name, value) in Parameters::from_query(query).0 {
         match (name.as_str(), value.as_str()) {
             ("consistency", "linearizable") => stale = false,
             ("consistency", "stale") => stale = true,

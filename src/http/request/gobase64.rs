@@ -1,6 +1,13 @@
 //! Base64 in push paths: URL-safe, with optional padding, and as lenient as Go's decoder.
 //!
-//! Error messages need the offset and the partial output, which the `base64` crate does not report.
+//! Error messages need Go's offset and partial output, so the input is checked before it is decoded.
+
+use base64::Engine as _;
+use base64::alphabet::URL_SAFE;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+
+const LENIENT: GeneralPurpose =
+    GeneralPurpose::new(&URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// Invalid base64 input.
 #[derive(Debug, PartialEq, Eq)]
@@ -13,50 +20,27 @@ pub(crate) struct Corrupt {
 
 /// Decodes `encoded`: trailing `=` are cut, line breaks skipped, unused trailing bits ignored.
 pub(crate) fn decode(encoded: &[u8]) -> Result<Vec<u8>, Corrupt> {
-    let padding = encoded.iter().rev().take_while(|&&byte| byte == b'=').count();
-    let trimmed_len = encoded.len() - padding;
-    let mut decoded = Vec::with_capacity(trimmed_len / 4 * 3 + 2);
-    let mut bits = 0_u32;
-    let mut sextets = 0;
-    for (at, &byte) in encoded.iter().take(trimmed_len).enumerate() {
-        let Some(sextet) = sextet(byte) else {
-            if matches!(byte, b'\r' | b'\n') {
-                continue;
-            }
-            return Err(Corrupt { at, decoded });
-        };
-        bits = bits << 6 | sextet;
-        sextets += 1;
-        if sextets == 4 {
-            decoded.extend(bits.to_be_bytes().into_iter().skip(1));
-            (bits, sextets) = (0, 0);
-        }
+    let is_symbol = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    let len = encoded.iter().rposition(|byte| *byte != b'=').map_or(0, |last| last + 1);
+    let invalid =
+        encoded.iter().take(len).position(|byte| !is_symbol(byte) && !b"\r\n".contains(byte));
+    let valid = encoded.iter().take(invalid.unwrap_or(len));
+    let mut symbols: Vec<u8> = valid.copied().filter(is_symbol).collect();
+    // A single symbol at the end has too few bits for a byte.
+    let error_at = invalid.or_else(|| (symbols.len() % 4 == 1).then(|| len - 1));
+    if error_at.is_some() {
+        symbols.truncate(symbols.len() / 4 * 4);
     }
-    match sextets {
-        0 => {}
-        1 => return Err(Corrupt { at: trimmed_len - 1, decoded }),
-        2 => decoded.extend((bits << 12).to_be_bytes().into_iter().skip(1).take(1)),
-        _ => decoded.extend((bits << 6).to_be_bytes().into_iter().skip(1).take(2)),
+    let decoded = LENIENT.decode(symbols).expect("the symbols and their number are valid");
+    match error_at {
+        Some(at) => Err(Corrupt { at, decoded }),
+        None => Ok(decoded),
     }
-    Ok(decoded)
-}
-
-fn sextet(byte: u8) -> Option<u32> {
-    let value = match byte {
-        b'A'..=b'Z' => byte - b'A',
-        b'a'..=b'z' => byte - b'a' + 26,
-        b'0'..=b'9' => byte - b'0' + 52,
-        b'-' => 62,
-        b'_' => 63,
-        _ => return None,
-    };
-    Some(u32::from(value))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use base64::Engine as _;
     use base64::engine::general_purpose::{URL_SAFE, URL_SAFE_NO_PAD};
     use proptest::prelude::*;
 

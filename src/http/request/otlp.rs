@@ -31,7 +31,7 @@ impl OtlpRules {
 
 /// The encoding of the response to a request for the OTLP path; `None` for any other path.
 pub(in crate::http) fn response_encoding(prefix: &str, request: &Request) -> Option<Encoding> {
-    let path = url::decode_path(request.uri().path()).ok()?;
+    let path = url::decode_path(request.uri().path())?;
     (path.strip_prefix(prefix.as_bytes())? == OTLP_PATH.as_bytes())
         .then(|| media_type(request.headers()).unwrap_or(Encoding::Protobuf))
 }

@@ -6,7 +6,6 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::http::routing::url::query_pairs;
 
 /// Extractor for the decoded query parameters, in their order.
 #[derive(Debug)]
@@ -22,7 +21,13 @@ impl<S: Sync> FromRequestParts<S> for Parameters {
 
 impl Parameters {
     pub(crate) fn from_query(query: Option<&str>) -> Parameters {
-        Parameters(query_pairs(query.unwrap_or_default()))
+        let decode = |text: &str| {
+            let text = text.replace('+', " ");
+            percent_encoding::percent_decode_str(&text).decode_utf8_lossy().into_owned()
+        };
+        let pairs = query.unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
+        let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+        Parameters(pairs.map(|(name, value)| (decode(name), decode(value))).collect())
     }
 
     /// The first value of `name`. An empty one counts as absent, because forms send all their fields.

@@ -53,7 +53,7 @@ impl GroupPath {
         default_job: Option<&str>,
         raw_path: &str,
     ) -> Option<GroupPath> {
-        let path = url::decode_path(raw_path).ok()?;
+        let path = url::decode_path(raw_path)?;
         let path = path.strip_prefix(route_prefix.as_bytes())?;
         let kind = PathKind::of(path);
         let rest = path.strip_prefix(kind.prefix().as_bytes())?.strip_prefix(b"/metrics")?;

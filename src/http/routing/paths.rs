@@ -17,7 +17,7 @@ pub(in crate::http) fn normalized(raw_path: &str) -> Option<Uri> {
     if url::is_canonical(raw_path) {
         return None;
     }
-    let path = url::decode_path(raw_path).ok().filter(|path| *url::clean_path(path) == **path);
+    let path = url::decode_path(raw_path).filter(|path| url::clean_path(path) == **path);
     let mut encoded = url::encode_path(&path.unwrap_or_default());
     encoded.truncate(MATCHED_BYTES_MAX);
     Some(Uri::try_from(encoded).unwrap_or_else(|_| Uri::from_static("*")))
@@ -37,7 +37,7 @@ pub(in crate::http) fn without_doubled_slash(
     uri: &Uri,
 ) -> Option<Uri> {
     let (head, rest) = uri.path_and_query()?.as_str().split_once("//")?;
-    let base = url::decode_path(head).ok()?;
+    let base = url::decode_path(head)?;
     let after_prefix = base.strip_prefix(route_prefix.as_bytes())?;
     let path = [after_prefix, b"/", rest.split('?').next()?.as_bytes(), b"/"].concat();
     let mode = PathKind::of(&path).prefix().as_bytes();
@@ -124,16 +124,16 @@ impl Paths {
 
     /// The decoded path if cleaning leaves it unchanged; otherwise a redirect or `BadRequest`.
     fn clean(&self, raw_path: &str, query: Option<&str>) -> Result<Vec<u8>, Miss> {
-        let path = url::decode_path(raw_path).ok().filter(|path| path.starts_with(b"/"));
+        let path = url::decode_path(raw_path).filter(|path| path.starts_with(b"/"));
         let path = path.ok_or(Miss::BadRequest)?;
         let mut clean = url::clean_path(&path);
-        if self.api_root.as_bytes().strip_suffix(b"/") == Some(&clean) {
-            clean.to_mut().push(b'/');
+        if self.api_root.as_bytes().strip_suffix(b"/") == Some(clean.as_slice()) {
+            clean.push(b'/');
         }
-        if *clean != *path {
+        if clean != *path {
             return Err(redirect(StatusCode::MOVED_PERMANENTLY, &clean, query));
         }
-        Ok(path)
+        Ok(clean)
     }
 
     fn is_api(&self, path: &[u8]) -> bool {

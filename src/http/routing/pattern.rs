@@ -49,31 +49,14 @@ impl Pattern {
 
     /// The matching path that differs from `path` only in case, or in case and trailing slash.
     pub(super) fn matches_folded(&self, path: &[u8]) -> Option<Vec<u8>> {
-        match self {
-            Pattern::Exact(exact) => {
-                let toggled = toggled_slash(path);
-                let same = |other: &[u8]| other.eq_ignore_ascii_case(exact.as_bytes());
-                (same(path) || toggled.as_deref().is_some_and(same))
-                    .then(|| exact.clone().into_bytes())
-            }
-            Pattern::Below(root) => {
-                if let Some(rest) = strip_prefix_folded(path, root) {
-                    return Some([root.as_bytes(), rest].concat());
-                }
-                let bare = root.trim_end_matches('/').as_bytes();
-                path.eq_ignore_ascii_case(bare).then(|| root.clone().into_bytes())
-            }
-            Pattern::Group(root) => {
-                let rest = strip_prefix_folded(path, root).filter(|rest| !rest.is_empty())?;
-                Some([root.as_bytes(), rest].concat())
-            }
-        }
+        let root = self.root().as_bytes();
+        let with_case_of_root = |path: &[u8]| {
+            let (head, rest) = path.split_at_checked(root.len())?;
+            let corrected = [root, rest].concat();
+            (head.eq_ignore_ascii_case(root) && self.matches(&corrected)).then_some(corrected)
+        };
+        with_case_of_root(path).or_else(|| with_case_of_root(&toggled_slash(path)?))
     }
-}
-
-fn strip_prefix_folded<'a>(path: &'a [u8], prefix: &str) -> Option<&'a [u8]> {
-    let (head, rest) = path.split_at_checked(prefix.len())?;
-    head.eq_ignore_ascii_case(prefix.as_bytes()).then_some(rest)
 }
 
 /// The path with its trailing slash added or removed; `None` for the root.

@@ -3,36 +3,31 @@
 
 use std::borrow::Cow;
 
-/// A percent sign without two hexadecimal digits after it.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Malformed;
+use percent_encoding::{
+    AsciiSet, CONTROLS, percent_decode_str, percent_encode_byte, utf8_percent_encode,
+};
 
-/// Decodes the percent encoding of a path. A plus sign stays a plus sign.
-pub(crate) fn decode_path(raw: &str) -> Result<Vec<u8>, Malformed> {
+/// Decodes the percent encoding of a path; `None` if a percent sign lacks its two hexadecimal digits.
+/// A plus sign stays a plus sign.
+pub(crate) fn decode_path(raw: &str) -> Option<Cow<'_, [u8]>> {
     if !raw.contains('%') {
-        return Ok(raw.into());
+        return Some(raw.as_bytes().into());
     }
-    let mut decoded = Vec::with_capacity(raw.len());
-    let mut bytes = raw.bytes();
-    while let Some(byte) = bytes.next() {
-        if byte == b'%' {
-            let high = bytes.next().and_then(hex_value).ok_or(Malformed)?;
-            let low = bytes.next().and_then(hex_value).ok_or(Malformed)?;
-            decoded.push(high << 4 | low);
-        } else {
-            decoded.push(byte);
-        }
-    }
-    Ok(decoded)
-}
-
-fn hex_value(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok())
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    raw.split('%').skip(1).all(is_escape).then(|| percent_decode_str(raw).into())
 }
 
 /// Encodes a decoded path for a `Location` header.
 pub(crate) fn encode_path(path: &[u8]) -> String {
-    encode_unless(path, is_plain)
+    let mut encoded = String::with_capacity(path.len());
+    for &byte in path {
+        if is_plain(byte) {
+            encoded.push(char::from(byte));
+        } else {
+            encoded.push_str(percent_encode_byte(byte));
+        }
+    }
+    encoded
 }
 
 /// Whether a byte of a path needs no percent encoding.
@@ -52,36 +47,12 @@ pub(crate) fn is_canonical(raw: &str) -> bool {
 
 /// Escapes a raw query for a `Location` header: only bytes that are not printable ASCII change.
 pub(crate) fn encode_query(query: &str) -> String {
-    encode_unless(query.as_bytes(), |byte| byte.is_ascii_graphic())
-}
-
-fn encode_unless(bytes: &[u8], is_plain: impl Fn(u8) -> bool) -> String {
-    let mut encoded = String::with_capacity(bytes.len());
-    for &byte in bytes {
-        if is_plain(byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push_str(percent_encoding::percent_encode_byte(byte));
-        }
-    }
-    encoded
-}
-
-/// The parameters of a query, decoded, in their order.
-pub(crate) fn query_pairs(query: &str) -> Vec<(String, String)> {
-    let decode = |text: &str| {
-        let text = text.replace('+', " ");
-        percent_encoding::percent_decode_str(&text).decode_utf8_lossy().into_owned()
-    };
-    let pairs = query.split('&').filter(|pair| !pair.is_empty());
-    let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-    pairs.map(|(name, value)| (decode(name), decode(value))).collect()
+    const NOT_PRINTABLE: &AsciiSet = &CONTROLS.add(b' ');
+    utf8_percent_encode(query, NOT_PRINTABLE).collect()
 }
 
 /// Resolves `.` and `..`, joins repeated slashes and keeps a trailing slash.
-///
-/// Borrowed when the path is clean already.
-pub(crate) fn clean_path(path: &[u8]) -> Cow<'_, [u8]> {
+pub(crate) fn clean_path(path: &[u8]) -> Vec<u8> {
     let mut kept: Vec<&[u8]> = Vec::new();
     for component in path.split(|&byte| byte == b'/') {
         match component {
@@ -100,7 +71,7 @@ pub(crate) fn clean_path(path: &[u8]) -> Cow<'_, [u8]> {
     if kept.is_empty() || path.ends_with(b"/") {
         clean.push(b'/');
     }
-    if clean == path { Cow::Borrowed(path) } else { Cow::Owned(clean) }
+    clean
 }
 
 #[cfg(test)]
@@ -110,18 +81,18 @@ mod tests {
     #[test]
     fn decodes_percent_encoding() {
         for (raw, expected) in [
-            ("/metrics", Ok(b"/metrics".to_vec())),
-            ("/%6Detrics", Ok(b"/metrics".to_vec())),
-            ("/a%2fb", Ok(b"/a/b".to_vec())),
-            ("/%FF%00", Ok(b"/\xff\0".to_vec())),
-            ("/a+b", Ok(b"/a+b".to_vec())),
-            ("/é", Ok("/é".as_bytes().to_vec())),
-            ("/a%zz", Err(Malformed)),
-            ("/a%2", Err(Malformed)),
-            ("/a%", Err(Malformed)),
-            ("/a%+1", Err(Malformed)),
+            ("/metrics", Some(b"/metrics".to_vec())),
+            ("/%6Detrics", Some(b"/metrics".to_vec())),
+            ("/a%2fb", Some(b"/a/b".to_vec())),
+            ("/%FF%00", Some(b"/\xff\0".to_vec())),
+            ("/a+b", Some(b"/a+b".to_vec())),
+            ("/é", Some("/é".as_bytes().to_vec())),
+            ("/a%zz", None),
+            ("/a%2", None),
+            ("/a%", None),
+            ("/a%+1", None),
         ] {
-            assert_eq!(decode_path(raw), expected, "{raw}");
+            assert_eq!(decode_path(raw).map(Cow::into_owned), expected, "{raw}");
         }
     }
 
