@@ -43,11 +43,7 @@ pub(super) fn start_request(
     let method = METHODS.into_iter().find(|method| head.method() == *method);
     let name = format!("{} {}", method.unwrap_or("HTTP"), route.as_deref().unwrap_or_default());
     let span = Span::request(sampled, &parent, name.trim_end());
-    let version = match head.version() {
-        Version::HTTP_10 => "1.0",
-        Version::HTTP_2 => "2",
-        _ => "1.1",
-    };
+    let version = if head.version() == Version::HTTP_10 { "1.0" } else { "1.1" };
     span.set_text("http.request.method", method.unwrap_or("_OTHER"))
         .set_text("url.scheme", options.scheme())
         .set_text("url.path", path)

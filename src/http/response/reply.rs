@@ -7,6 +7,7 @@ use std::task::{Context, Poll};
 
 use axum::response::IntoResponse as _;
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use http::header::{self, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{HeaderMap, Method, Response, StatusCode};
 use http_body::{Body, Frame, SizeHint};
@@ -25,16 +26,11 @@ const FRAME_BYTES: usize = 12 << 10;
 const UNCOPIED_BYTES_MIN: usize = FRAME_BYTES / 2;
 const _: () = assert!(16 * FRAME_BYTES < crate::limits::ANSWER_BYTES_FREE);
 
-/// A response body that is sent frame by frame. Its length is known unless it is streamed. Small
-/// pieces are coalesced only just before they are sent, so a scrape is never copied all at once.
-#[derive(Default)]
+/// A response body that is sent frame by frame. Small pieces are coalesced only just before they are
+/// sent, so a scrape is never copied all at once.
 struct ReplyBody {
     frames: VecDeque<Bytes>,
     unsent_bytes: u64,
-    /// Frames that are produced while the response is sent; `None` after the last one.
-    stream: Option<mpsc::Receiver<Bytes>>,
-    /// Omits `Content-Length`; for a HEAD response whose GET response has a body.
-    omit_length: bool,
 }
 
 /// A body that keeps a value alive, such as a memory lease, until its last byte has been sent.
@@ -92,7 +88,7 @@ pub(crate) fn body_from_frames(frames: Vec<Bytes>) -> axum::body::Body {
 impl ReplyBody {
     fn new(frames: Vec<Bytes>) -> ReplyBody {
         let unsent_bytes = frames.iter().map(|frame| frame.len() as u64).sum();
-        ReplyBody { frames: frames.into(), unsent_bytes, ..ReplyBody::default() }
+        ReplyBody { frames: frames.into(), unsent_bytes }
     }
 
     /// The next large piece, or several small ones coalesced. Empty at the end of the body.
@@ -126,28 +122,19 @@ impl Body for ReplyBody {
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
+        _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let data = self.next_frame();
-        if !data.is_empty() {
-            self.unsent_bytes -= data.len() as u64;
-            return Poll::Ready(Some(Ok(Frame::data(data))));
-        }
-        let Some(stream) = &mut self.stream else { return Poll::Ready(None) };
-        let frame = std::task::ready!(stream.poll_recv(context));
-        if frame.is_none() {
-            self.stream = None;
-        }
-        Poll::Ready(frame.map(|data| Ok(Frame::data(data))))
+        self.unsent_bytes -= data.len() as u64;
+        Poll::Ready((!data.is_empty()).then(|| Ok(Frame::data(data))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.unsent_bytes == 0 && self.stream.is_none()
+        self.unsent_bytes == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        let is_unknown = self.omit_length || self.stream.is_some();
-        if is_unknown { SizeHint::default() } else { SizeHint::with_exact(self.unsent_bytes) }
+        SizeHint::with_exact(self.unsent_bytes)
     }
 }
 
@@ -169,9 +156,9 @@ pub(crate) fn with_frames(
 }
 
 /// A response whose body is received from a channel while it is sent.
-pub(crate) fn streamed(status: StatusCode, stream: mpsc::Receiver<Bytes>) -> Reply {
-    let body = ReplyBody { stream: Some(stream), ..ReplyBody::default() };
-    (status, axum::body::Body::new(body)).into_response()
+pub(crate) fn streamed(status: StatusCode, mut frames: mpsc::Receiver<Bytes>) -> Reply {
+    let frames = stream::poll_fn(move |context| frames.poll_recv(context));
+    (status, axum::body::Body::from_stream(frames.map(Ok::<_, Infallible>))).into_response()
 }
 
 /// A plain-text response with a trailing newline, in the format of the Pushgateway's errors.
@@ -205,8 +192,9 @@ pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> R
         let link = format!("<a href=\"{}\">{reason}</a>.\n\n", escape_html(location));
         with_frames(status, Some(HTML), vec![Bytes::from(link)])
     } else if *method == Method::HEAD {
-        let body = ReplyBody { omit_length: true, ..ReplyBody::default() };
-        with_frames(status, Some(HTML), Vec::new()).map(|_| axum::body::Body::new(body))
+        // A stream has no length, so `Content-Length: 0` is not sent.
+        let body = axum::body::Body::from_stream(stream::empty::<Result<Bytes, Infallible>>());
+        (status, [(CONTENT_TYPE, HTML)], body).into_response()
     } else {
         empty(status)
     };
@@ -294,7 +282,6 @@ mod tests {
         assert_eq!(frame.into_data().unwrap(), "ab");
         drop(sender);
         assert!(matches!(Pin::new(&mut body).poll_frame(&mut context), Poll::Ready(None)));
-        assert!(body.is_end_stream());
     }
 
     #[test]
