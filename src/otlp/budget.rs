@@ -1,7 +1,6 @@
 //! Counts what one request costs, and fails before it exceeds a limit.
 
-use super::Error;
-use crate::exposition::{Meter, ParseRules, ReserveMemory};
+use crate::exposition::{Meter, ParseError, ParseRules, ReserveMemory};
 use crate::limits::{OTLP_DECODED_BYTES_MAX, OTLP_RESOURCES_MAX};
 
 /// What a request has used so far.
@@ -31,36 +30,36 @@ impl<'a> Budget<'a> {
         }
     }
 
-    pub(super) fn count_resources(&mut self, more: usize) -> Result<(), Error> {
+    pub(super) fn count_resources(&mut self, more: usize) -> Result<(), ParseError> {
         self.resources += more;
         if self.resources <= OTLP_RESOURCES_MAX {
             return Ok(());
         }
-        Err(Error::OverLimit(format!(
+        Err(ParseError::TooLarge(format!(
             "more than {OTLP_RESOURCES_MAX} resources in one request; send smaller batches"
         )))
     }
 
-    pub(super) fn count_points(&mut self, more: usize) -> Result<(), Error> {
+    pub(super) fn count_points(&mut self, more: usize) -> Result<(), ParseError> {
         self.points += more;
-        Ok(self.rules.check_series(self.points)?)
+        self.rules.check_series(self.points)
     }
 
     /// Counts buckets, quantiles and exemplars.
-    pub(super) fn count_parts(&mut self, more: usize) -> Result<(), Error> {
+    pub(super) fn count_parts(&mut self, more: usize) -> Result<(), ParseError> {
         self.parts += more;
-        Ok(self.rules.check_parts(self.parts)?)
+        self.rules.check_parts(self.parts)
     }
 
     /// Counts bytes that are decoded, also if they are freed at once, and so bounds the time too.
     #[inline]
-    pub(super) fn count_decoded(&mut self, bytes: usize) -> Result<(), Error> {
+    pub(super) fn count_decoded(&mut self, bytes: usize) -> Result<(), ParseError> {
         self.decoded_bytes = self.decoded_bytes.saturating_add(bytes);
         let max = self.bytes_max.max(OTLP_DECODED_BYTES_MAX);
         if self.decoded_bytes <= max {
             return Ok(());
         }
-        Err(Error::OverLimit(format!(
+        Err(ParseError::TooLarge(format!(
             "the messages of this request decode to more than {max} bytes \
              (--limits.decoded-body-bytes); send smaller batches"
         )))
@@ -68,12 +67,12 @@ impl<'a> Budget<'a> {
 
     /// Counts the name and the labels of a series, which a scrape repeats on each of its lines.
     #[inline]
-    pub(super) fn count_exposed(&mut self, bytes: usize, lines: usize) -> Result<(), Error> {
+    pub(super) fn count_exposed(&mut self, bytes: usize, lines: usize) -> Result<(), ParseError> {
         self.exposed_bytes = self.exposed_bytes.saturating_add(bytes.saturating_mul(lines));
         if self.exposed_bytes <= self.bytes_max {
             return Ok(());
         }
-        Err(Error::OverLimit(format!(
+        Err(ParseError::TooLarge(format!(
             "a scrape would repeat more than {} bytes of names and labels for this request \
              (--limits.decoded-body-bytes); use shorter attributes or send smaller batches",
             self.bytes_max
@@ -82,13 +81,13 @@ impl<'a> Budget<'a> {
 
     /// Reserves memory until the request ends.
     #[inline]
-    pub(super) fn reserve(&mut self, bytes: usize) -> Result<(), Error> {
-        Ok(self.meter.charge(bytes)?)
+    pub(super) fn reserve(&mut self, bytes: usize) -> Result<(), ParseError> {
+        self.meter.charge(bytes)
     }
 
     /// Counts and reserves the memory of decoded messages.
     #[inline]
-    pub(super) fn reserve_decoded(&mut self, bytes: usize) -> Result<(), Error> {
+    pub(super) fn reserve_decoded(&mut self, bytes: usize) -> Result<(), ParseError> {
         self.count_decoded(bytes)?;
         self.reserve(bytes)
     }

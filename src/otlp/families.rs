@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::Error;
 use super::budget::Budget;
 use super::rejection::{Rejections, shown};
+use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
     AddLimits, AddMode, Addition, CombineContext, FamilyRef, GroupingKey, PUSH_FAILURE_TIME,
@@ -91,7 +91,7 @@ impl<'a> Families<'a> {
         limits: AddLimits,
         rejections: &mut Rejections,
         budget: &mut Budget<'_>,
-    ) -> Result<Addition, Error> {
+    ) -> Result<Addition, ParseError> {
         let Families { by_name, bytes } = self;
         let part = |range: &Range<usize>| bytes.get(range.clone()).unwrap_or_default();
         let context =

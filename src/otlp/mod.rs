@@ -53,27 +53,6 @@ pub(crate) struct Options {
     pub(crate) limits: AddLimits,
 }
 
-/// Why a request is rejected as a whole.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Error {
-    /// The body is malformed, or its attributes are nested too deeply: 400.
-    Undecodable(String),
-    /// The request has too many resources, points, buckets or bytes of labels: 413.
-    OverLimit(String),
-    /// The memory to translate the body could not be reserved: 503.
-    NoRoom,
-}
-
-impl From<ParseError> for Error {
-    fn from(error: ParseError) -> Error {
-        match error {
-            ParseError::Syntax(text) => Error::Undecodable(text),
-            ParseError::TooLarge(text) => Error::OverLimit(text),
-            ParseError::NoRoom => Error::NoRoom,
-        }
-    }
-}
-
 /// The translation of one resource.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Resource {
@@ -92,13 +71,14 @@ pub(crate) struct Resource {
 
 /// Translates a decompressed `ExportMetricsServiceRequest`. Returns all its resources, in order.
 ///
-/// `reserve` is asked for the memory of the work and of the result, excluding the body.
+/// `reserve` is asked for the memory of the work and of the result, excluding the body. An error
+/// rejects the request as a whole.
 pub(crate) fn translate(
     body: &[u8],
     encoding: Encoding,
     options: &Options,
     reserve: ReserveMemory<'_>,
-) -> Result<Vec<Resource>, Error> {
+) -> Result<Vec<Resource>, ParseError> {
     let mut budget = Budget::new(&options.rules, options.decoded_bytes_max, reserve);
     let resources = decode::request(body, encoding, &mut budget)?.into_iter().enumerate();
     resources.map(|(at, it)| resource::translate(at, &it, options, &mut budget)).collect()

@@ -9,7 +9,8 @@ use super::labels::Labeler;
 use super::names::{Naming, metric_name};
 use super::rejection::{Reason, Rejections};
 use super::values::Point;
-use super::{Error, Options, Resource};
+use super::{Options, Resource};
+use crate::exposition::ParseError;
 use crate::exposition::name::bound_label;
 use crate::group::{Change, GroupingKey, PushRules, Rule};
 use crate::pb::client::MetricType;
@@ -26,7 +27,7 @@ pub(super) fn translate(
     resource: &ResourceMetrics,
     options: &Options,
     budget: &mut Budget<'_>,
-) -> Result<Resource, Error> {
+) -> Result<Resource, ParseError> {
     budget.reserve(RESOURCE_BYTES)?;
     let attributes = resource.resource.as_ref().map(|it| &*it.attributes).unwrap_or_default();
     let metrics = resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);
@@ -127,7 +128,11 @@ struct Translator<'a> {
 }
 
 impl<'a> Translator<'a> {
-    fn add_metric(&mut self, metric: &'a Metric, budget: &mut Budget<'_>) -> Result<(), Error> {
+    fn add_metric(
+        &mut self,
+        metric: &'a Metric,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), ParseError> {
         let Some(data) = &metric.data else { return Ok(()) };
         let texts = metric.name.len() + metric.unit.len() + metric.description.len();
         budget.reserve(FAMILY_BYTES + COPIES * texts)?;
@@ -174,7 +179,7 @@ impl<'a> Translator<'a> {
         points: &'a [impl Point],
         Target { metric, name_bytes, kind, rule }: Target<'_>,
         budget: &mut Budget<'_>,
-    ) -> Result<Vec<Row>, Error> {
+    ) -> Result<Vec<Row>, ParseError> {
         budget.reserve(3 * size_of::<Row>() * points.len())?;
         let (mut rows, bytes) = (Vec::with_capacity(points.len()), &mut self.families.bytes);
         let (bound, implied_bytes) = (bound_label(kind), self.key.implied_labels().len());

@@ -7,6 +7,7 @@ use http::header::{CONNECTION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use super::denial::Denial;
 use super::reply::{self, Reply};
 use crate::api::error::{Effect, ErrorCode, ErrorHeader};
+use crate::exposition::ParseError;
 use crate::raft::{MembershipError, Unavailable};
 use crate::telemetry::{RejectReason, redact};
 
@@ -94,6 +95,16 @@ pub(crate) enum ApiError {
     /// A bug or an unexpected internal failure.
     #[error("internal error: {0}")]
     Internal(String),
+}
+
+impl From<ParseError> for ApiError {
+    fn from(error: ParseError) -> ApiError {
+        match error {
+            ParseError::Syntax(text) => ApiError::Parse(text),
+            ParseError::TooLarge(text) => ApiError::TooManySeries(text),
+            ParseError::NoRoom => ApiError::OutOfBodyMemory,
+        }
+    }
 }
 
 impl ApiError {

@@ -16,9 +16,9 @@ use prost::encoding::{WireType, encode_key, encode_varint};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::schema::{BODY, Field, Kind, Message};
+use crate::exposition::ParseError;
 use crate::exposition::float::parse_float;
 use crate::exposition::wire::{VARINT_BYTES_MAX, put_delimited};
-use crate::otlp::Error;
 use crate::otlp::budget::Budget;
 
 /// The length of a message is written afterwards, as a varint that is padded to this size.
@@ -27,7 +27,7 @@ const LENGTH_BYTES: usize = 5;
 const FIELD_BYTES_MAX: usize = 1 + VARINT_BYTES_MAX;
 
 /// Returns the same request in protobuf. Fails if it would exceed a limit when it is decoded.
-pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8>, Error> {
+pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8>, ParseError> {
     if body.is_empty() {
         return Ok(Vec::new());
     }
@@ -36,7 +36,7 @@ pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8
     let mut reader = serde_json::Deserializer::from_slice(&body);
     let value = Value { output: &mut output, field: &BODY, position: None, depth: 0 };
     let result = value.deserialize(&mut reader).and_then(|_| reader.end());
-    let malformed = |error| Error::Undecodable(format!("the body is not OTLP in JSON: {error}"));
+    let malformed = |error| ParseError::Syntax(format!("the body is not OTLP in JSON: {error}"));
     result.map(|()| output.bytes).map_err(|error| output.error.unwrap_or_else(|| malformed(error)))
 }
 
@@ -45,7 +45,7 @@ pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8
 fn without_lone_surrogates<'a>(
     body: &'a [u8],
     budget: &mut Budget<'_>,
-) -> Result<Cow<'a, [u8]>, Error> {
+) -> Result<Cow<'a, [u8]>, ParseError> {
     const REPLACEMENT: &[u8] = br"\ufffd";
     let escaped_at = |at: usize| {
         let digits = body.get(at..at + REPLACEMENT.len())?.strip_prefix(br"\u")?;
@@ -76,18 +76,18 @@ struct Output<'a, 'b> {
     bytes: Vec<u8>,
     budget: &'a mut Budget<'b>,
     /// The limit that ended the reading. Serde can carry only a text.
-    error: Option<Error>,
+    error: Option<ParseError>,
 }
 
 impl Output<'_, '_> {
-    fn check<T, E: de::Error>(&mut self, result: Result<T, Error>) -> Result<T, E> {
+    fn check<T, E: de::Error>(&mut self, result: Result<T, ParseError>) -> Result<T, E> {
         result.map_err(|error| {
             self.error = Some(error);
             E::custom("over a limit")
         })
     }
 
-    fn grow(&mut self, more: usize) -> Result<(), Error> {
+    fn grow(&mut self, more: usize) -> Result<(), ParseError> {
         let (len, capacity) = (self.bytes.len(), self.bytes.capacity());
         if len + more > capacity {
             let wanted = (len + more).max(2 * capacity);

@@ -11,15 +11,16 @@ use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequ
 use opentelemetry_proto::tonic::metrics::v1::ResourceMetrics;
 use prost::Message as _;
 
+use super::Encoding;
 use super::budget::Budget;
-use super::{Encoding, Error};
+use crate::exposition::ParseError;
 
 /// Decodes the resources of a request.
 pub(super) fn request(
     body: &[u8],
     encoding: Encoding,
     budget: &mut Budget<'_>,
-) -> Result<Vec<ResourceMetrics>, Error> {
+) -> Result<Vec<ResourceMetrics>, ParseError> {
     let decoded = match encoding {
         Encoding::Protobuf => {
             protobuf::count(body, budget)?;
@@ -27,6 +28,6 @@ pub(super) fn request(
         }
         Encoding::Json => ExportMetricsServiceRequest::decode(&*json::to_protobuf(body, budget)?),
     };
-    let request = decoded.map_err(|error| Error::Undecodable(error.to_string()))?;
+    let request = decoded.map_err(|error| ParseError::Syntax(error.to_string()))?;
     Ok(request.resource_metrics)
 }

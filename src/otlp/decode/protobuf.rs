@@ -1,12 +1,12 @@
 //! Counts the elements of a protobuf body, without allocating.
 
 use super::schema::{FIELDS_MAX, Kind, Message, REQUEST};
+use crate::exposition::ParseError;
 use crate::exposition::wire::{Fields, Wire};
-use crate::otlp::Error;
 use crate::otlp::budget::Budget;
 
 /// Fails if the decoded body would exceed a limit.
-pub(super) fn count(body: &[u8], budget: &mut Budget<'_>) -> Result<(), Error> {
+pub(super) fn count(body: &[u8], budget: &mut Budget<'_>) -> Result<(), ParseError> {
     count_message(body, &REQUEST, 0, budget)
 }
 
@@ -15,7 +15,7 @@ fn count_message(
     message: &Message,
     depth: usize,
     budget: &mut Budget<'_>,
-) -> Result<(), Error> {
+) -> Result<(), ParseError> {
     let (mut fields, mut lengths) = (Fields::new(bytes), [0; FIELDS_MAX]);
     for (number, value) in &mut fields {
         let mut known = message.0.iter().zip(&mut lengths);
@@ -39,7 +39,7 @@ fn count_message(
     if fields.is_at_end() {
         return Ok(());
     }
-    Err(Error::Undecodable(
+    Err(ParseError::Syntax(
         "the body is not a protobuf ExportMetricsServiceRequest, or is truncated; check \
          Content-Type and Content-Encoding"
             .to_owned(),

@@ -7,8 +7,8 @@ use opentelemetry_proto::tonic::metrics::v1::{
     ResourceMetrics, ScopeMetrics, SummaryDataPoint,
 };
 
+use crate::exposition::ParseError;
 use crate::limits::OTLP_ATTRIBUTE_DEPTH_MAX;
-use crate::otlp::Error;
 use crate::otlp::budget::Budget;
 
 /// The most fields that a message has here.
@@ -72,7 +72,7 @@ impl Field {
         (before, more): (usize, usize),
         text_bytes: usize,
         budget: &mut Budget<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), ParseError> {
         match self.limit {
             Limit::Resources => budget.count_resources(more)?,
             Limit::Points => budget.count_points(more)?,
@@ -88,12 +88,12 @@ impl Field {
 
     /// The nesting of arrays and key-value lists within this field, given that around it.
     #[inline]
-    pub(super) fn depth_within(&self, around: usize) -> Result<usize, Error> {
+    pub(super) fn depth_within(&self, around: usize) -> Result<usize, ParseError> {
         let depth = around + usize::from(self.limit == Limit::Depth);
         if depth <= OTLP_ATTRIBUTE_DEPTH_MAX {
             return Ok(depth);
         }
-        Err(Error::Undecodable(format!(
+        Err(ParseError::Syntax(format!(
             "an attribute has more than {OTLP_ATTRIBUTE_DEPTH_MAX} levels of arrays and key-value \
              lists; flatten it"
         )))

@@ -12,7 +12,7 @@ use prost::Message as _;
 use super::*;
 use crate::otlp::{status_body, success_body};
 
-fn translate_body(body: impl AsRef<[u8]>, encoding: Encoding) -> Result<Vec<Resource>, Error> {
+fn translate_body(body: impl AsRef<[u8]>, encoding: Encoding) -> Result<Vec<Resource>, ParseError> {
     translate(body.as_ref(), encoding, &options(), &mut |_| true)
 }
 
@@ -115,7 +115,7 @@ fn malformed_json_is_an_error_that_quotes_no_value() {
         (r#"{"resourceMetrics":[{"#.to_owned(), "EOF"),
     ] {
         let result = translate_body(&body, Encoding::Json);
-        let Err(Error::Undecodable(text)) = result else { panic!("{body}: {result:?}") };
+        let Err(ParseError::Syntax(text)) = result else { panic!("{body}: {result:?}") };
         assert!(text.contains(expected) && !text.contains("777"), "{text}");
     }
 }
@@ -128,7 +128,7 @@ fn malformed_protobuf_is_an_error() {
     let truncated = (1..body.len()).map(|len| &body[..len]);
     for body in truncated.chain([&*not_utf8, b"{}", b"\x08\x01"]) {
         let result = translate_body(body, Encoding::Protobuf);
-        assert!(matches!(result, Err(Error::Undecodable(_))), "{body:?}: {result:?}");
+        assert!(matches!(result, Err(ParseError::Syntax(_))), "{body:?}: {result:?}");
     }
     let with_unknown_field = [&*body, b"\x7a\x01x"].concat();
     assert_eq!(translate_body(with_unknown_field, Encoding::Protobuf).unwrap().len(), 1);

@@ -34,9 +34,9 @@ fn small_options() -> Options {
 }
 
 #[track_caller]
-fn assert_over_limit(result: Result<Vec<Resource>, Error>, expected: &str) {
+fn assert_over_limit(result: Result<Vec<Resource>, ParseError>, expected: &str) {
     match result {
-        Err(Error::OverLimit(text)) => assert!(text.contains(expected), "{text}"),
+        Err(ParseError::TooLarge(text)) => assert!(text.contains(expected), "{text}"),
         other => panic!("not over the limit: {:?}", other.map(|it| it.len())),
     }
 }
@@ -94,7 +94,7 @@ fn the_memory_of_every_list_is_reserved_first() {
     for (body, encoding) in protobuf.into_iter().chain([(json.to_string().into(), Encoding::Json)])
     {
         let (result, memory) = measure(|| translate(&body, encoding, &options(), &mut |_| false));
-        assert_eq!(result, Err(Error::NoRoom), "{:?}", &body[..20]);
+        assert_eq!(result, Err(ParseError::NoRoom), "{:?}", &body[..20]);
         assert!(memory.peak < 64 << 10, "{memory:?}");
     }
 }
@@ -115,7 +115,7 @@ fn the_nesting_of_attributes_is_limited() {
             let protobuf = translate(&body, Encoding::Protobuf, &options(), &mut |_| true);
             for result in [translate_json(&json, &options()), protobuf] {
                 match result {
-                    Err(Error::Undecodable(text)) if !is_valid => assert!(text.contains("levels")),
+                    Err(ParseError::Syntax(text)) if !is_valid => assert!(text.contains("levels")),
                     other => assert!(is_valid && other.is_ok(), "{other:?}"),
                 }
             }

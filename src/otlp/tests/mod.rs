@@ -9,9 +9,9 @@ mod points;
 
 use serde_json::{Value, json};
 
-use super::{Encoding, Error, GroupBy, Options, Resource, translate};
+use super::{Encoding, GroupBy, Options, Resource, translate};
 use crate::exposition::negotiate::{self, Format};
-use crate::exposition::{ParseRules, parse_protobuf};
+use crate::exposition::{ParseError, ParseRules, parse_protobuf};
 use crate::group::tests::{Fixture, TEXT, samples};
 use crate::group::{AddLimits, Outcome};
 use crate::limits::Limits;
@@ -65,7 +65,7 @@ fn gauge(name: &str, points: &[Value]) -> Value {
     metric(name, "gauge", 0, points)
 }
 
-fn translate_json(request: &Value, options: &Options) -> Result<Vec<Resource>, Error> {
+fn translate_json(request: &Value, options: &Options) -> Result<Vec<Resource>, ParseError> {
     translate(request.to_string().as_bytes(), Encoding::Json, options, &mut |_| true)
 }
 

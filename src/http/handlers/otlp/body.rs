@@ -54,12 +54,7 @@ impl BodyParser for PendingExport {
             own: RESERVED_FAMILIES,
             limits: self.state.options.add.limits,
         };
-        let translated = otlp::translate(&body, self.encoding, &options, reserve);
-        let resources = translated.map_err(|error| match error {
-            otlp::Error::Undecodable(text) => ApiError::Parse(text),
-            otlp::Error::OverLimit(text) => ApiError::TooManySeries(text),
-            otlp::Error::NoRoom => ApiError::OutOfBodyMemory,
-        })?;
+        let resources = otlp::translate(&body, self.encoding, &options, reserve)?;
         record(&self.audit, &resources, body.len());
         for resource in &resources {
             if let Some(key) = &resource.key {
