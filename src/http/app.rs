@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::header::{CONNECTION, HeaderValue};
 use http_body::Body as _;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
@@ -15,14 +15,13 @@ use super::connection::listener::Peer;
 use super::connection::timeouts::InProgress;
 use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
-use super::layers::Layers;
 use super::options::Options;
 use super::request::body::{BodyReader, BodyResources};
 use super::request::otlp;
 use super::response::reply::{self, Reply};
-use super::routes;
 use super::routing::{self, RouteSpec};
-use super::state::{AppState, RequestContext, SharedState};
+use super::state::AppState;
+use super::{layers, routes};
 use crate::limits::OTLP_TIMEOUT;
 use crate::raft::Replica;
 use crate::settings::Settings;
@@ -53,9 +52,16 @@ impl App {
             // Export each counter at 0, or `increase()` would miss its first increment.
             metrics.count_otlp_points(0, 0, 0);
         }
-        let state = Arc::new(AppState::new(options, replica, metrics, quit));
+        let table = routes::table(&options.settings);
+        let paths = routing::paths(&options.settings.route_prefix, &table);
+        let state = Arc::new(AppState::new(options, paths, replica, metrics, quit));
+        let unmatched = layers::wrap(&state, &routing::erase(unmatched), RouteSpec::UNMATCHED);
         App(Arc::new(Inner {
-            router: router(&state),
+            router: routing::router(
+                &table,
+                |it| layers::wrap(&state, &it.handler, it.spec),
+                &unmatched,
+            ),
             bodies: Arc::new(BodyResources::new(&state.settings().limits)),
             addresses: ConnectionCounts::default(),
             connections: Arc::new(Semaphore::new(connections)),
@@ -75,10 +81,6 @@ impl App {
 
     pub(super) fn state(&self) -> &Arc<AppState> {
         &self.0.state
-    }
-
-    pub(super) fn metrics(&self) -> &Metrics {
-        &self.0.state.metrics
     }
 
     /// Routes one request, and then drains what the handler did not read of its body.
@@ -126,21 +128,4 @@ impl App {
         drop(body);
         reply::hold(reply, (in_flight, exchange))
     }
-}
-
-fn router(state: &Arc<AppState>) -> axum::Router {
-    let settings @ Settings { route_prefix, telemetry_path, .. } = state.settings();
-    let optional = routes::Optional {
-        admin_api: settings.enable_admin_api,
-        default_job: settings.add_default_job.is_some(),
-        otlp: settings.otlp_enable,
-    };
-    let table = routes::table(route_prefix, telemetry_path, optional);
-    let paths = Arc::new(routing::paths(route_prefix, &table));
-    let layers = Layers::new(state, &paths);
-    let unmatched = routing::erase(move |State(state): SharedState, ctx: RequestContext| {
-        std::future::ready(unmatched(&state, &paths, &ctx))
-    });
-    let unmatched = layers.wrap(&unmatched, RouteSpec::UNMATCHED);
-    routing::router(&table, |route| layers.wrap(&route.handler, route.spec), &unmatched)
 }

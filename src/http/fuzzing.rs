@@ -11,13 +11,14 @@ use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
 use super::response::metric_json::AllGroups;
-use super::routes::{self, Optional};
+use super::routes;
 use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::{ParseRules, parse_text};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{GroupStore, PushRules, prepare_push};
 use crate::instrument::peak_memory::measure;
 use crate::limits::Limits;
+use crate::settings::Settings;
 use crate::time::clock::UnixNanos;
 
 /// Small, so that the fuzzer reaches the limit.
@@ -33,12 +34,17 @@ const KEY_BASE_BYTES: usize = 4 << 10;
 
 const PREFIX: &str = "/prefix";
 static PLAIN: LazyLock<Paths> = LazyLock::new(|| {
-    let optional = Optional { admin_api: true, default_job: false, otlp: false };
-    routing::paths("", &routes::table("", "/metrics", optional))
+    routing::paths("", &routes::table(&Settings { enable_admin_api: true, ..Settings::default() }))
 });
 static PREFIXED: LazyLock<Paths> = LazyLock::new(|| {
-    let optional = Optional { admin_api: false, default_job: true, otlp: true };
-    routing::paths(PREFIX, &routes::table(PREFIX, "/scrape", optional))
+    let settings = Settings {
+        route_prefix: PREFIX.to_owned(),
+        telemetry_path: "/scrape".to_owned(),
+        add_default_job: Some("default".to_owned()),
+        otlp_enable: true,
+        ..Settings::default()
+    };
+    routing::paths(PREFIX, &routes::table(&settings))
 });
 
 /// Routes a request and parses its grouping key. The first byte selects options; the rest is the path.

@@ -28,13 +28,8 @@ const NOT_HTTP: &str = "the URL has a space or another unescaped character, or t
 
 /// Serves all connections of one listener until `shutdown`, then finishes the accepted requests
 /// within the shutdown timeout. Returns when no connection is left.
-pub(crate) async fn serve(
-    listener: Listener,
-    app: App,
-    limits: &Limits,
-    shutdown: CancellationToken,
-) {
-    let builder = Arc::new(connection_builder(limits));
+pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationToken) {
+    let limits = &app.state().settings().limits;
     let graceful = GracefulShutdown::new();
     let abandon = CancellationToken::new();
     let _abandon_rest = abandon.clone().drop_guard();
@@ -45,18 +40,17 @@ pub(crate) async fn serve(
             accepted = listener.next() => accepted,
         };
         let Some((slot, counted)) = app.connection_slot(peer) else {
-            app.metrics().observe_rejection(RejectReason::Connections);
+            app.state().metrics.observe_rejection(RejectReason::Connections);
             tracing::debug!(source = %peer, "connection limit reached; closed a new connection");
             continue;
         };
-        let (app, builder, watcher) = (app.clone(), Arc::clone(&builder), graceful.watcher());
-        let connection = Connection { socket, peer, app, builder, watcher, slot };
-        let limits = limits.clone();
+        let app = app.clone();
+        let watcher = graceful.watcher();
         let (abandoned, shutdown) = (abandon.clone(), shutdown.clone());
         drop(tokio::spawn(async move {
             let _counted = counted;
             tokio::select! {
-                () = connection.run(&limits, &shutdown) => {}
+                () = serve_connection(app, socket, peer, slot, watcher, &shutdown) => {}
                 () = abandoned.cancelled() => {}
             }
         }));
@@ -73,59 +67,56 @@ pub(crate) async fn serve(
     client_log::report_suppressed();
 }
 
-struct Connection {
+async fn serve_connection(
+    app: App,
     socket: Socket,
     peer: Peer,
-    app: App,
-    builder: Arc<Builder>,
-    watcher: Watcher,
     slot: OwnedSemaphorePermit,
-}
-
-impl Connection {
-    async fn run(self, limits: &Limits, shutdown: &CancellationToken) {
-        let Connection { socket, peer, app, builder, watcher, slot } = self;
-        if let Err(error) = set_socket_options(&socket) {
-            tracing::debug!(source = %peer, err = %error, "cannot set socket options");
+    watcher: Watcher,
+    shutdown: &CancellationToken,
+) {
+    let state = Arc::clone(app.state());
+    let limits = &state.settings().limits;
+    if let Err(error) = set_socket_options(&socket) {
+        tracing::debug!(source = %peer, err = %error, "cannot set socket options");
+    }
+    let activity = Arc::new(Activity::default());
+    let io = TimeoutIo::new(socket, slot, Arc::clone(&activity), limits);
+    let (io, tls_client) = match state.options.tls() {
+        None => (Either::Left(io), None),
+        Some(guard) => {
+            let handshake = Box::pin(guard.handshake(&state.metrics, limits, io, peer));
+            let ended = shutdown.run_until_cancelled(handshake).await;
+            let Some((io, client)) = ended.flatten() else { return };
+            // Unless a request has begun, switch to the idle timeout: load balancers connect early.
+            if io.get_ref().1.wants_read() {
+                drop(activity.begin());
+            }
+            (Either::Right(io), Some(client))
         }
-        let activity = Arc::new(Activity::default());
-        let io = TimeoutIo::new(socket, slot, Arc::clone(&activity), limits);
-        let (io, tls_client) = match app.state().options.tls() {
-            None => (Either::Left(io), None),
-            Some(guard) => {
-                let handshake = Box::pin(guard.handshake(app.metrics(), limits, io, peer));
-                let ended = shutdown.run_until_cancelled(handshake).await;
-                let Some((io, client)) = ended.flatten() else { return };
-                // Unless a request has begun, switch to the idle timeout: load balancers connect early.
-                if io.get_ref().1.wants_read() {
-                    drop(activity.begin());
-                }
-                (Either::Right(io), Some(client))
-            }
-        };
-        let (metrics, shared) = (app.metrics().clone(), Arc::clone(&activity));
-        let service = service_fn(move |request: http::Request<Incoming>| {
-            let mut request = request.map(axum::body::Body::new);
-            if let Some((guard, client)) = app.state().options.tls().zip(tls_client.as_ref()) {
-                match guard.reverify(app.metrics(), client, peer) {
-                    Ok(tls_info) => request.extensions_mut().insert(tls_info),
-                    // This closes the connection, so a client with a new certificate reconnects.
-                    Err(revoked) => return ready(Err(revoked)).left_future(),
-                };
-            }
-            app.clone().handle(request, peer, activity.begin()).map(Ok).right_future()
-        });
-        let connection =
-            builder.serve_connection(TokioIo::new(QuoteEscaper::new(io, &shared)), service);
-        if let Err(error) = watcher.watch(connection).await {
-            if error.is_parse_too_large() || shared.header_was_too_slow() {
-                metrics.observe_rejection(RejectReason::Header);
-            } else if error.is_parse() {
-                let err = format!("{error}\ncause: {NOT_HTTP}");
-                warn_about_client!(peer, "", "request is not valid HTTP/1", source = %peer, err);
-            }
-            tracing::debug!(source = %peer, err = %error, "connection ended");
+    };
+    let shared = Arc::clone(&activity);
+    let service = service_fn(move |request: http::Request<Incoming>| {
+        let mut request = request.map(axum::body::Body::new);
+        if let Some((guard, client)) = app.state().options.tls().zip(tls_client.as_ref()) {
+            match guard.reverify(&app.state().metrics, client, peer) {
+                Ok(tls_info) => request.extensions_mut().insert(tls_info),
+                // This closes the connection, so a client with a new certificate reconnects.
+                Err(revoked) => return ready(Err(revoked)).left_future(),
+            };
         }
+        app.clone().handle(request, peer, activity.begin()).map(Ok).right_future()
+    });
+    let io = TokioIo::new(QuoteEscaper::new(io, &shared));
+    let connection = connection_builder(limits).serve_connection(io, service);
+    if let Err(error) = watcher.watch(connection).await {
+        if error.is_parse_too_large() || shared.header_was_too_slow() {
+            state.metrics.observe_rejection(RejectReason::Header);
+        } else if error.is_parse() {
+            let err = format!("{error}\ncause: {NOT_HTTP}");
+            warn_about_client!(peer, "", "request is not valid HTTP/1", source = %peer, err);
+        }
+        tracing::debug!(source = %peer, err = %error, "connection ended");
     }
 }
 

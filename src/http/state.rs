@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::access::Caller;
 use super::capacity::budget::{Lease, MemoryBudget};
+use super::capacity::concurrency::ConcurrencyLimit;
 use super::capacity::parsers::ParserPool;
 use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
@@ -19,7 +20,7 @@ use super::options::Options;
 use super::request::consistency::{self, read_timeout};
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
-use super::routing::GroupPath;
+use super::routing::{GroupPath, Paths};
 use super::scrape_history::ScrapeHistory;
 use crate::group::shorten;
 use crate::limits::REFUSAL_BYTES_LOGGED;
@@ -40,12 +41,15 @@ pub(super) const HEAVY_SERIES: u64 = 500;
 /// The state that all requests share.
 pub(super) struct AppState {
     pub(super) options: Options,
+    pub(super) paths: Paths,
     pub(super) replica: Replica,
     pub(super) metrics: Metrics,
     /// Cancelled when a client asks the process to stop.
     pub(super) quit: CancellationToken,
     /// Tracks which scrape formats are requested often enough to cache.
     pub(super) scrape_history: ScrapeHistory,
+    /// The concurrency slots that all routes share. Pushes have their own.
+    pub(super) slots: ConcurrencyLimit,
     response_budget: MemoryBudget,
     pub(super) parsers: ParserPool,
 }
@@ -140,6 +144,7 @@ impl AppState {
 
     pub(super) fn new(
         options: Options,
+        paths: Paths,
         replica: Replica,
         metrics: Metrics,
         quit: CancellationToken,
@@ -147,9 +152,11 @@ impl AppState {
         let parsers = std::thread::available_parallelism().map_or(1, usize::from);
         AppState {
             scrape_history: ScrapeHistory::default(),
+            slots: ConcurrencyLimit::new(&options.settings.limits),
             response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),
             options,
+            paths,
             replica,
             metrics,
             quit,

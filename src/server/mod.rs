@@ -216,7 +216,6 @@ impl Server {
     async fn serve_until(self, quit: CancellationToken) -> Result<(), Error> {
         let Server { listeners, replica, peers, http: options, metrics, drain } = self;
         let stop = CancellationToken::new();
-        let limits = options.settings.limits.clone();
         let app = http::App::new(options, replica.clone(), metrics, quit.clone());
 
         let mut serving = JoinSet::new();
@@ -226,8 +225,7 @@ impl Server {
         }
         for listener in listeners.clients {
             tracing::info!(address = %listener, "listening");
-            let (app, limits, stop) = (app.clone(), limits.clone(), stop.clone());
-            serving.spawn(async move { http::serve(listener, app, &limits, stop).await });
+            serving.spawn(http::serve(listener, app.clone(), stop.clone()));
         }
         let failure = tokio::select! {
             () = quit.cancelled() => None,

@@ -14,8 +14,7 @@ use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;
 use crate::http::request::selection::{
-    self, DRY_RUN, GroupQuery, KEEP_SCHEDULED, MATCH, MatchedGroups, OLDER_THAN, QueryScope,
-    is_scheduled,
+    self, DRY_RUN, GroupQuery, KEEP_SCHEDULED, MATCH, MatchedGroups, OLDER_THAN, is_scheduled,
 };
 use crate::http::response::document::json_response;
 use crate::http::response::error::{ApiError, ApiResult};
@@ -136,8 +135,7 @@ async fn with_matches<T: Send + 'static>(
     then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> ApiResult<T> + Send + 'static,
 ) -> ApiResult<T> {
     let (rules, format) = (state.options.ttl.clone(), state.replica.log_format());
-    let work =
-        move || then(query.find(QueryScope { view: &view, now, rules: &rules, format })?, &rules);
+    let work = move || then(query.find(&view, now, &rules, format)?, &rules);
     run_in_parser_slot(state, ctx, work).await
 }
 

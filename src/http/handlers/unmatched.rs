@@ -1,5 +1,6 @@
 //! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
 
+use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, LOCATION};
@@ -9,11 +10,11 @@ use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};
-use crate::http::routing::{self, GroupPath, Miss, PathKind, Paths};
-use crate::http::state::{AppState, RequestContext};
+use crate::http::routing::{self, GroupPath, Miss, PathKind};
+use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 
-pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestContext) -> Reply {
+pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
     let with_allow = |mut reply: Reply, methods: &str| {
         if !methods.is_empty() {
@@ -21,13 +22,13 @@ pub(in crate::http) fn unmatched(state: &AppState, paths: &Paths, ctx: &RequestC
         }
         reply
     };
-    let no_route = |status, text: &str| match no_route_cause(&state.settings().route_prefix, ctx) {
+    let no_route = |status, text: &str| match no_route_cause(&state.settings().route_prefix, &ctx) {
         Some(cause) => ApiError::NoRoute(status, format!("{text}\ncause: {cause}")).into_response(),
         None => reply::text_line(status, text),
     };
-    match paths.miss(method, uri) {
+    match state.paths.miss(method, uri) {
         Some(Miss::Redirect(status, location)) if routing::is_change(method) => {
-            redirected_change(state, ctx, status, &location)
+            redirected_change(&state, &ctx, status, &location)
         }
         Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
         Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),

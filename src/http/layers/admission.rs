@@ -36,7 +36,7 @@ pub(super) async fn admit(
         return fail(reply);
     }
     if request.headers().contains_key(CONTENT_ENCODING)
-        && route.paths.checks_encoding(request.uri().path())
+        && route.state.paths.checks_encoding(request.uri().path())
     {
         // An empty push would clear its group, and more likely comes from a failed compressor.
         let may_be_empty = !matches!(*request.method(), Method::PUT | Method::POST);
@@ -47,7 +47,7 @@ pub(super) async fn admit(
     exchange.admission_start.get_or_init(|| start);
     let mut slot = None;
     if spec.slot != Slot::None {
-        match route.slots.acquire(exchange.timeout).await {
+        match route.state.slots.acquire(exchange.timeout).await {
             Ok((permit, waited)) => {
                 request.extensions_mut().insert(QueueTime(waited));
                 slot = Some(permit);

@@ -4,17 +4,13 @@ use std::sync::Arc;
 
 use http::Uri;
 
-use crate::http::capacity::concurrency::ConcurrencyLimit;
-use crate::http::routing::{GroupPath, Paths, RouteSpec};
+use crate::http::routing::{GroupPath, RouteSpec};
 use crate::http::state::AppState;
 
 /// What the layers know about the route that they wrap.
 pub(super) struct RouteContext {
     pub(super) state: Arc<AppState>,
     pub(super) spec: RouteSpec,
-    pub(super) paths: Arc<Paths>,
-    /// The concurrency slots that all routes share. Pushes have their own.
-    pub(super) slots: Arc<ConcurrencyLimit>,
 }
 
 impl RouteContext {

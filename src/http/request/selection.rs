@@ -27,17 +27,6 @@ pub(crate) struct GroupQuery {
     keep_scheduled: bool,
 }
 
-/// What a selection is resolved against.
-#[derive(Clone, Copy)]
-pub(crate) struct QueryScope<'a> {
-    pub(crate) view: &'a View,
-    /// The cluster's agreed time; used only with `older_than`.
-    pub(crate) now: UnixNanos,
-    pub(crate) rules: &'a TtlRules,
-    /// The cluster's current log format, which limits what a deletion can express.
-    pub(crate) format: BatchFormat,
-}
-
 /// The selected groups of a view.
 pub(crate) struct MatchedGroups<'a> {
     /// The matching groups in key order, without those that `keep_scheduled` excludes.
@@ -104,8 +93,16 @@ impl GroupQuery {
     }
 
     /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
-    pub(crate) fn find(self, scope: QueryScope<'_>) -> ApiResult<MatchedGroups<'_>> {
-        let QueryScope { view, now, rules, format } = scope;
+    ///
+    /// Only `older_than` uses `now`, the cluster's agreed time. The cluster's log `format` limits what
+    /// the deletion can express.
+    pub(crate) fn find<'a>(
+        self,
+        view: &'a View,
+        now: UnixNanos,
+        rules: &TtlRules,
+        format: BatchFormat,
+    ) -> ApiResult<MatchedGroups<'a>> {
         let before = self.older_than.map(|age| now.minus(age));
         let selection = Selection { selectors: self.selectors, before };
         let matched = find(view, &selection)?;

@@ -14,6 +14,7 @@ use super::routing::Permission::{
 };
 use super::routing::{Route, RouteSpec, Slot, url};
 use super::state::AppState;
+use crate::settings::Settings;
 use crate::telemetry::Handler;
 
 pub(super) type Routes = Vec<Route<Arc<AppState>>>;
@@ -25,21 +26,12 @@ const POST: Method = Method::POST;
 const DELETE: Method = Method::DELETE;
 const OPTIONS: Method = Method::OPTIONS;
 
-/// Which of the routes that need a flag exist.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Optional {
-    /// `--web.enable-admin-api`.
-    pub(super) admin_api: bool,
-    /// `--add.default-job`.
-    pub(super) default_job: bool,
-    /// `--otlp.enable`.
-    pub(super) otlp: bool,
-}
-
-/// All routes. `prefix` is empty, or starts with a slash and ends without one.
-pub(super) fn table(prefix: &str, telemetry_path: &str, optional: Optional) -> Routes {
-    let mut routes = metrics_routes(prefix, telemetry_path, optional.default_job);
-    if optional.otlp {
+/// All routes. The route prefix is empty, or starts with a slash and ends without one.
+pub(super) fn table(settings: &Settings) -> Routes {
+    let prefix = &settings.route_prefix;
+    let mut routes =
+        metrics_routes(prefix, &settings.telemetry_path, settings.add_default_job.is_some());
+    if settings.otlp_enable {
         let at = exact(prefix);
         let spec = RouteSpec::new(PushNamed).changes("otlp").counted(Handler::Push);
         routes.push(Route::new(POST, at(OTLP_PATH), otlp::export, spec.slot(Slot::None)));
@@ -47,7 +39,7 @@ pub(super) fn table(prefix: &str, telemetry_path: &str, optional: Optional) -> R
     routes.extend(lifecycle_routes(prefix));
     routes.extend(ui_routes(prefix));
     routes.extend(api_routes(prefix));
-    if optional.admin_api {
+    if settings.enable_admin_api {
         routes.extend(admin_routes(prefix));
     }
     routes

@@ -41,8 +41,13 @@ impl Table {
         admin_api: bool,
         default_job: Option<&'static str>,
     ) -> Table {
-        let optional = Optional { admin_api, default_job: default_job.is_some(), otlp: false };
-        let routes = table(prefix, telemetry_path, optional);
+        let routes = table(&Settings {
+            route_prefix: prefix.to_owned(),
+            telemetry_path: telemetry_path.to_owned(),
+            enable_admin_api: admin_api,
+            add_default_job: default_job.map(str::to_owned),
+            ..Settings::default()
+        });
         let paths = routing::paths(prefix, &routes);
         let echo = |route: Option<&Route<_>>| {
             let found = route.map(|it| {
@@ -110,8 +115,8 @@ fn check(table: &Table, cases: &[(&str, &str, Routed)]) {
 
 #[test]
 fn only_reads_are_public_and_admin_routes_need_admin() {
-    let optional = Optional { admin_api: true, default_job: false, otlp: true };
-    for Route { method, pattern, spec, .. } in table("", "/metrics", optional) {
+    let settings = Settings { enable_admin_api: true, otlp_enable: true, ..Settings::default() };
+    for Route { method, pattern, spec, .. } in table(&settings) {
         let is_read = matches!(spec.permission, Public | Read);
         assert!(
             method.is_safe() || (!is_read && spec.audit_verb.is_some()),

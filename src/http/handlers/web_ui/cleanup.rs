@@ -6,9 +6,7 @@ use super::group::GroupSummary;
 use super::page_budget::PageBudget;
 use crate::group::Group;
 use crate::http::request::parameters::Parameters;
-use crate::http::request::selection::{
-    GroupQuery, KEEP_SCHEDULED, OLDER_THAN, QueryScope, is_scheduled,
-};
+use crate::http::request::selection::{GroupQuery, KEEP_SCHEDULED, OLDER_THAN, is_scheduled};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::PAGE_ROWS_MAX;
 
@@ -74,6 +72,5 @@ fn matching_groups<'a>(
     if let Some(error) = page.clock_error.as_ref().filter(|_| query.older_than.is_some()) {
         return Err(error.clone());
     }
-    let (rules, format) = (&page.options.ttl, page.log_format);
-    Ok(query.find(QueryScope { view: page.view, now: page.now, rules, format })?.groups)
+    Ok(query.find(page.view, page.now, &page.options.ttl, page.log_format)?.groups)
 }
