@@ -5,6 +5,8 @@
 //! Every construct that Go accepts keeps its Go meaning. Anything else passes through unchanged, for
 //! the parser to accept or reject.
 
+use super::error::ExpressionError::{self, Malformed, UnknownClass};
+
 const DIGIT: &str = "0-9";
 const SPACE: &str = r"\t\n\f\r\x20";
 const WORD: &str = "0-9A-Za-z_";
@@ -14,7 +16,7 @@ const POSIX_CLASSES: [&str; 14] = [
 ];
 
 /// Translates a Go pattern to an equivalent one for `regex-syntax`.
-pub(super) fn translate(pattern: &str) -> Result<String, String> {
+pub(super) fn translate(pattern: &str) -> Result<String, ExpressionError> {
     let mut translator = Translator { rest: pattern, out: String::new() };
     while let Some(next) = translator.next() {
         match next {
@@ -58,11 +60,11 @@ impl<'a> Translator<'a> {
     }
 
     /// Translates what follows a backslash outside a class.
-    fn escape(&mut self) -> Result<(), String> {
+    fn escape(&mut self) -> Result<(), ExpressionError> {
         if self.eat("Q") {
             let quoted = self.until(r"\E");
             if quoted.is_empty() {
-                return Err(r"\Q is not followed by any text".to_owned());
+                return Err(Malformed(r"\Q is not followed by any text"));
             }
             regex_syntax::escape_into(quoted, &mut self.out);
         } else if self.eat("b") {
@@ -76,7 +78,7 @@ impl<'a> Translator<'a> {
     }
 
     /// After a backslash: translates a class such as `\d` or `\pL`, and returns whether there was one.
-    fn named_class(&mut self) -> Result<bool, String> {
+    fn named_class(&mut self) -> Result<bool, ExpressionError> {
         let Some(letter) = self.rest.chars().next().filter(|c| "dswpDSWP".contains(*c)) else {
             return Ok(false);
         };
@@ -92,33 +94,33 @@ impl<'a> Translator<'a> {
         Ok(true)
     }
 
-    fn unicode_class(&mut self, negated: bool) -> Result<(), String> {
+    fn unicode_class(&mut self, negated: bool) -> Result<(), ExpressionError> {
         let (negated, name) = if self.eat("{") {
             (negated != self.eat("^"), self.braced()?.to_owned())
         } else {
-            (negated, self.next().ok_or(r"\p needs the name of a class")?.to_string())
+            (negated, self.next().ok_or(Malformed(r"\p needs the name of a class"))?.to_string())
         };
         self.out.extend([if negated { r"\P{" } else { r"\p{" }, &name, "}"]);
         Ok(())
     }
 
     /// After an opening brace: consumes and returns the text up to the closing one.
-    fn braced(&mut self) -> Result<&'a str, String> {
-        self.rest.contains('}').then(|| self.until("}")).ok_or_else(|| "a { is not closed".into())
+    fn braced(&mut self) -> Result<&'a str, ExpressionError> {
+        self.rest.contains('}').then(|| self.until("}")).ok_or(Malformed("a { is not closed"))
     }
 
     /// Translates what follows a backslash that does not start a class.
-    fn escaped_character(&mut self) -> Result<(), String> {
+    fn escaped_character(&mut self) -> Result<(), ExpressionError> {
         let octal = self.rest.bytes().take(3).take_while(|b| matches!(b, b'0'..=b'7')).count();
         // A single digit other than 0 would be a backreference, which the parser rejects.
         if octal > 1 || self.rest.starts_with('0') {
             let (digits, rest) = self.rest.split_at(octal);
             let code = u32::from_str_radix(digits, 8).ok().and_then(char::from_u32);
             self.rest = rest;
-            self.literal(code.ok_or("invalid octal escape")?);
+            self.literal(code.ok_or(Malformed("invalid octal escape"))?);
             return Ok(());
         }
-        let next = self.next().ok_or("a backslash is not followed by anything")?;
+        let next = self.next().ok_or(Malformed("a backslash is not followed by anything"))?;
         if next.is_ascii() && !next.is_ascii_alphanumeric() {
             self.literal(next);
             return Ok(());
@@ -134,7 +136,8 @@ impl<'a> Translator<'a> {
             let code = self.braced()?;
             self.out.extend(["{", code, "}"]);
         } else {
-            let (code, rest) = self.rest.split_at_checked(digits).ok_or("incomplete escape")?;
+            let (code, rest) =
+                self.rest.split_at_checked(digits).ok_or(Malformed("incomplete escape"))?;
             self.out.push_str(code);
             self.rest = rest;
         }
@@ -142,7 +145,7 @@ impl<'a> Translator<'a> {
     }
 
     /// Translates a class after its opening bracket. Go has neither nested classes nor set operators.
-    fn class(&mut self) -> Result<(), String> {
+    fn class(&mut self) -> Result<(), ExpressionError> {
         let opening = if self.eat("^") { "[^" } else { "[" };
         self.out.push_str(opening);
         // A closing bracket in the first position is a member.
@@ -154,11 +157,11 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    fn class_item(&mut self) -> Result<(), String> {
+    fn class_item(&mut self) -> Result<(), ExpressionError> {
         if let Some((name, rest)) = self.rest.strip_prefix("[:").and_then(|it| it.split_once(":]"))
         {
             if !POSIX_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
-                return Err(format!("there is no class [:{name}:]"));
+                return Err(UnknownClass(name.to_owned()));
             }
             self.out.extend(["[:", name, ":]"]);
             self.rest = rest;
@@ -177,8 +180,8 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    fn class_character(&mut self) -> Result<(), String> {
-        match self.next().ok_or("unclosed character class")? {
+    fn class_character(&mut self) -> Result<(), ExpressionError> {
+        match self.next().ok_or(Malformed("unclosed character class"))? {
             '\\' => self.escaped_character()?,
             // The parser would read `[:` as the start of a POSIX class.
             ':' => self.out.push_str(r"\x3A"),

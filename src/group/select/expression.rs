@@ -13,6 +13,7 @@ use regex_syntax::hir::{Capture, Hir, HirKind, Look, Repetition};
 
 use super::budget::RegexBudget;
 use super::dialect;
+use super::error::ExpressionError;
 use crate::limits::{
     EXPRESSION_BYTES_MAX, EXPRESSION_CACHE_BYTES, EXPRESSION_DEPTH_MAX, EXPRESSION_SMALL_BYTES,
 };
@@ -35,24 +36,23 @@ pub(super) struct Compiled {
 
 impl Expression {
     /// Parses an expression in the syntax of Prometheus.
-    pub(super) fn new(text: &str, budget: &mut RegexBudget) -> Result<Expression, String> {
+    pub(super) fn new(text: &str, budget: &mut RegexBudget) -> Result<Expression, ExpressionError> {
         let text = &dialect::translate(text)?;
         let parsed = ParserBuilder::new().nest_limit(EXPRESSION_DEPTH_MAX).build().parse(text);
-        let parsed = parsed.map_err(|error| error.kind().to_string())?;
+        let parsed = parsed.map_err(|error| ExpressionError::Parse(error.kind().clone()))?;
         budget.charge(&parsed)?;
         let mut translator = TranslatorBuilder::new().dot_matches_new_line(true).build();
-        let hir = translator.translate(text, &parsed).map_err(|error| error.kind().to_string())?;
+        let hir = translator.translate(text, &parsed);
+        let hir = hir.map_err(|error| ExpressionError::Translate(error.kind().clone()))?;
         if hir.properties().look_set().contains_word_unicode() {
-            return Err(r"Unicode word boundaries are not supported; use (?-u:\b)".to_owned());
+            return Err(ExpressionError::WordBoundary);
         }
         let expanded = expand(&hir);
         let fits = |bytes| nfa(&expanded, bytes, EXPRESSION_DEPTH_MAX).is_some();
         if !fits(EXPRESSION_SMALL_BYTES) {
             budget.charge_large()?;
             if !fits(EXPRESSION_BYTES_MAX) {
-                return Err(
-                    r"it is too large; use smaller classes, such as [a-z] for \pL".to_owned()
-                );
+                return Err(ExpressionError::TooLarge);
             }
         }
         let longest = hir.properties().maximum_len().unwrap_or(usize::MAX);

@@ -5,6 +5,7 @@
 
 mod budget;
 mod dialect;
+mod error;
 mod expression;
 mod parse;
 #[cfg(test)]

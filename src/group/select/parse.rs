@@ -3,9 +3,9 @@
 use std::str::Chars;
 
 use super::budget::RegexBudget;
+use super::error::SelectorError::{self, Syntax};
 use super::expression::Expression;
 use super::{Matcher, Selector, Value};
-use crate::exposition::goquote::quote;
 use crate::limits::SELECTION_BYTES_MAX;
 
 const QUOTES: [char; 3] = ['"', '\'', '`'];
@@ -37,35 +37,37 @@ impl Parser<'_> {
         self.rest.strip_prefix(operator).map(|rest| self.rest = rest.trim_start()).is_some()
     }
 
-    fn selector(&mut self) -> Result<Selector, String> {
+    fn selector(&mut self) -> Result<Selector, SelectorError> {
         let end = if self.eat("{") { "}" } else { "" };
         let mut matchers = Vec::new();
         while self.rest.trim() != end || (end.is_empty() && matchers.is_empty()) {
             matchers.push(self.matcher()?);
             if !self.eat(",") && self.rest.trim() != end {
-                let end = if end.is_empty() { "the end" } else { "a } at the end" };
-                return Err(format!("a comma or {end} must follow a value"));
+                return Err(Syntax(match end {
+                    "" => "a comma or the end must follow a value",
+                    _ => "a comma or a } at the end must follow a value",
+                }));
             }
         }
         Ok(Selector(matchers))
     }
 
-    fn matcher(&mut self) -> Result<Matcher, String> {
+    fn matcher(&mut self) -> Result<Matcher, SelectorError> {
         let label = if self.rest.starts_with(QUOTES) { self.text()? } else { self.word() };
         let operator = ["=~", "!~", "!=", "="].into_iter().find(|operator| self.eat(operator));
         let Some(operator) = operator.filter(|_| !label.is_empty() && label != "__name__") else {
-            let example = r#"{job="backup",instance=~"db-.*"}"#;
-            return Err(format!("expected grouping labels and no metric name, as in {example}"));
+            return Err(Syntax(
+                r#"expected grouping labels and no metric name, as in {job="backup",instance=~"db-.*"}"#,
+            ));
         };
         let text = self.text()?;
-        let value =
-            if operator.ends_with('~') { self.expression(&text)? } else { Value::Exact(text) };
+        let value = if operator.ends_with('~') {
+            let parsed = Expression::new(&text, &mut self.budget);
+            Value::Regex(parsed.map_err(|cause| SelectorError::Expression { text, cause })?)
+        } else {
+            Value::Exact(text)
+        };
         Ok(Matcher { label, negated: operator.starts_with('!'), value })
-    }
-
-    fn expression(&mut self, text: &str) -> Result<Value, String> {
-        let with_context = |why| format!("regular expression {}: {why}", quote(text.as_bytes()));
-        Expression::new(text, &mut self.budget).map(Value::Regex).map_err(with_context)
     }
 
     /// Consumes an unquoted label name, which may be empty.
@@ -77,17 +79,19 @@ impl Parser<'_> {
     }
 
     /// Consumes a quoted string, and returns it unescaped.
-    fn text(&mut self) -> Result<String, String> {
+    fn text(&mut self) -> Result<String, SelectorError> {
         let mut chars = self.rest.chars();
         let delimiter = chars.next().filter(|c| QUOTES.contains(c));
         let delimiter =
-            delimiter.ok_or("a value needs quotes, which the shell may have removed")?;
+            delimiter.ok_or(Syntax("a value needs quotes, which the shell may have removed"))?;
         let mut text = String::new();
         loop {
-            match chars.next().ok_or("a quote is not closed")? {
+            match chars.next().ok_or(Syntax("a quote is not closed"))? {
                 c if c == delimiter => break,
-                '\\' if delimiter != '`' => text
-                    .push(escaped(&mut chars).ok_or(r"unknown escape: write \\ for a backslash")?),
+                '\\' if delimiter != '`' => {
+                    let unknown = Syntax(r"unknown escape: write \\ for a backslash");
+                    text.push(escaped(&mut chars).ok_or(unknown)?);
+                }
                 c => text.push(c),
             }
         }
