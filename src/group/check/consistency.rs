@@ -51,9 +51,9 @@ impl Checker<'_> {
             new_shapes.flat_map(|new| &new.fingerprints).any(|it| self.is_taken(plan, *it));
         let mut findings = Findings { has_taken_series, ..Findings::default() };
         let split = plan.pushed.partition_point(|p| p.name() < PUSH_FAILURE_TIME);
-        let (before, rest) = plan.pushed.split_at_checked(split).unwrap_or_default();
+        let (before, rest) = plan.pushed.split_at(split);
         let split = rest.partition_point(|p| p.name() < PUSH_TIME);
-        let (between, after) = rest.split_at_checked(split).unwrap_or_default();
+        let (between, after) = rest.split_at(split);
         let check = |families: &[PlannedFamily<'_>], findings: &mut Findings| {
             for planned in families {
                 self.check_family(plan, planned, findings);
@@ -94,12 +94,8 @@ impl Checker<'_> {
 
     /// For a new group, the name of a family that duplicates a stored series or has another type.
     pub(crate) fn first_conflict<'a>(&self, plan: &Plan<'a>) -> Option<&'a str> {
-        let conflicts = |planned: &&PlannedFamily<'_>| {
-            let mut series = planned.new_shape.iter().flat_map(|new| &new.fingerprints);
-            self.families.get(planned.name()).is_some_and(|it| it.kind != planned.family.shape.kind)
-                || series.any(|series| self.index.owner(*series).is_some())
-        };
-        let pushed = plan.pushed.iter().find(conflicts).map(PlannedFamily::name);
+        let pushed =
+            plan.pushed.iter().map(PlannedFamily::name).find(|it| self.conflicts(plan, it));
         pushed.or_else(|| self.has_time_collision(plan.key).then_some(PUSH_TIME))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Each use has its own domain. Strings are length-prefixed, so that inputs are unambiguous.
 
-use std::hash::{Hash, Hasher};
+use std::hash::Hasher as _;
 
 use prost::Message as _;
 use siphasher::sip128::{Hasher128, SipHasher13};
@@ -46,11 +46,10 @@ impl Fingerprint {
     pub(crate) fn shard(self) -> usize {
         self.0[15].into()
     }
-}
 
-impl Hash for Fingerprint {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.0.first_chunk().copied().map_or(0, u64::from_le_bytes));
+    /// The hash within a shard: other bits of the fingerprint, which is a good hash already.
+    pub(crate) fn table_hash(self) -> u64 {
+        self.0.first_chunk().copied().map_or(0, u64::from_le_bytes)
     }
 }
 
@@ -87,29 +86,6 @@ impl From<u128> for Digest {
     fn from(sum: u128) -> Self {
         let half = |bits: u128| u64::try_from(bits & u128::from(u64::MAX)).unwrap_or_default();
         Digest { high: half(sum >> 64), low: half(sum) }
-    }
-}
-
-/// A pass-through hasher for maps whose keys are already good hashes.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct IdentityHasher(u64);
-
-impl Hasher for IdentityHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        // Only fingerprints are hashed with this, and they call write_u64.
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word.iter_mut().zip(chunk).for_each(|(to, from)| *to = *from);
-            self.0 ^= u64::from_le_bytes(word);
-        }
-    }
-
-    fn write_u64(&mut self, hash: u64) {
-        self.0 = hash;
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
     }
 }
 

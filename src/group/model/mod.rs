@@ -20,9 +20,7 @@ mod values;
 
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
-pub(crate) use hash::{
-    Digest, FamilySum, Fingerprint, GroupHasher, Hashes, IdentityHasher, TimedHasher,
-};
+pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, TimedHasher};
 pub use key::GroupingKey;
 pub(crate) use key::{INSTANCE, JOB};
 pub(crate) use metric_type::{decode_kind, kind_number};
