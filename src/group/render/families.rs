@@ -23,7 +23,7 @@ pub(super) struct SelfMetric<'a> {
     pub(super) name: &'a str,
     help: &'a str,
     pub(super) kind: MetricType,
-    pub(super) metrics: Vec<u8>,
+    metrics: Vec<u8>,
 }
 
 pub(super) fn encode_self_metrics(families: &[MetricFamily]) -> Vec<SelfMetric<'_>> {
@@ -35,6 +35,24 @@ pub(super) fn encode_self_metrics(families: &[MetricFamily]) -> Vec<SelfMetric<'
         metrics: encode_metrics(&family.metric),
     });
     encoded.collect()
+}
+
+/// What a scrape shows under one name: a stored family, a self-metric, or both merged.
+#[derive(Clone, Copy)]
+pub(super) struct Merged<'v> {
+    pub(super) entry: Option<&'v FamilyEntry>,
+    pub(super) self_metric: Option<&'v SelfMetric<'v>>,
+}
+
+impl<'v> Merged<'v> {
+    pub(super) fn stored(entry: &'v FamilyEntry) -> Self {
+        Merged { entry: Some(entry), self_metric: None }
+    }
+
+    /// The encoded metrics of the self-metric, which come first.
+    pub(super) fn own_metrics(self) -> &'v [u8] {
+        self.self_metric.map_or(&[], |it| &it.metrics)
+    }
 }
 
 /// Writes the families of one state in one format, without caching.
@@ -89,58 +107,47 @@ impl<'v> FamilyWriter<'v> {
     }
 
     /// Whether the family has histograms that delimited protobuf cannot show as they are stored.
-    pub(super) fn needs_splitting(
-        self,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) -> bool {
+    pub(super) fn needs_splitting(self, merged: Merged<'v>) -> bool {
         let is_histogram = |entry: &FamilyEntry| {
             matches!(entry.kind, MetricType::Histogram | MetricType::GaugeHistogram)
         };
-        if self.format.encoding != Encoding::ProtoDelimited || !entry.is_some_and(is_histogram) {
+        if self.format.encoding != Encoding::ProtoDelimited
+            || !merged.entry.is_some_and(is_histogram)
+        {
             return false;
         }
-        let stored = self.of_entry(entry).flat_map(|family| family.packed().series());
-        let own = MetricsIter::new(self_metric.map_or(&[][..], |it| &it.metrics));
+        let stored = self.of_entry(merged.entry).flat_map(|family| family.packed().series());
+        let own = MetricsIter::new(merged.own_metrics());
         !is_readable(own.chain(stored.map(|(_, value)| MetricRef::from_body(value))))
     }
 
     /// Writes the classic and the native histograms of one name as a delimited family each.
-    fn write_split(
-        self,
-        out: &mut Vec<u8>,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) {
-        let Some(header) = self.header(entry, self_metric) else { return };
+    fn write_split(self, out: &mut Vec<u8>, merged: Merged<'v>) {
+        let Some(header) = self.header(merged) else { return };
         let mut split = SplitHistograms::default();
         let mut add = |metrics: &[u8]| MetricsIter::new(metrics).for_each(|it| split.add(it));
-        add(self_metric.map_or(&[][..], |it| &it.metrics));
-        self.of_entry(entry).for_each(|family| add(&family.metrics()));
+        add(merged.own_metrics());
+        self.of_entry(merged.entry).for_each(|family| add(&family.metrics()));
         for metrics in [split.classic, split.native].into_iter().filter(|it| !it.is_empty()) {
             write_delimited(out, header, &metrics, self.format.escaping);
         }
     }
 
-    /// Writes a stored family, a self-metric or both merged.
-    pub(super) fn write_family(
-        self,
-        out: &mut Vec<u8>,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) {
-        if self.needs_splitting(entry, self_metric) {
-            return self.write_split(out, entry, self_metric);
+    /// Writes an entire family.
+    pub(super) fn write_family(self, out: &mut Vec<u8>, merged: Merged<'v>) {
+        if self.needs_splitting(merged) {
+            return self.write_split(out, merged);
         }
         let Format { encoding, escaping } = self.format;
+        let Merged { entry, self_metric } = merged;
         let escaped = entry.is_some_and(FamilyEntry::needs_escaping);
         let escaped = escaping != Escaping::AllowUtf8 && (escaped || self_metric.is_some());
         if encoding == Encoding::Text || !escaped {
-            self.write_preamble(out, entry, self_metric);
+            self.write_preamble(out, merged);
             return entry.map_or((), |it| self.write_samples(out, it, self.of_entry(entry)));
         }
-        let Some(header) = self.header(entry, self_metric) else { return };
-        let mut metrics = self_metric.map_or_else(Vec::new, |it| it.metrics.clone());
+        let Some(header) = self.header(merged) else { return };
+        let mut metrics = merged.own_metrics().to_vec();
         for family in self.of_entry(entry) {
             family.packed().unpack_into(&family.key, &mut metrics);
         }
@@ -148,21 +155,22 @@ impl<'v> FamilyWriter<'v> {
     }
 
     /// Writes what precedes a family's stored samples: the header and any self-metric samples.
-    pub(super) fn write_preamble(
-        self,
-        out: &mut Vec<u8>,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) {
-        let Some(header) = self.header(entry, self_metric) else { return };
-        let (FamilyHeader { name, help, kind }, escaping) = (header, self.format.escaping);
-        let samples = self_metric.map_or(&[][..], |it| &it.metrics);
+    pub(super) fn write_preamble(self, out: &mut Vec<u8>, merged: Merged<'v>) {
+        let Some(header) = self.header(merged) else { return };
+        let FamilyHeader { name, help, kind } = header;
+        let escaping = self.format.escaping;
+        let samples = merged.own_metrics();
         if self.format.encoding == Encoding::Text {
             write_header(out, name, help, kind, escaping);
             write_samples(out, name, kind, samples, escaping);
             return;
         }
-        write_delimited_header(out, header, samples.len() + self.metrics_len(entry), escaping);
+        write_delimited_header(
+            out,
+            header,
+            samples.len() + self.metrics_len(merged.entry),
+            escaping,
+        );
         out.extend_from_slice(samples);
     }
 
@@ -198,18 +206,11 @@ impl<'v> FamilyWriter<'v> {
     }
 
     /// The header of a family; `None` if it has no samples.
-    pub(super) fn header<'a>(
-        self,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&'a SelfMetric<'_>>,
-    ) -> Option<FamilyHeader<'a>>
-    where
-        'v: 'a,
-    {
-        if let Some(&SelfMetric { name, help, kind, .. }) = self_metric {
+    pub(super) fn header(self, merged: Merged<'v>) -> Option<FamilyHeader<'v>> {
+        if let Some(&SelfMetric { name, help, kind, .. }) = merged.self_metric {
             return Some(FamilyHeader { name, help, kind });
         }
-        let entry = entry.filter(|entry| entry.weight > 0)?;
+        let entry = merged.entry.filter(|entry| entry.weight > 0)?;
         let help = entry.members.chunks().find_map(|it| self.chunk_info(entry, it).help.as_deref());
         Some(FamilyHeader { name: &entry.name, help: help.unwrap_or(""), kind: entry.kind })
     }

@@ -6,7 +6,6 @@
 //! * Small families share a chunk of the family list, which caches them as one piece.
 //! * A large family has its own chunk. Its samples are cached in the chunks of its members, in parts.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::exposition::name::Escaping;
@@ -15,8 +14,9 @@ use crate::exposition::prototext::{self, Layout};
 use crate::exposition::wire::MetricsIter;
 use crate::group::check::suffix_collision;
 use crate::group::chunked::Chunk;
+use crate::group::model::StoredFamily;
 use crate::group::render::body::{Body, Exposition};
-use crate::group::render::families::{FamilyWriter, SelfMetric, encode_self_metrics};
+use crate::group::render::families::{FamilyWriter, Merged, SelfMetric, encode_self_metrics};
 use crate::group::render_cache::{CachedEncoding, ChunkInfo, RenderCache};
 use crate::group::state::{FamilyEntry, View, parts};
 use crate::pb::client::MetricFamily;
@@ -97,7 +97,7 @@ fn split_at_name<'a, 'b>(
     is_first: impl Fn(&str) -> bool,
 ) -> (&'a [SelfMetric<'b>], &'a [SelfMetric<'b>]) {
     let at = self_metrics.partition_point(|it| is_first(it.name));
-    self_metrics.split_at_checked(at).unwrap_or_default()
+    self_metrics.split_at(at)
 }
 
 /// Renders families into a scrape body in one format.
@@ -133,7 +133,7 @@ impl<'v> Gatherer<'_, 'v> {
             help: None,
         });
         let Some(encoding) = self.cacheable_encoding(info.needs_escaping) else {
-            return families.iter().for_each(|family| self.write_family(Some(family), None));
+            return families.iter().for_each(|family| self.write_family(Merged::stored(family)));
         };
         let writer = self.writer;
         let slots = families.iter().flat_map(|family| family.members.iter()).map(|it| it.slot);
@@ -141,7 +141,7 @@ impl<'v> Gatherer<'_, 'v> {
         let content = (writer.groups.stamp(slots), stored);
         self.body.append_cached((cache, 0, encoding), content, |out| {
             for family in families {
-                writer.write_family(out, Some(family), None);
+                writer.write_family(out, Merged::stored(family));
             }
         });
     }
@@ -150,7 +150,7 @@ impl<'v> Gatherer<'_, 'v> {
     fn write_mixed(
         &mut self,
         families: &'v [Arc<FamilyEntry>],
-        mut self_metrics: &[SelfMetric<'_>],
+        mut self_metrics: &'v [SelfMetric<'v>],
     ) {
         for family in families {
             let (before, rest) = split_at_name(self_metrics, |name| name < &*family.name);
@@ -160,7 +160,7 @@ impl<'v> Gatherer<'_, 'v> {
             if family.is_large() {
                 self.write_large(family, same);
             } else {
-                self.write_family(Some(family), same);
+                self.write_family(Merged { entry: Some(family), self_metric: same });
             }
             self_metrics = after;
         }
@@ -168,14 +168,16 @@ impl<'v> Gatherer<'_, 'v> {
     }
 
     /// Renders a family whose samples are cached per chunk.
-    fn write_large(&mut self, entry: &'v FamilyEntry, self_metric: Option<&SelfMetric<'_>>) {
-        let (writer, is_text) = (self.writer, self.writer.format.encoding == Encoding::Text);
+    fn write_large(&mut self, entry: &'v FamilyEntry, self_metric: Option<&'v SelfMetric<'v>>) {
+        let merged = Merged { entry: Some(entry), self_metric };
+        let writer = self.writer;
+        let is_text = writer.format.encoding == Encoding::Text;
         let is_escaped = !is_text && self.cacheable_encoding(entry.needs_escaping()).is_none();
-        if is_escaped || writer.needs_splitting(Some(entry), self_metric) {
+        if is_escaped || writer.needs_splitting(merged) {
             // The length prefix of delimited protobuf depends on the rewritten metrics.
-            return self.write_family(Some(entry), self_metric);
+            return self.write_family(merged);
         }
-        writer.write_preamble(self.body.buffer(), Some(entry), self_metric);
+        writer.write_preamble(self.body.buffer(), merged);
         // Rendering uncompressed protobuf is little more than a copy, so it is not worth a cache.
         let is_copy = !is_text && !self.body.is_compressed();
         for chunk in entry.members.chunks() {
@@ -200,43 +202,32 @@ impl<'v> Gatherer<'_, 'v> {
         }
     }
 
-    fn write_self_metrics(&mut self, self_metrics: &[SelfMetric<'_>]) {
+    fn write_self_metrics(&mut self, self_metrics: &'v [SelfMetric<'v>]) {
         for self_metric in self_metrics {
-            self.write_family(None, Some(self_metric));
+            self.write_family(Merged { entry: None, self_metric: Some(self_metric) });
         }
     }
 
-    fn write_family(
-        &mut self,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) {
+    fn write_family(&mut self, merged: Merged<'v>) {
         match self.writer.format.encoding {
-            Encoding::ProtoText => self.write_prototext(Layout::Multiline, entry, self_metric),
-            Encoding::ProtoCompact => self.write_prototext(Layout::Compact, entry, self_metric),
+            Encoding::ProtoText => self.write_prototext(Layout::Multiline, merged),
+            Encoding::ProtoCompact => self.write_prototext(Layout::Compact, merged),
             Encoding::Text | Encoding::ProtoDelimited => {
                 // The family is written in one piece, and assembled in a buffer first if it is rewritten.
-                if self.body.try_reserve(self.writer.metrics_len(entry).saturating_mul(3)) {
-                    self.writer.write_family(self.body.buffer(), entry, self_metric);
+                if self.body.try_reserve(self.writer.metrics_len(merged.entry).saturating_mul(3)) {
+                    self.writer.write_family(self.body.buffer(), merged);
                 }
             }
         }
     }
 
     /// Writes protobuf text metric by metric, because it is several times the stored size.
-    fn write_prototext(
-        &mut self,
-        layout: Layout,
-        entry: Option<&'v FamilyEntry>,
-        self_metric: Option<&SelfMetric<'_>>,
-    ) {
-        let Some(header) = self.writer.header(entry, self_metric) else { return };
+    fn write_prototext(&mut self, layout: Layout, merged: Merged<'v>) {
+        let Some(header) = self.writer.header(merged) else { return };
         let escaping = self.writer.format.escaping;
         prototext::write_header(self.body.buffer(), layout, header, escaping);
-        let first = self_metric.map(|it| Cow::Borrowed(&*it.metrics));
-        let stored =
-            self.writer.of_entry(entry).map(|family| Cow::Owned(family.metrics().into_owned()));
-        for metrics in first.into_iter().chain(stored) {
+        let stored = self.writer.of_entry(merged.entry).map(StoredFamily::metrics);
+        for metrics in std::iter::once(merged.own_metrics().into()).chain(stored) {
             for metric in MetricsIter::new(&metrics).map_while(|metric| metric.decode()) {
                 if !self.body.try_reserve(0) {
                     return;
