@@ -32,7 +32,8 @@ use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: CancellationToken) {
     let limits = &app.state().options.settings.limits;
     let timeout = limits.header_timeout.saturating_add(limits.request_timeout);
-    let (router, mut connections) = (router(app.state()), JoinSet::new());
+    let router = router(app.state());
+    let mut connections = JoinSet::new();
     let mut oldest_first = VecDeque::<AbortHandle>::new();
     while let Some((socket, _)) = shutdown.run_until_cancelled(listener.next()).await {
         while connections.try_join_next().is_some() {}

@@ -25,7 +25,8 @@ pub(super) fn value(exemplar: &otlp::Exemplar) -> Option<f64> {
 
 /// The labels are `trace_id`, `span_id`, and the attributes if all of them are valid and fit.
 pub(super) fn convert(exemplar: &otlp::Exemplar) -> Option<Exemplar> {
-    let (value, nanos) = (value(exemplar)?, exemplar.time_unix_nano);
+    let value = value(exemplar)?;
+    let nanos = exemplar.time_unix_nano;
     let ids = [("trace_id", &exemplar.trace_id, 16), ("span_id", &exemplar.span_id, 8)];
     let mut label = Vec::new();
     for (name, id, len) in ids {

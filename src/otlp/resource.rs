@@ -181,10 +181,13 @@ impl<'a> Translator<'a> {
         budget: &mut Budget<'_>,
     ) -> Result<Vec<Row>, ParseError> {
         budget.reserve(3 * size_of::<Row>() * points.len())?;
-        let (mut rows, bytes) = (Vec::with_capacity(points.len()), &mut self.families.bytes);
-        let (bound, implied_bytes) = (bound_label(kind), self.key.implied_labels().len());
+        let mut rows = Vec::with_capacity(points.len());
+        let bytes = &mut self.families.bytes;
+        let bound = bound_label(kind);
+        let implied_bytes = self.key.implied_labels().len();
         for point in points {
-            let (header, start) = (point.header(), bytes.len());
+            let header = point.header();
+            let start = bytes.len();
             if !header.has_recorded_value() {
                 continue;
             }

@@ -50,7 +50,8 @@ impl GroupStore {
             settings,
         );
         plan.pushed.reserve_exact(families.len() + usize::from(not_overdue.is_some()));
-        let (mut remaining, mut before) = (&*addition.rules, &[][..]);
+        let mut remaining = &*addition.rules;
+        let mut before = &[][..];
         for family in families {
             let name = family.shape.name;
             let rules = remaining

@@ -53,7 +53,7 @@ impl GroupStore {
         keeps: impl Fn(&Group) -> bool,
     ) -> Outcome {
         let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
-        let found = selection.find(candidates, || true).unwrap_or_default();
+        let found = selection.find(candidates, || true).expect("nothing stops the search");
         self.remove_and_report(id, RemovalCause::Selector, found);
         Outcome::Applied
     }

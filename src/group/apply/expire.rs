@@ -36,8 +36,9 @@ impl GroupStore {
 
     /// Sets `push_overdue` to 1. The series exists and keeps its size, so no check or accounting is needed.
     fn mark_overdue(&mut self, group: Arc<Group>, at: UnixNanos) {
-        let (key, deadlines, gauge) =
-            (Arc::clone(&group.key), group.deadlines(), overdue::gauge(true));
+        let key = Arc::clone(&group.key);
+        let deadlines = group.deadlines();
+        let gauge = overdue::gauge(true);
         // With this reference, the group would be copied.
         drop(group);
         let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });

@@ -38,7 +38,8 @@ impl GroupStore {
     /// Removes the pushed families of other groups that conflict with the gauge that `change` requests.
     pub(super) fn make_way_for_overdue(&mut self, header: BatchHeader, change: &Change) {
         for key in self.overdue_conflicts(header.format, change) {
-            let (before, mut plan) = (self.totals, Plan::empty(self, &key));
+            let before = self.totals;
+            let mut plan = Plan::empty(self, &key);
             plan.remove_unless_pushed(PUSH_OVERDUE);
             self.write(plan, header.at, |_| {});
             self.update_usage(&key, false, &Outcome::Applied, &before);

@@ -42,7 +42,8 @@ impl GroupStore {
 
     /// Removes stored groups by the cheaper method. `groups` must have no duplicates.
     pub(super) fn remove(&mut self, groups: Vec<Arc<Group>>) {
-        let (threshold, mut sum) = ((self.total_cost() / PASS_FRACTION).max(PASS_COST_MIN), 0);
+        let threshold = (self.total_cost() / PASS_FRACTION).max(PASS_COST_MIN);
+        let mut sum = 0;
         let is_large = groups.iter().any(|group| {
             sum += cost(group);
             sum > threshold

@@ -126,7 +126,8 @@ impl<'s> Merger<'s> {
         keeps_others: bool,
     ) -> Result<usize, MergeError> {
         let MergeSettings { context, renewed_at, expired_before, .. } = self.settings;
-        let (key, kind) = (self.planner.key, pushed.shape.kind);
+        let key = self.planner.key;
+        let kind = pushed.shape.kind;
         let is_kept = |at| keeps_others && at >= *expired_before;
         let mut stored = base.map(StoredFamily::timed_series).unwrap_or_default();
         let (mut labels, mut values) = (pushed.shape.series(), Delimited { rest: pushed.values });

@@ -60,7 +60,8 @@ impl<'a> Plan<'a> {
     ) -> Option<Self> {
         let mut plan = Plan::empty(store, key);
         plan.pushed.reserve_exact(families.len());
-        let (mut planner, mut before) = (Planner::new(store, key, &plan.hasher), &[][..]);
+        let mut planner = Planner::new(store, key, &plan.hasher);
+        let mut before = &[][..];
         for (family, at) in families {
             let name = family.shape.name;
             if name <= std::mem::replace(&mut before, name) || is_time_family(name) {
@@ -76,7 +77,8 @@ impl<'a> Plan<'a> {
 
     /// A plan that changes no family.
     pub(crate) fn empty(store: &GroupStore, key: &'a GroupingKey) -> Self {
-        let (hasher, group) = (store.hashes.group(key), store.groups.get(key).cloned());
+        let hasher = store.hashes.group(key);
+        let group = store.groups.get(key).cloned();
         Plan { key, hasher, group, pushed: Vec::new(), removed: Vec::new() }
     }
 

@@ -47,7 +47,8 @@ pub(crate) fn combine(
         out.extend_from_slice(pushed);
         return Ok(());
     }
-    let (field, start) = (value_key(kind) >> 3, out.len());
+    let field = value_key(kind) >> 3;
+    let start = out.len();
     let stored = stored.and_then(|stored| last_field(stored, field));
     let pushed = last_field(pushed, field).ok_or_else(CombineError::malformed)?;
     let result = put_message(out, field, |out| {

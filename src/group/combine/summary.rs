@@ -16,7 +16,7 @@ pub(super) fn add(
 ) -> Result<Origin, CombineError> {
     let stored = stored.and_then(|stored| read(stored).ok());
     let Totals { count, sum } = stored.unwrap_or(Totals::EMPTY).plus(read(pushed)?)?;
-    put_integer(out, COUNT, split(count, false).0.unwrap_or_default());
+    put_integer(out, COUNT, split(count, false).0.expect("both counts are integers"));
     put_double(out, SUM, sum);
     Ok(Origin::of(stored.as_ref()))
 }

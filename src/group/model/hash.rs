@@ -245,8 +245,9 @@ impl GroupHasher {
         }
         let numbers = [kind_number(family.shape.kind).into(), pushed_at.0.cast_unsigned(), 0];
         scratch.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
-        let (start, implied, mut series) =
-            (scratch.len(), family.shape.implied(key), family.series());
+        let start = scratch.len();
+        let implied = family.shape.implied(key);
+        let mut series = family.series();
         let mut fill = |scratch: &mut Vec<u8>| {
             let is_full = series.by_ref().any(|series| {
                 unpack_series(series, implied, scratch);

@@ -74,9 +74,7 @@ pub(crate) fn shorten(text: &str, bytes_max: usize) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let end = text.floor_char_boundary(bytes_max.saturating_sub(ELLIPSIS.len()));
-    let mut short = text.get(..end).unwrap_or_default().to_owned();
-    short.push_str(ELLIPSIS);
-    Cow::Owned(short)
+    Cow::Owned([text.split_at(end).0, ELLIPSIS].concat())
 }
 
 #[cfg(test)]

@@ -41,7 +41,8 @@ impl Shape {
         };
         let (name, help) = texts.unzip();
         let (name, help) = (shared(shape.name, name)?, shared(shape.help, help)?);
-        let (mut series, mut is_legacy) = (0_u32, is_legacy_metric_name(&name));
+        let mut series = 0_u32;
+        let mut is_legacy = is_legacy_metric_name(&name);
         let mut all_series = shape.series();
         for labels in &mut all_series {
             is_legacy &= check_labels(labels)?;
@@ -69,7 +70,9 @@ impl Shape {
 
 /// Returns whether all label names are legacy; `None` unless the labels are well-formed and sorted.
 fn check_labels(labels: &[u8]) -> Option<bool> {
-    let (mut labels, mut before, mut is_legacy) = (Labels { rest: labels }, None, true);
+    let mut labels = Labels { rest: labels };
+    let mut before = None;
+    let mut is_legacy = true;
     for label in &mut labels {
         from_utf8(label.value).ok()?;
         is_legacy &= is_legacy_label_name(from_utf8(label.name).ok()?);

@@ -185,8 +185,8 @@ impl<'v> FamilyWriter<'v> {
             return families.into_iter().for_each(|it| it.packed().unpack_into(&it.key, out));
         }
         let writer = SampleWriter::new(&entry.name, entry.kind, self.format.escaping);
-        let (mut families, mut batch) =
-            (families.into_iter().peekable(), Vec::with_capacity(BATCH_FAMILIES));
+        let mut families = families.into_iter().peekable();
+        let mut batch = Vec::with_capacity(BATCH_FAMILIES);
         while families.peek().is_some() {
             // Each group's labels are somewhere else in memory. In a short loop, the cache misses overlap.
             batch.extend(families.by_ref().take(BATCH_FAMILIES).map(|family| {

@@ -71,7 +71,8 @@ impl Selection {
                 if candidates.is_empty() {
                     break;
                 }
-                let (mut accepts, mut stopped) = (matcher.compile(), false);
+                let mut accepts = matcher.compile();
+                let mut stopped = false;
                 candidates.retain(|(group, _)| {
                     stopped = stopped || !may_continue();
                     !stopped && accepts(matcher.value_in(group.key()))
@@ -126,8 +127,8 @@ impl Selection {
         if selection.selectors.is_empty() {
             selection.selectors.push(Selector(Vec::new()));
         }
-        let (copies, bytes) =
-            (selection.selectors.len(), jobs.iter().map(|job| job.len() + 1).sum::<usize>());
+        let copies = selection.selectors.len();
+        let bytes = jobs.iter().map(|job| job.len() + 1).sum::<usize>();
         if copies > SELECTION_EXPRESSIONS_MAX || copies * bytes > SELECTION_EXCEPTED_BYTES_MAX {
             return None;
         }

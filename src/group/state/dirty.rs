@@ -111,7 +111,8 @@ impl Dirty {
         if keys.needs_packing {
             view.groups().for_each(|group| keys.mark_entirely(group, true));
         }
-        let (meta, window) = (meta_item(&view.totals), view.recent.clone());
+        let meta = meta_item(&view.totals);
+        let window = view.recent.clone();
         let groups = keys.groups.into_iter().flat_map(move |(key, obsolete)| {
             let parts = (0..obsolete.parts).filter(|_| is_packed).map(|part| part_key(&key, part));
             let families = obsolete.families.iter().map(|name| family_key(&key, name));

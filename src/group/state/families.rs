@@ -74,8 +74,8 @@ impl FamilyMember {
     /// The member's family, given its name and the groups of the same state.
     #[inline]
     pub(crate) fn family<'g>(&self, name: &str, groups: &'g Groups) -> Option<&'g StoredFamily> {
-        let (group, guess) =
-            (groups.at(self.slot)?, self.position.load(Ordering::Relaxed) as usize);
+        let group = groups.at(self.slot)?;
+        let guess = self.position.load(Ordering::Relaxed) as usize;
         let position = group.position(name.as_bytes(), guess)?;
         if position != guess {
             self.position.store(u32::try_from(position).unwrap_or(0), Ordering::Relaxed);
@@ -189,7 +189,8 @@ impl Families {
     /// Adds the group of `family` to the members of its name, or updates it after a change of the
     /// family's shape or weight.
     pub(crate) fn put(&mut self, hashes: &Hashes, family: &StoredFamily, slot: Slot, mark: u32) {
-        let (shape, member) = (&family.shape, || FamilyMember::new(family, slot, mark));
+        let shape = &family.shape;
+        let member = || FamilyMember::new(family, slot, mark);
         let found = self.list.modify(&shape.name, |entry| {
             let entry = Arc::make_mut(entry);
             entry.put(member(), &mut self.hint);

@@ -120,7 +120,9 @@ pub(super) fn decode_family(key: &GroupingKey, name: &str, value: &[u8]) -> Opti
 /// Encodes the next part of these families.
 fn part_value<'a>(families: &mut Peekable<impl Iterator<Item = &'a StoredFamily>>) -> Vec<u8> {
     let (mut packer, mut pushed_at_deltas) = (Packer::default(), Vec::new());
-    let (mut bytes, mut before, mut series_times) = (0, 0, Vec::new());
+    let mut bytes = 0;
+    let mut before = 0;
+    let mut series_times = Vec::new();
     while let Some(family) = families.next_if(|_| bytes < PART_BYTES) {
         packer.add(family.packed());
         if !family.series_times().is_empty() {

@@ -44,7 +44,8 @@ impl MemoryBudget {
     /// The budget for responses, not counting shared cached bytes. The stored state determines
     /// the size of a response, so one response at a time may exceed the entire budget.
     pub(in crate::http) fn for_responses(limits: &Limits) -> MemoryBudget {
-        let (units, overdraft) = (units(limits.answer_bytes), Some(Arc::new(Semaphore::new(1))));
+        let units = units(limits.answer_bytes);
+        let overdraft = Some(Arc::new(Semaphore::new(1)));
         MemoryBudget { units, exempt_bytes: ANSWER_BYTES_FREE, overdraft }
     }
 

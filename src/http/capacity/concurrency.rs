@@ -37,7 +37,8 @@ impl ConcurrencyLimit {
         if let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() {
             return Ok((permit, Duration::ZERO));
         }
-        let (_counted, start) = (Arc::clone(&self.waiting), tokio::time::Instant::now());
+        let _counted = Arc::clone(&self.waiting);
+        let start = tokio::time::Instant::now();
         match tokio::time::timeout(timeout, Arc::clone(&self.free).acquire_owned()).await {
             Ok(Ok(permit)) => Ok((permit, start.elapsed())),
             _ => Err(ApiError::Overload(self.count)),

@@ -33,7 +33,8 @@ pub(crate) async fn list(State(state): SharedState, ctx: RequestContext) -> ApiR
     let query = parse_selection(&state, &ctx, parameters, &others).await?;
     let now = reference_time(&state, &ctx, &query).await?;
     let reading = state.read(&ctx).await?;
-    let (position, lease) = (LogPosition::from_read(&reading), state.response_lease());
+    let position = LogPosition::from_read(&reading);
+    let lease = state.response_lease();
     let listed = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
         let groups = found.groups.iter().take(limit).map(|group| full_entry(group, rules));
         list_response(summarize(None, &found), groups, lease)
@@ -52,7 +53,8 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
     let now = reference_time(&state, &ctx, &query).await?;
     // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = state.replica.read(Consistency::Linearizable, deadline).await?;
-    let (position, lease) = (LogPosition::from_read(&reading), state.response_lease());
+    let position = LogPosition::from_read(&reading);
+    let lease = state.response_lease();
     let evaluated = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
         let summary = summarize(Some(dry_run), &found);
         let groups = found.groups.iter().map(|group| preview_entry(group, rules));
@@ -72,7 +74,8 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
         return Err(ApiError::Query(text));
     }
     let deleted = state.replica.deleted(id, applied.index, deadline).await;
-    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), state.response_lease());
+    let count = deleted.as_ref().map(|deleted| deleted.len());
+    let lease = state.response_lease();
     if let Some(count) = count {
         audit::update_current(|line| line.add_detail("groups", &count.to_string()));
     }

@@ -63,7 +63,8 @@ fn redirected_change(
     if status != StatusCode::TEMPORARY_REDIRECT || group.is_some() {
         return misspelled_path(state, group, path, location).into_response();
     }
-    let (logged_source, path) = (ctx.exchange.peer, &*shorten(path, REFUSAL_BYTES_LOGGED / 4));
+    let logged_source = ctx.exchange.peer;
+    let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
     warn_about_client!(logged_source, path, "request redirected", %method, %logged_source, path);
     let text = "nothing was changed; repeat the request at its Location\n\
                 cause: the path has the wrong letter case or a wrong trailing slash";

@@ -43,8 +43,10 @@ pub(crate) async fn usage(
     let from = parameters.number("from")?.unwrap_or(0);
     let limit = parameters.number("limit")?.unwrap_or(DEFAULT_LIMIT);
     let reading = state.read(&ctx).await?;
-    let (position, view) = (LogPosition::from_read(&reading), reading.view);
-    let (lease, limits) = (state.response_lease(), state.options.job_limits.current());
+    let position = LogPosition::from_read(&reading);
+    let view = reading.view;
+    let lease = state.response_lease();
+    let limits = state.options.job_limits.current();
     let limits_enforced = limits.is_some().then(|| are_limits_enforced(&state));
     let response = offload(view.group_count() > HEAVY_SERIES, move || {
         let name = parameters.text("job");
@@ -97,7 +99,8 @@ fn are_limits_enforced(state: &AppState) -> bool {
 /// The replica's state gauges, including those of the largest jobs and of those nearest to a limit.
 pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
-    let (count, limits) = (state.settings().limits.usage_jobs, state.options.job_limits.current());
+    let count = state.settings().limits.usage_jobs;
+    let limits = state.options.job_limits.current();
     gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));
     offload(view.job_count() > HEAVY_SERIES, move || {
         for job in ranked(view.jobs(), |job| job.bytes, false, (0, count)) {

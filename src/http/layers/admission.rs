@@ -27,7 +27,9 @@ pub(super) async fn admit(
     mut request: Request,
     next: impl Next,
 ) -> Reply {
-    let (start, span, spec) = (Instant::now(), Span::child_of_current("admission"), &route.spec);
+    let start = Instant::now();
+    let span = Span::child_of_current("admission");
+    let spec = &route.spec;
     let fail = |reply: Reply| {
         span.fail(reply.status());
         reply

@@ -36,7 +36,8 @@ pub(super) async fn audit(
         return next.run(request).await;
     };
     line.bytes = exchange.content_length;
-    let (options, has_certificate) = (&route.state.options, has_certificate(request.extensions()));
+    let options = &route.state.options;
+    let has_certificate = has_certificate(request.extensions());
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let record = Record::new(line);
     let reply = record.scope(next.run(request)).await;

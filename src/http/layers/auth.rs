@@ -25,8 +25,10 @@ pub(super) async fn authorize(
     next: impl Next,
 ) -> Reply {
     let Some(guard) = &route.state.options.guard else { return next.run(request).await };
-    let ((mut head, body), options) = (request.into_parts(), &route.state.options);
-    let (timeout, external_url) = (exchange.timeout, options.settings.external_url.as_deref());
+    let (mut head, body) = request.into_parts();
+    let options = &route.state.options;
+    let timeout = exchange.timeout;
+    let external_url = options.settings.external_url.as_deref();
     let required_access = || required_access(&route, &head.uri);
     let start = exchange.otlp.map(|_| Instant::now());
     let (caller, verdict) =

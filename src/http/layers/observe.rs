@@ -55,7 +55,9 @@ pub(super) async fn observe(
 
 /// Updates the request metrics.
 fn count(route: &RouteContext, start: Instant, method: &Method, bytes: u64, status: StatusCode) {
-    let (metrics, spec, method) = (&route.state.metrics, &route.spec, method.as_str());
+    let metrics = &route.state.metrics;
+    let spec = &route.spec;
+    let method = method.as_str();
     if let Some(label) = spec.handler_label {
         metrics.observe_request(label, method, status.as_u16());
     }

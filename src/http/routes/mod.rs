@@ -130,7 +130,8 @@ fn api_routes(prefix: &str) -> Routes {
 
 fn admin_routes(prefix: &str) -> Routes {
     let root = format!("{prefix}/api/v1/admin/");
-    let (at, audited) = (exact(&root), |verb| RouteSpec::new(Admin).audited(verb).traced());
+    let at = exact(&root);
+    let audited = |verb| RouteSpec::new(Admin).audited(verb).traced();
     let wipe = RouteSpec::new(Admin).changes("wipe").counted(Handler::Wipe);
     vec![
         Route::new(PUT, at("wipe"), admin::wipe, wipe),

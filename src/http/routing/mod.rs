@@ -88,7 +88,8 @@ where
     let mut app = Router::new().fallback_service(unmatched.clone());
     for (path, routes) in by_path {
         let services = routes.iter().map(|route| (route.method.clone(), service(route)));
-        let (mut methods, mut added) = (any_service(unmatched.clone()), Vec::new());
+        let mut methods = any_service(unmatched.clone());
+        let mut added = Vec::new();
         // Without a HEAD route, axum would use the GET route. The Pushgateway responds with 405.
         for (method, service) in services.chain([(Method::HEAD, unmatched.clone())]) {
             if let Ok(filter) = MethodFilter::try_from(method)

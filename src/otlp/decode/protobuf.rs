@@ -16,7 +16,8 @@ fn count_message(
     depth: usize,
     budget: &mut Budget<'_>,
 ) -> Result<(), ParseError> {
-    let (mut fields, mut lengths) = (Fields::new(bytes), [0; FIELDS_MAX]);
+    let mut fields = Fields::new(bytes);
+    let mut lengths = [0; FIELDS_MAX];
     for (number, value) in &mut fields {
         let mut known = message.0.iter().zip(&mut lengths);
         let Some((field, len)) = known.find(|(field, _)| field.number == number) else { continue };

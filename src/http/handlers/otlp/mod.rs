@@ -120,7 +120,8 @@ impl Commit<'_> {
             mutations.extend(mutation);
         }
         let results = self.state.replica.propose_in_order(mutations, self.deadline).await?;
-        let (mut results, mut tally) = (results.into_iter(), Tally::default());
+        let mut results = results.into_iter();
+        let mut tally = Tally::default();
         for (resource, has_addition) in resources.iter().zip(has_addition) {
             tally.count(resource, if has_addition { results.next() } else { None })?;
         }

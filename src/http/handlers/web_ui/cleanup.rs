@@ -39,7 +39,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let is_filled = !selector.is_empty() || !older_than.is_empty();
     let error = matching_groups.as_ref().err().filter(|_| is_filled).map(ApiError::to_string);
     let is_scheduled = |group: &Group| is_scheduled(group, &page.options.ttl);
-    let (groups, mut budget) = (matching_groups.unwrap_or_default(), PageBudget::new());
+    let groups = matching_groups.unwrap_or_default();
+    let mut budget = PageBudget::new();
     let row = |group: &&Group| {
         let summary =
             |budget| GroupSummary::new(group, budget, page.options.settings.utf8_names, page.now);

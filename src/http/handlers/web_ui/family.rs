@@ -51,7 +51,8 @@ impl FamilyTable {
         budget: &mut PageBudget,
         now: UnixNanos,
     ) -> Self {
-        let (kind, help) = (family.kind(), shortened(family.help()).into_owned());
+        let kind = family.kind();
+        let help = shortened(family.help()).into_owned();
         budget.charge_block();
         budget.charge_text(family.name());
         budget.charge_text(&help);

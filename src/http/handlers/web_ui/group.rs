@@ -88,7 +88,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let Some(stored) = page.view.group(&key) else {
         return Ok(Content { found: false, ..Content::render("Groups", &GroupNotFound)? });
     };
-    let (mut budget, utf8_names) = (PageBudget::new(), page.options.settings.utf8_names);
+    let mut budget = PageBudget::new();
+    let utf8_names = page.options.settings.utf8_names;
     let group = GroupSummary::new(stored, &mut budget, utf8_names, page.now);
     let (path, queries) = (commands::path(&key, utf8_names), commands::queries(&key));
     for (_, query) in &queries {

@@ -55,7 +55,7 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         budget.has_remaining().then(|| GroupSummary::new(group, &mut budget, utf8_names, now))
     };
     let rows = listing.rows(found, |group| rank(group), row);
-    let (totals, has_aggregated) =
-        (totals(page.view), page.view.groups().any(Group::is_aggregated));
+    let totals = totals(page.view);
+    let has_aggregated = page.view.groups().any(Group::is_aggregated);
     Content::render("Groups", &Groups { page, totals, failing, has_aggregated, listing, rows })
 }

@@ -32,7 +32,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let mut listing = Listing::from_parameters(&page.parameters, sort)?;
     let mut search = Search::parse(listing.filter)?;
     let found = page.view.jobs().filter(|job| search.matches_job(job.job())).collect();
-    let (mut budget, aggregated) = (PageBudget::new(), aggregated_groups_by_job(page.view));
+    let mut budget = PageBudget::new();
+    let aggregated = aggregated_groups_by_job(page.view);
     let row = |job: &JobUsage| {
         Some(Row {
             name: Labels::new(std::iter::once(("job", job.job())), &mut budget),

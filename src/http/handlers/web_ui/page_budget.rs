@@ -49,5 +49,5 @@ pub(super) fn shortened(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let end = text.floor_char_boundary(PAGE_TEXT_BYTES_MAX);
-    Cow::Owned(text.get(..end).unwrap_or_default().to_owned() + "\u{2026}")
+    Cow::Owned(text.split_at(end).0.to_owned() + "\u{2026}")
 }

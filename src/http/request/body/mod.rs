@@ -323,7 +323,8 @@ impl BodyReader {
         self.slot = None;
         self.received = Received::One(Bytes::new());
         self.lease = self.lease.sibling();
-        let (has_ended, mut body) = (self.has_ended(), std::mem::take(&mut self.body));
+        let has_ended = self.has_ended();
+        let mut body = std::mem::take(&mut self.body);
         // A client that still waits for `100 Continue` will not send the body.
         if has_ended || self.expects_continue || self.aborted {
             return;

@@ -61,7 +61,7 @@ fn read_header(bytes: &[u8]) -> Result<usize, Header> {
     if flags & FLAG_HEADER_CRC != 0 {
         let (stated, after) = rest.split_first_chunk::<2>().ok_or(Header::Incomplete)?;
         let covered = bytes.len() - rest.len();
-        let crc = crc32fast::hash(bytes.get(..covered).unwrap_or_default());
+        let crc = crc32fast::hash(bytes.split_at(covered).0);
         if crc & 0xffff != u32::from(u16::from_le_bytes(*stated)) {
             return Err(Header::Invalid);
         }
@@ -87,7 +87,7 @@ pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Leas
         let Header::Complete(header_len) = header else {
             return Err(corrupt(header.error(rest).unwrap_or(INVALID_HEADER)));
         };
-        let body = rest.get(header_len..).unwrap_or_default();
+        let body = rest.split_at(header_len).1;
         rest = inflate_member(body, &mut output)?;
         if rest.is_empty() {
             return output.finish();
@@ -103,7 +103,7 @@ fn inflate_member<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8
     let Some((trailer, rest)) = after.split_first_chunk::<TRAILER_BYTES>() else {
         return Err(corrupt(UNEXPECTED_EOF));
     };
-    let member = output.bytes.get(start..).unwrap_or_default();
+    let member = output.bytes.split_at(start).1;
     let stated = u64::from_le_bytes(*trailer);
     let actual = (member.len() as u64) << 32 | u64::from(crc32fast::hash(member));
     if stated == actual { Ok(rest) } else { Err(corrupt(INVALID_CHECKSUM)) }
