@@ -26,7 +26,7 @@ impl Drain {
         let value = std::env::var(QUORUM_WAIT).ok().filter(|value| !value.is_empty());
         let quorum_wait = value.map(|value| period::parse(&value)).transpose();
         let quorum_wait = quorum_wait.unwrap_or_else(|err| {
-            tracing::warn!(variable = QUORUM_WAIT, err, "ignoring an invalid environment variable");
+            tracing::warn!(variable = QUORUM_WAIT, %err, "ignoring an invalid environment variable");
             None
         });
         Drain { delay, quorum_wait }

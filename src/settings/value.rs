@@ -118,7 +118,9 @@ impl Slot<'_> {
                 }
                 **target = value == *yes;
             }
-            Slot::GoDuration(target) => **target = parse_duration(value)?,
+            Slot::GoDuration(target) => {
+                **target = parse_duration(value).map_err(|err| err.to_string())?
+            }
             Slot::Delay(target) | Slot::Period(target)
                 if parse_duration_with_days(value) == Ok(GoDuration(0)) =>
             {
@@ -128,7 +130,9 @@ impl Slot<'_> {
                 **target = parse_timeout(value).map_err(invalid)?;
             }
             Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(invalid)?,
-            Slot::Ttl(target) => **target = period::parse_or_never(value).map_err(invalid)?,
+            Slot::Ttl(target) => {
+                **target = period::parse_or_never(value).map_err(|err| invalid(err.to_string()))?
+            }
             Slot::Count(target, range) => {
                 let number = value.parse().map_err(|_| invalid("expected a number".to_owned()))?;
                 target.set(number, range).map_err(invalid)?;
@@ -182,7 +186,7 @@ pub(crate) fn parse_timeout(value: &str) -> Result<Duration, String> {
 
 /// Parses a Go duration, which may also have days and weeks, above zero and up to `max`.
 fn parse_up_to(value: &str, max: Duration) -> Result<Duration, String> {
-    let nanos = parse_duration_with_days(value)?.0;
+    let nanos = parse_duration_with_days(value).map_err(|err| err.to_string())?.0;
     match u64::try_from(nanos).map(Duration::from_nanos) {
         Ok(timeout) if !timeout.is_zero() && timeout <= max => Ok(timeout),
         _ => Err(format!("must be above 0s and at most {}h", max.as_secs() / 3600)),

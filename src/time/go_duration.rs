@@ -7,6 +7,17 @@ use std::fmt::Write as _;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct GoDuration(pub(crate) i64);
 
+/// Why a text is not a duration, in Go's words.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ParseError {
+    #[error("time: invalid duration {}", go_quote(.0))]
+    Invalid(String),
+    #[error("time: missing unit in duration {}", go_quote(.0))]
+    MissingUnit(String),
+    #[error("time: unknown unit {} in duration {}", go_quote(.unit), go_quote(.text))]
+    UnknownUnit { unit: String, text: String },
+}
+
 const GO_UNITS: [(&str, u64); 8] = [
     ("ns", 1),
     ("us", 1_000),
@@ -21,17 +32,17 @@ const GO_UNITS: [(&str, u64); 8] = [
 const DAYS_AND_WEEKS: [(&str, u64); 2] = [("d", 86_400_000_000_000), ("w", 604_800_000_000_000)];
 
 /// Parses a duration as Go does: a sequence of decimal numbers, each with a unit up to hours.
-pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, ParseError> {
     parse(text, &[])
 }
 
 /// Like [`parse_duration`], but also accepts days (`d`) and weeks (`w`).
-pub(crate) fn parse_duration_with_days(text: &str) -> Result<GoDuration, String> {
+pub(crate) fn parse_duration_with_days(text: &str) -> Result<GoDuration, ParseError> {
     parse(text, &DAYS_AND_WEEKS)
 }
 
-fn parse(text: &str, more_units: &[(&str, u64)]) -> Result<GoDuration, String> {
-    let invalid = || format!("time: invalid duration {}", go_quote(text));
+fn parse(text: &str, more_units: &[(&str, u64)]) -> Result<GoDuration, ParseError> {
+    let invalid = || ParseError::Invalid(text.to_owned());
     let negative = text.starts_with('-');
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     if rest == "0" {
@@ -52,12 +63,11 @@ fn parse(text: &str, more_units: &[(&str, u64)]) -> Result<GoDuration, String> {
         }
         let (name, after) = split_while(after, |c| c != '.' && !c.is_ascii_digit());
         if name.is_empty() {
-            return Err(format!("time: missing unit in duration {}", go_quote(text)));
+            return Err(ParseError::MissingUnit(text.to_owned()));
         }
         let Some((_, unit)) = GO_UNITS.iter().chain(more_units).find(|(known, _)| *known == name)
         else {
-            let (name, text) = (go_quote(name), go_quote(text));
-            return Err(format!("time: unknown unit {name} in duration {text}"));
+            return Err(ParseError::UnknownUnit { unit: name.to_owned(), text: text.to_owned() });
         };
         let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
         total = whole
@@ -185,7 +195,7 @@ mod tests {
             ("9999999999h", "invalid duration \"9999999999h\""),
         ];
         for (text, expect) in table {
-            assert_eq!(parse_duration(text), Err(format!("time: {expect}")), "{text}");
+            assert_eq!(parse_duration(text).unwrap_err().to_string(), format!("time: {expect}"));
         }
     }
 

@@ -17,34 +17,48 @@ const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
 ];
 
+/// Why a text is not a duration. The message follows the name of a flag, header or parameter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum ParseError {
+    #[error("must be a duration with its unit, such as 90s, 1h30m or 7d")]
+    Syntax,
+    #[error("must be {PERIOD_YEARS_MAX}y at most")]
+    TooLong,
+}
+
+/// A [`ParseError`] of a text that may also be `never`.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}, or `never`")]
+pub(crate) struct OrNeverError(ParseError);
+
 /// Parses a duration. Only `0` may omit the unit, so that days are never read as seconds.
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    let invalid = || "must be a duration with its unit, such as 90s, 1h30m or 7d".to_owned();
+pub(crate) fn parse(text: &str) -> Result<Duration, ParseError> {
+    use ParseError::{Syntax, TooLong};
     let (mut rest, mut total) = (text.trim(), 0_u128);
     if rest == "0" {
         return Ok(Duration::ZERO);
     }
     let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
     loop {
-        let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c)).ok_or_else(invalid)?);
+        let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c)).ok_or(Syntax)?);
         let (name, after) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
-        let (_, unit) = UNITS.iter().find(|(known, _)| *known == name).ok_or_else(invalid)?;
-        total = total.saturating_add(millis(number, *unit).ok_or_else(invalid)?);
+        let (_, unit) = UNITS.iter().find(|(known, _)| *known == name).ok_or(Syntax)?;
+        total = total.saturating_add(millis(number, *unit).ok_or(Syntax)?);
         rest = after;
         if rest.is_empty() {
             break;
         }
     }
     let total = u64::try_from(total).ok().filter(|total| *total <= PERIOD_YEARS_MAX * 365 * DAY);
-    total.map(Duration::from_millis).ok_or_else(|| format!("must be {PERIOD_YEARS_MAX}y at most"))
+    total.map(Duration::from_millis).ok_or(TooLong)
 }
 
 /// Like [`parse`], but also accepts `never`, which is returned as zero.
-pub(crate) fn parse_or_never(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_or_never(text: &str) -> Result<Duration, OrNeverError> {
     if text.trim().eq_ignore_ascii_case("never") {
         return Ok(Duration::ZERO);
     }
-    parse(text).map_err(|why| format!("{why}, or `never`"))
+    parse(text).map_err(OrNeverError)
 }
 
 /// Returns `number` × `unit` in milliseconds, rounded up so that a short TTL does not mean never.

@@ -24,13 +24,14 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> ApiResult<Schedule> {
 }
 
 fn period_header(headers: &HeaderMap, name: &str) -> ApiResult<Option<Duration>> {
-    let invalid = |why: String| ApiError::Query(format!("the header {name} {why}"));
+    let invalid = |why: &str| ApiError::Query(format!("the header {name} {why}"));
     let mut values = headers.get_all(name).into_iter();
     let Some(first) = values.next() else { return Ok(None) };
     if values.any(|other| other != first) {
-        return Err(invalid("is given more than once, with different values".to_owned()));
+        return Err(invalid("is given more than once, with different values"));
     }
-    period::parse_or_never(first.to_str().unwrap_or_default()).map(Some).map_err(invalid)
+    let period = period::parse_or_never(first.to_str().unwrap_or_default());
+    period.map(Some).map_err(|why| invalid(&why.to_string()))
 }
 
 /// The TTL for pushes without a TTL header: `--ttl.config.file`, or else `--ttl.default`.
