@@ -165,7 +165,7 @@ pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
         Err(err) => {
             init(config);
             log_version();
-            tracing::error!(err, "tracing disabled: cannot start the exporter");
+            tracing::error!(%err, "tracing disabled: cannot start the exporter");
         }
     }
     for trace::Ignored { variable, reason } in variables.ignored {

@@ -1,6 +1,7 @@
 //! The thread that exports spans to the collector. It has its own runtime, so that encoding and DNS
 //! lookups do not occupy the threads that serve requests.
 
+use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -34,14 +35,12 @@ pub(super) fn start(
     settings: &Settings,
     connector: Connector,
     queue: Arc<Queue>,
-) -> Result<(), String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|err| err.to_string())?;
+) -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let client = Client::new(settings, connector);
     let exporter = Exporter { client, settings: settings.clone(), throttled_until: Instant::now() };
     let thread = std::thread::Builder::new().name("traces".to_owned());
-    let spawned = thread.spawn(move || runtime.block_on(exporter.run(&queue)));
-    spawned.map(drop).map_err(|err| err.to_string())
+    thread.spawn(move || runtime.block_on(exporter.run(&queue))).map(drop)
 }
 
 struct Exporter {

@@ -31,7 +31,7 @@ pub(crate) use context::Context;
 pub(super) use queue::SpanCounts;
 use queue::{Queue, QueueProcessor};
 use sampling::{Ids, Sampling};
-use settings::Settings;
+use settings::{Settings, StartError};
 pub(crate) use span::{CancelGuard, Span};
 pub(super) use variables::{Ignored, Variables};
 
@@ -50,7 +50,7 @@ struct Traces {
 pub(super) fn start<S>(
     variables: &mut Variables,
     read_tls: ReadTls,
-) -> Result<Option<(impl Layer<S> + use<S>, String)>, String>
+) -> Result<Option<(impl Layer<S> + use<S>, String)>, StartError>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {

@@ -1,6 +1,7 @@
 //! The tracing settings, from the `OTEL_*` environment variables.
 
 use std::fmt::{self, Display};
+use std::io;
 use std::time::Duration;
 
 use http::{HeaderMap, Uri};
@@ -29,6 +30,21 @@ const REPORTED_PREFIXES: [&str; 10] = [
 /// The variables that enable tracing in an SDK, but not here.
 const NEED_ENDPOINT: [&str; 3] =
     ["OTEL_CONFIG_FILE", "OTEL_EXPERIMENTAL_CONFIG_FILE", "OTEL_TRACES_EXPORTER"];
+
+/// Why the exporter cannot start. An endpoint is named by its variable: it may contain a password.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::telemetry) enum StartError {
+    #[error("{0} must have the form http://host:port or https://host:port")]
+    MalformedEndpoint(String),
+    #[error("{0} contains credentials; move them to OTEL_EXPORTER_OTLP_HEADERS")]
+    CredentialsInEndpoint(String),
+    #[error(
+        "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY must be set together"
+    )]
+    UnpairedCertificate,
+    #[error(transparent)]
+    Thread(#[from] io::Error),
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Protocol {
@@ -78,7 +94,7 @@ pub(super) struct SpanLimits {
 
 impl Settings {
     /// Returns `None` if tracing is disabled. An error names a variable that has no safe default.
-    pub(super) fn read(env: &mut Variables) -> Result<Option<Settings>, String> {
+    pub(super) fn read(env: &mut Variables) -> Result<Option<Settings>, StartError> {
         if env.is_true(&["OTEL_SDK_DISABLED"]) {
             return Ok(None);
         }
@@ -161,19 +177,18 @@ fn span_limits(env: &mut Variables) -> SpanLimits {
     }
 }
 
-fn tls_files(env: &mut Variables) -> Result<TlsFiles, String> {
+fn tls_files(env: &mut Variables) -> Result<TlsFiles, StartError> {
     let [ca, cert, key] = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"]
         .map(|name| env.text(&otlp(name)).unwrap_or_default());
     if cert.is_empty() != key.is_empty() {
-        let names = "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and OTEL_EXPORTER_OTLP_CLIENT_KEY";
-        return Err(format!("{names} must be set together"));
+        return Err(StartError::UnpairedCertificate);
     }
     Ok(TlsFiles { ca, cert, key })
 }
 
-/// Builds the URL from the variable `name`. Errors do not quote it: it may contain a password.
-fn endpoint(name: &str, url: &str, protocol: Protocol, insecure: bool) -> Result<Uri, String> {
-    let malformed = || format!("{name} must have the form http://host:port or https://host:port");
+/// Builds the URL from the variable `name`.
+fn endpoint(name: &str, url: &str, protocol: Protocol, insecure: bool) -> Result<Uri, StartError> {
+    let malformed = || StartError::MalformedEndpoint(name.to_owned());
     let scheme = match protocol {
         Protocol::Grpc if !url.contains("://") && insecure => "http://",
         Protocol::Grpc if !url.contains("://") => "https://",
@@ -186,9 +201,7 @@ fn endpoint(name: &str, url: &str, protocol: Protocol, insecure: bool) -> Result
     };
     let (host, address) = (authority.host(), authority.as_str().trim_end_matches(':'));
     if address.contains('@') {
-        return Err(format!(
-            "{name} contains credentials; move them to OTEL_EXPORTER_OTLP_HEADERS"
-        ));
+        return Err(StartError::CredentialsInEndpoint(name.to_owned()));
     }
     if host.is_empty() || (address != host && url.port().is_none()) {
         return Err(malformed());

@@ -12,14 +12,14 @@ const SAMPLED: &str = "00-0123456789abcdef0123456789abcdef-00000000000000aa-01";
 const ON: &str = "EXPORTER_OTLP_ENDPOINT=http://c:1";
 
 /// Parses `NAME=value` pairs, given without the `OTEL_` prefix. The last duplicate wins.
-fn read(variables: &str) -> (Result<Option<Settings>, String>, Vec<Ignored>) {
+fn read(variables: &str) -> (Result<Option<Settings>, StartError>, Vec<Ignored>) {
     let pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
     let pairs = pairs.map(|(name, value)| (format!("OTEL_{name}"), value.to_owned()));
     let mut env = Variables::new(pairs.collect::<BTreeMap<_, _>>());
     (Settings::read(&mut env), env.ignored)
 }
 
-fn settings(variables: &str) -> Result<Option<Settings>, String> {
+fn settings(variables: &str) -> Result<Option<Settings>, StartError> {
     read(variables).0
 }
 
@@ -62,7 +62,7 @@ fn error_names_the_invalid_variable() {
         "EXPORTER_OTLP_TRACES_ENDPOINT=ftp://c",
         "EXPORTER_OTLP_CLIENT_CERTIFICATE=a EXPORTER_OTLP_ENDPOINT=https://c",
     ] {
-        let err = settings(&format!("{ON} {wrong}")).unwrap_err();
+        let err = settings(&format!("{ON} {wrong}")).unwrap_err().to_string();
         let name = wrong.split('=').next().unwrap();
         assert!(err.starts_with(&format!("OTEL_{name} ")) && !err.contains("secret"), "{err}");
     }
