@@ -1,7 +1,8 @@
 //! The bounded queue between code that logs and a writer thread. The log and the audit log each
-//! keep one behind a lock.
+//! keep one behind a lock, and share the functions that write and flush it.
 
 use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Write};
 use std::time::{Duration, Instant};
 
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -97,4 +98,17 @@ pub(super) fn wait_for_flush(timeout: Duration, is_flushed: impl Fn() -> bool) {
     while !is_flushed() && start.elapsed() <= timeout {
         std::thread::sleep(FLUSH_POLL_INTERVAL);
     }
+}
+
+/// Like `write_all`, but advances `rest`, so that the caller knows what is unwritten after an error.
+pub(super) fn write_advancing(mut stream: impl Write, rest: &mut &[u8]) -> io::Result<()> {
+    while !rest.is_empty() {
+        match stream.write(rest) {
+            Ok(0) => return Err(ErrorKind::WriteZero.into()),
+            Ok(written) => *rest = rest.get(written..).unwrap_or_default(),
+            Err(err) if err.kind() == ErrorKind::Interrupted => {}
+            Err(err) => return Err(err),
+        }
+    }
+    Ok(())
 }

@@ -1,13 +1,14 @@
 //! The audit log's destination: a stream, or a rotated file that holds only complete lines.
 
 use std::fs::{self, File, Metadata, Permissions};
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use super::AuditConfig;
 use crate::os::private;
+use crate::telemetry::line_queue::write_advancing;
 
 /// Maximum size of one batch written to a file.
 const BATCH_BYTES: usize = 256 << 10;
@@ -128,17 +129,4 @@ fn has_partial_last_line(path: &str) -> io::Result<bool> {
     let (file, mut last) = (File::open(path)?, *b"\n");
     file.read_at(&mut last, file.metadata()?.len().saturating_sub(1))?;
     Ok(last != *b"\n")
-}
-
-/// Like `write_all`, but advances `rest`, so that the caller knows what is unwritten after an error.
-fn write_advancing(mut file: &File, rest: &mut &[u8]) -> io::Result<()> {
-    while !rest.is_empty() {
-        match file.write(rest) {
-            Ok(0) => return Err(ErrorKind::WriteZero.into()),
-            Ok(written) => *rest = rest.get(written..).unwrap_or_default(),
-            Err(err) if err.kind() == ErrorKind::Interrupted => {}
-            Err(err) => return Err(err),
-        }
-    }
-    Ok(())
 }

@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::limits::LOG_QUEUE_BYTES_MAX;
 use crate::os::status_line;
-use crate::telemetry::line_queue::{LineQueue, wait_for_flush};
+use crate::telemetry::line_queue::{LineQueue, wait_for_flush, write_advancing};
 
 /// Delay before retrying a write to a full stream that another process has made non-blocking.
 const WOULD_BLOCK_PAUSE: Duration = Duration::from_millis(10);
@@ -74,17 +74,12 @@ impl LogWriter {
     }
 }
 
+/// Ignores errors: a failure to write to standard error cannot be reported anywhere.
 fn write(stream: &mut impl Write, mut line: &[u8]) {
-    while !line.is_empty() {
-        match stream.write(line) {
-            Ok(written) if written > 0 => line = line.get(written..).unwrap_or_default(),
-            Err(err) if err.kind() == ErrorKind::WouldBlock => {
-                std::thread::sleep(WOULD_BLOCK_PAUSE);
-            }
-            Err(err) if err.kind() == ErrorKind::Interrupted => {}
-            // A failure to write to standard error cannot be reported anywhere.
-            _ => return,
-        }
+    while let Err(err) = write_advancing(&mut *stream, &mut line)
+        && err.kind() == ErrorKind::WouldBlock
+    {
+        std::thread::sleep(WOULD_BLOCK_PAUSE);
     }
 }
 
