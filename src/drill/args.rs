@@ -2,7 +2,8 @@
 
 use std::ffi::OsString;
 
-use clap::CommandFactory as _;
+use clap::builder::PossibleValuesParser;
+use clap::{CommandFactory as _, ValueEnum as _};
 
 use super::fault::Fault;
 use super::record::GROUPS_MAX;
@@ -13,10 +14,11 @@ use crate::ctl::{Answer, Environment, usage};
 
 /// The declaration of `drill`, for help, man pages and shell completion.
 pub(crate) fn command() -> clap::Command {
-    let faults = Fault::LOCAL.into_iter().chain([Fault::Manual]).map(Fault::name).chain(["all"]);
+    let faults = Fault::LOCAL.iter().chain(&[Fault::Manual]).filter_map(Fault::to_possible_value);
+    let faults = faults.map(|value| value.help(None::<&str>)).chain(["all".into()]);
     // For shell completion only: the parser also accepts lists, and the help describes each fault.
     Settings::command().mut_arg("fault", |flag| {
-        flag.value_parser(faults.collect::<Vec<_>>()).hide_possible_values(true)
+        flag.value_parser(PossibleValuesParser::new(faults)).hide_possible_values(true)
     })
 }
 
@@ -70,14 +72,13 @@ impl Settings {
 
     fn check_faults(&self) -> Result<(), String> {
         for fault in &self.faults {
-            let name = fault.name();
             if fault.needs_local() && self.local.is_none() {
                 return Err(format!(
-                    "--fault {name} needs --local; otherwise use --fault-command or --fault manual"
+                    "--fault {fault} needs --local; otherwise use --fault-command or --fault manual"
                 ));
             }
             if fault.is_external() && self.local.is_some() {
-                return Err(format!("--fault {name} is for a live cluster, not for --local"));
+                return Err(format!("--fault {fault} is for a live cluster, not for --local"));
             }
             if *fault == Fault::Command && self.fault_command.is_none() {
                 return Err("--fault command needs --fault-command".to_owned());

@@ -1,7 +1,12 @@
 //! The faults that a drill can inject.
 
+use std::fmt;
+
+use clap::ValueEnum;
+use serde::Serialize;
+
 /// A kind of fault, as selected by `--fault`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Fault {
     /// A leadership transfer.
     Transfer,
@@ -26,31 +31,6 @@ impl Fault {
     pub(super) const LOCAL: [Fault; 6] =
         [Fault::Kill, Fault::Stop, Fault::Term, Fault::Partition, Fault::PowerCut, Fault::Transfer];
 
-    const ALL: [Fault; 8] = [
-        Fault::Transfer,
-        Fault::Manual,
-        Fault::Command,
-        Fault::Kill,
-        Fault::Stop,
-        Fault::Term,
-        Fault::Partition,
-        Fault::PowerCut,
-    ];
-
-    /// The value of `--fault`.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Fault::Transfer => "transfer",
-            Fault::Manual => "manual",
-            Fault::Command => "command",
-            Fault::Kill => "kill",
-            Fault::Stop => "stop",
-            Fault::Term => "term",
-            Fault::Partition => "partition",
-            Fault::PowerCut => "power-cut",
-        }
-    }
-
     /// A short description for the HTML report.
     pub(super) fn description(self) -> &'static str {
         match self {
@@ -63,13 +43,6 @@ impl Fault {
             Fault::Partition => "a replica is partitioned from its peers",
             Fault::PowerCut => "a replica loses power, and with it all unsynced writes",
         }
-    }
-
-    /// Parses a value of `--fault`.
-    pub(super) fn parse(name: &str) -> Result<Fault, String> {
-        let names = || Fault::ALL.map(Fault::name).join(", ");
-        let found = Fault::ALL.into_iter().find(|fault| fault.name() == name);
-        found.ok_or_else(|| format!("must be one of {}, or all", names()))
     }
 
     /// Whether the fault works only on replicas that the drill started (`--local`).
@@ -88,19 +61,17 @@ impl Fault {
     }
 }
 
+/// Formats the value of `--fault`.
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
+}
+
 /// The replica that a local fault hits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub(super) enum Target {
     Leader,
     Follower,
-}
-
-impl Target {
-    /// The value of `--target`.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Target::Leader => "leader",
-            Target::Follower => "follower",
-        }
-    }
 }

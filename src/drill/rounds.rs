@@ -153,10 +153,10 @@ pub(super) async fn run(
         let supported;
         (supported, skipped) = LocalCluster::supported_faults(&settings.faults);
         for (fault, why) in &skipped {
-            progress.print(&format!("SKIPPED: {}: {why}", fault.name()));
+            progress.print(&format!("SKIPPED: {fault}: {why}"));
         }
         if supported.is_empty() {
-            let why = skipped.iter().map(|(fault, why)| format!("{}: {why}", fault.name()));
+            let why = skipped.iter().map(|(fault, why)| format!("{fault}: {why}"));
             let why = why.collect::<Vec<_>>().join("; ");
             return Err(format!("this machine supports none of the requested faults: {why}"));
         }
@@ -224,8 +224,7 @@ impl Runner {
         for fault in self.settings.faults.clone() {
             for _ in 0..self.settings.rounds {
                 let number = record.rounds.len() + 1;
-                let name = fault.name();
-                self.progress.print(&format!("round {number} of {total}: {name}"));
+                self.progress.print(&format!("round {number} of {total}: {fault}"));
                 let before = match wait_until_healthy(&self.endpoints, self.settings.wait).await {
                     Ok(before) => before,
                     Err(why) if number == 1 => return Err(why),

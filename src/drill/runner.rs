@@ -70,8 +70,7 @@ impl Runner {
             },
             (fault, Some(victim), Some(local)) => block_in_place(|| local.inject(fault, victim)),
             (fault, ..) => Err(format!(
-                "no target replica for --fault {}: no replica of --local has the role in --target",
-                fault.name()
+                "no target replica for --fault {fault}: no replica of --local has the role in --target"
             )),
         }
     }

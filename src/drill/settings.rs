@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, RangedU64ValueParser, TypedValueParser as _};
-use clap::{Args, Parser, value_parser};
+use clap::{Args, Parser, ValueEnum as _, value_parser};
 
 use super::fault::{Fault, Target};
 use crate::ctl::remote::credentials::{Credentials, VARIABLES_HELP};
@@ -176,8 +176,12 @@ fn round_duration(value: &str) -> Result<Duration, String> {
 }
 
 fn fault_list(value: &str) -> Result<FaultList, String> {
-    match value {
-        "all" => Ok(Fault::LOCAL.to_vec()),
-        names => names.split(',').map(str::trim).map(Fault::parse).collect(),
+    if value == "all" {
+        return Ok(Fault::LOCAL.to_vec());
     }
+    let names: Vec<String> = Fault::value_variants().iter().map(Fault::to_string).collect();
+    let faults = value.split(',').map(|name| Fault::from_str(name.trim(), false).ok());
+    faults
+        .collect::<Option<_>>()
+        .ok_or_else(|| format!("must be one of {}, or all", names.join(", ")))
 }

@@ -45,7 +45,7 @@ pub(super) fn detection_rows(rounds: &[Round]) -> Vec<Vec<String>> {
     }
     let row = |Detection { fault, signal, rounds, gap, within }| {
         let within = cell(within.map(format_ms));
-        vec![fault.name().to_owned(), rounds.to_string(), format_ms(gap), within, signal]
+        vec![fault.to_string(), rounds.to_string(), format_ms(gap), within, signal]
     };
     all.into_iter().map(row).collect()
 }

@@ -28,7 +28,7 @@ struct Page<'a> {
     totals: Vec<(&'static str, [String; 5])>,
     rounds: Vec<Vec<String>>,
     errors: Vec<(usize, &'a str)>,
-    skipped: Vec<(&'static str, &'a str)>,
+    skipped: Vec<(String, &'a str)>,
     remarks: &'a [String],
 }
 
@@ -66,7 +66,12 @@ impl Report {
             totals: self.total_rows(),
             rounds: self.round_rows(),
             errors: self.client_errors.iter().map(|(why, count)| (*count, why.as_str())).collect(),
-            skipped: self.record.skipped.iter().map(|(f, why)| (f.name(), why.as_str())).collect(),
+            skipped: self
+                .record
+                .skipped
+                .iter()
+                .map(|(f, why)| (f.to_string(), why.as_str()))
+                .collect(),
             remarks: &self.record.remarks,
         };
         page.render().map_err(|err| format!("cannot render the HTML report: {err}"))
@@ -140,7 +145,7 @@ impl Report {
         let row = |stats: &super::FaultStats| {
             let counts = stats.at_survivors;
             vec![
-                stats.fault.name().to_owned(),
+                stats.fault.to_string(),
                 stats.fault.description().to_owned(),
                 stats.gaps.len().to_string(),
                 format_ms(stats.median_gap()),
@@ -181,7 +186,7 @@ impl Report {
             let check = &round.verification;
             vec![
                 round.number.to_string(),
-                round.fault.name().to_owned(),
+                round.fault.to_string(),
                 format!("{before} \u{2192} {after}"),
                 format_ms(round.gap().length()),
                 self.record.first_signal(round),

@@ -16,7 +16,7 @@ impl Report {
         let settings = &self.settings;
         let [digests, bytes] = self.identical();
         let skipped = self.record.skipped.iter();
-        let skipped = skipped.map(|(fault, why)| json!({ "fault": fault.name(), "why": why }));
+        let skipped = skipped.map(|(fault, why)| json!({ "fault": fault.to_string(), "why": why }));
         let document = json!({
             "format": 1,
             "run": self.record.run,
@@ -31,7 +31,7 @@ impl Report {
                 "timeout_ms": ms(settings.load.timeout),
                 "duration_ms": ms(settings.duration),
                 "rounds": settings.rounds,
-                "target": settings.target.name(),
+                "target": settings.target,
             },
             "thresholds": {
                 "gap_ms": ms(settings.thresholds.gap),
@@ -77,7 +77,7 @@ fn fault(stats: &FaultStats) -> Value {
     let latencies: Map<String, Value> =
         phases.map(|(phase, summary)| ((*phase).to_owned(), latency(summary))).collect();
     json!({
-        "fault": stats.fault.name(),
+        "fault": stats.fault.to_string(),
         "rounds": stats.gaps.len(),
         "gap_ms": {
             "median": ms(stats.median_gap()),
@@ -117,7 +117,7 @@ fn round(round: &Round) -> Value {
     let [before, after] = &round.leaders;
     json!({
         "round": round.number,
-        "fault": round.fault.name(),
+        "fault": round.fault.to_string(),
         "leader_before": before,
         "leader_after": after,
         "endpoints_away": round.down,

@@ -253,8 +253,7 @@ fn gap_chart_at(faults: &[FaultStats], limit: Duration, class: &str, width: f64)
     )];
     for (at, stats) in faults.iter().enumerate() {
         let y = to_f64(at) * ROW + ROW;
-        let name = stats.fault.name();
-        svg.push(text(r#"class="name""#, MARGIN, y - 16.0, name));
+        svg.push(text(r#"class="name""#, MARGIN, y - 16.0, &stats.fault.to_string()));
         svg.push(format!(r#"<path class="grid" d="M{MARGIN} {y:.1}H{right:.1}"/>"#));
         for gap in &stats.gaps {
             let cx = x(*gap);

@@ -35,7 +35,7 @@ impl Report {
         text.extend(reasons);
         text.extend(["\n", &tables.join("\n"), "\n"]);
         let skipped = self.record.skipped.iter();
-        let skipped = skipped.map(|(fault, why)| format!("skipped {}: {why}\n", fault.name()));
+        let skipped = skipped.map(|(fault, why)| format!("skipped {fault}: {why}\n"));
         let remarks = self.record.remarks.iter().map(|remark| format!("note: {remark}\n"));
         text.extend(skipped.chain(remarks));
         text + verdict
@@ -47,7 +47,7 @@ impl Report {
         let rows = self.faults.iter().map(|stats| {
             let counts = stats.at_survivors;
             vec![
-                stats.fault.name().to_owned(),
+                stats.fault.to_string(),
                 stats.gaps.len().to_string(),
                 format!("{} ms", ms(stats.median_gap())),
                 format!("{} ms", ms(stats.max_gap())),
@@ -64,7 +64,7 @@ impl Report {
         let mut rows = Vec::new();
         for stats in &self.faults {
             for (phase, latency) in PHASES.iter().zip(stats.latency) {
-                let mut row = vec![stats.fault.name().to_owned(), (*phase).to_owned()];
+                let mut row = vec![stats.fault.to_string(), (*phase).to_owned()];
                 row.extend(latency_cells(latency));
                 rows.push(row);
             }

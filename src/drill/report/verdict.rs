@@ -43,7 +43,7 @@ pub(super) fn reasons(
 
 fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     let mut reasons = Vec::new();
-    let name = stats.fault.name();
+    let name = stats.fault;
     if stats.max_gap() > thresholds.gap {
         let (gap, max) = (stats.max_gap().as_millis(), thresholds.gap);
         reasons.push(format!("{name}: no push was acknowledged for {gap} ms (--max-gap {max:?})"));
