@@ -163,10 +163,7 @@ fn write_reports(settings: &Settings, report: &Report) -> Answer {
         None => {}
     }
     if let Some(path) = &settings.html {
-        match report.html() {
-            Ok(page) => save(path, &page),
-            Err(err) => failed.push(err),
-        }
+        save(path, &report.html());
     }
     if let Some(why) = failed.first() {
         return Answer { out, ..setup_error(why) };

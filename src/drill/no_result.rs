@@ -22,7 +22,7 @@ pub(super) fn write(settings: &Settings, start: UnixNanos, why: &str) {
         "not_run": true,
         "verdict": { "pass": false, "reasons": [why] },
     }));
-    let page = Page { why }.render().unwrap_or_default();
+    let page = Page { why }.to_string();
     for (path, text) in [(&settings.json, document), (&settings.html, page)] {
         // Skip pipes: they hold no old report, and must receive exactly one document.
         if let Some(path) = path.as_ref().filter(|path| !is_stdout(path) && path.is_file()) {

@@ -50,6 +50,12 @@ struct Counts {
     scrapes_stale: usize,
 }
 
+impl Counts {
+    fn unacknowledged(self) -> usize {
+        self.failed + self.unknown
+    }
+}
+
 /// The phases of a round, relative to the fault.
 const PHASES: [&str; 3] = ["before", "during", "after"];
 
@@ -123,6 +129,11 @@ impl Report {
     /// The number of acknowledged pushes that were lost.
     fn missing(&self) -> usize {
         self.record.rounds.iter().map(|round| round.verification.missing).sum()
+    }
+
+    /// The longest gap of all rounds.
+    fn max_gap(&self) -> Duration {
+        self.faults.iter().map(FaultStats::max_gap).max().unwrap_or_default()
     }
 
     /// The round with the longest gap.

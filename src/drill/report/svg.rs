@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::super::record::Outcome;
 use super::super::rounds::Round;
 use super::super::stats::{Gap, format_ms, ms};
-use super::{DrillRecord, FaultStats};
+use super::{DrillRecord, Report};
 
 /// Each chart is drawn at two widths, because scaling one down to a phone makes its text unreadable.
 /// The page's CSS shows one of them, by its class.
@@ -238,20 +238,19 @@ const ROW: f64 = 44.0;
 const MARGIN: f64 = 24.0;
 
 /// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
-pub(super) fn gap_chart(faults: &[FaultStats], limit: Duration) -> String {
-    WIDTHS.map(|(class, width)| gap_chart_at(faults, limit, class, width)).join("\n")
+pub(super) fn gap_chart(report: &Report) -> String {
+    WIDTHS.map(|(class, width)| gap_chart_at(report, class, width)).join("\n")
 }
 
-fn gap_chart_at(faults: &[FaultStats], limit: Duration, class: &str, width: f64) -> String {
-    let longest = faults.iter().map(FaultStats::max_gap).max().unwrap_or_default();
-    let scale_ms = (longest.as_secs_f64() * 1.1e3).max(10.0);
+fn gap_chart_at(report: &Report, class: &str, width: f64) -> String {
+    let scale_ms = (report.max_gap().as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| MARGIN + gap.as_secs_f64() * 1e3 / scale_ms * (width - 2.0 * MARGIN);
-    let bottom = to_f64(faults.len()) * ROW + 16.0;
+    let bottom = to_f64(report.faults.len()) * ROW + 16.0;
     let (height, right) = (bottom + 26.0, width - MARGIN);
     let mut svg = vec![format!(
         r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="gaps of all rounds">"#
     )];
-    for (at, stats) in faults.iter().enumerate() {
+    for (at, stats) in report.faults.iter().enumerate() {
         let y = to_f64(at) * ROW + ROW;
         svg.push(text(r#"class="name""#, MARGIN, y - 16.0, &stats.fault.to_string()));
         svg.push(format!(r#"<path class="grid" d="M{MARGIN} {y:.1}H{right:.1}"/>"#));
@@ -265,6 +264,7 @@ fn gap_chart_at(faults: &[FaultStats], limit: Duration, class: &str, width: f64)
         svg.push(text(r#"class="label end""#, right, y - 16.0, &label));
     }
     draw_gap_axis(&mut svg, bottom, scale_ms, x);
+    let limit = report.settings.thresholds.gap;
     if limit.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(limit);
         svg.push(format!(r#"<path class="limit" d="M{x:.1} 2V{bottom:.1}"/>"#));

@@ -51,7 +51,7 @@ impl Report {
                 stats.gaps.len().to_string(),
                 format!("{} ms", ms(stats.median_gap())),
                 format!("{} ms", ms(stats.max_gap())),
-                (counts.failed + counts.unknown).to_string(),
+                counts.unacknowledged().to_string(),
                 counts.tried.to_string(),
                 stats.missing.to_string(),
             ]

@@ -68,7 +68,7 @@ fn the_report_shows_the_first_signal_after_the_fault() {
             json!({ "after_ms": 100.0, "endpoint": 0, "sign": "/-/ready", "says": "no answer" });
         assert_eq!(json["rounds"][0]["first_sign"], first);
         assert_eq!(json["rounds"][0]["signs"].as_array().unwrap().len(), 3);
-        let page = report.html().unwrap();
+        let page = report.html();
         for part in [
             "<td>after 100 ms, /-/ready of a: no answer</td>",
             "<td>1200 ms</td><td>quorumgate_has_leader of b: 0</td>",
@@ -88,7 +88,7 @@ fn the_report_shows_that_no_signal_fired() {
     assert!(report.text().contains(row), "{}", report.text());
     let json: Value = serde_json::from_str(&report.json()).unwrap();
     assert_eq!(json["rounds"][0]["first_sign"], Value::Null);
-    assert!(report.html().unwrap().contains("No health signal fired in this round"));
+    assert!(report.html().contains("No health signal fired in this round"));
 }
 
 #[test]

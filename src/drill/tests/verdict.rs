@@ -142,14 +142,14 @@ fn all_endpoints_count_if_all_replicas_were_down() {
 fn text_and_html_begin_with_the_verdict() {
     let report = report("drill", round());
     assert!(report.text().starts_with("verdict: PASS\n\nrun "), "{}", report.text());
-    let page = report.html().unwrap();
+    let page = report.html();
     let first = page.split_once("<body>\n").unwrap().1.lines().next().unwrap();
     assert!(first.starts_with("<h1>") && first.contains(">passed<"), "{first}");
 }
 
 #[test]
 fn the_html_report_is_self_contained_and_well_formed() {
-    let page = report("drill", round()).html().unwrap();
+    let page = report("drill", round()).html();
     for part in
         ["passed", "Skipped power-cut: needs root", "506 ms", "4010 ms", "fault", "healthy again"]
     {
@@ -174,7 +174,7 @@ fn the_html_report_is_self_contained_and_well_formed() {
 
 #[test]
 fn every_chart_has_a_version_that_fits_a_phone() {
-    let page = report("drill", round()).html().unwrap();
+    let page = report("drill", round()).html();
     let figures: Vec<_> = page.split("<figure>").skip(1).collect();
     assert_eq!(figures.len(), 2);
     for figure in figures {
