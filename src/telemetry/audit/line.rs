@@ -170,7 +170,7 @@ impl Line {
 
     fn truncate(&mut self, text: &str) -> String {
         self.cut |= text.len() > AUDIT_TEXT_BYTES_MAX;
-        text.get(..text.floor_char_boundary(AUDIT_TEXT_BYTES_MAX)).unwrap_or_default().to_owned()
+        text.split_at(text.floor_char_boundary(AUDIT_TEXT_BYTES_MAX)).0.to_owned()
     }
 }
 
@@ -192,7 +192,6 @@ pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
     let now = timestamp(Clock::System.now());
     // Fixed width, so that `sort` can merge the logs of all replicas.
     let stamped = Stamped { time: format!("{now:.6}"), replica, fields };
-    // Serializing strings and integers cannot fail.
-    let json = serde_json::to_string(&stamped).unwrap_or_default();
+    let json = serde_json::to_string(&stamped).expect("a line has only strings and integers");
     [escape::line(&json).as_bytes(), b"\n"].concat()
 }
