@@ -35,7 +35,8 @@ pub(super) fn parse(
 impl Settings {
     /// Fills in defaults that depend on other flags, and rejects conflicting flags.
     fn finalize(&mut self, environment: &Environment) -> Result<(), String> {
-        (self.endpoints, self.faults) = (self.endpoint.concat(), self.fault.concat());
+        self.endpoints = self.endpoint.concat();
+        self.faults = self.fault.concat();
         if self.local.is_none() && self.endpoints.is_empty() {
             self.endpoints = Endpoint::from_environment(environment)?;
         }

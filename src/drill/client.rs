@@ -1,49 +1,80 @@
-//! The push and scrape requests of a drill.
+//! The requests of a drill. They all reach the HTTP client through this file.
+
+use std::time::Duration;
 
 use http::{HeaderMap, Method, StatusCode};
+use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use super::error::Error;
 use super::record::{GroupValues, Outcome};
 use crate::api::error::{Effect, ErrorHeader};
-use crate::ctl::remote::client::{Client, RequestError, Response};
+use crate::ctl::remote::client::{self, RequestError};
+pub(super) use crate::ctl::remote::client::{Client, Response};
+pub(super) use crate::ctl::remote::endpoint::Endpoint;
 
 /// The `job` label of every group that a drill pushes.
 pub(super) const JOB: &str = "quorumgate_drill";
 const METRIC: &str = "quorumgate_drill_push";
+/// The scrape that has every acknowledged push, whatever the server's `--read.consistency`.
+pub(super) const LINEARIZABLE_SCRAPE: &str = "/metrics?consistency=linearizable";
 
-impl Client {
-    /// Pushes a value to a group. Returns the outcome and, unless acknowledged, the error.
-    pub(super) async fn push(
-        &mut self,
-        run: &str,
-        (group, value): (u64, u64),
-        deadline: Instant,
-    ) -> (Outcome, Option<String>) {
-        let body = format!("# TYPE {METRIC} gauge\n{METRIC} {value}\n");
-        let path = group_path(run, group);
-        match self.exchange(Method::PUT, &path, &[], body, deadline).await {
-            Ok(response) if response.status.is_success() => (Outcome::Acknowledged, None),
-            Ok(response) => {
-                (classify_error(response.status, &response.headers), Some(response.summary()))
-            }
-            Err(RequestError::NotSent(why)) => (Outcome::Failed, Some(why)),
-            Err(RequestError::Unanswered(why)) => (Outcome::Unknown, Some(why)),
+/// Sends a GET request on a new connection. An error names the endpoint.
+pub(super) async fn fetch(
+    endpoint: &Endpoint,
+    path: &str,
+    timeout: Duration,
+) -> Result<Response, Error> {
+    client::fetch(endpoint, path, timeout).await.map_err(Error::client)
+}
+
+/// Like [`fetch`], for the `data` of an API response.
+pub(super) async fn fetch_data<T: DeserializeOwned + Default>(
+    endpoint: &Endpoint,
+    path: &str,
+    timeout: Duration,
+) -> Result<T, Error> {
+    fetch(endpoint, path, timeout).await?.data().map_err(Error::client)
+}
+
+/// Sends a request without a body, and returns the response, whatever its status.
+pub(super) async fn send(
+    client: &mut Client,
+    method: Method,
+    path: &str,
+    timeout: Duration,
+) -> Result<Response, Error> {
+    client.exchange(method, path, &[], "", Instant::now() + timeout).await.map_err(Error::client)
+}
+
+pub(super) async fn scrape(
+    client: &mut Client,
+    path: &str,
+    timeout: Duration,
+) -> Result<Response, Error> {
+    let response = send(client, Method::GET, path, timeout).await?;
+    if response.status == StatusCode::OK {
+        Ok(response)
+    } else {
+        Err(Error::Client(response.summary()))
+    }
+}
+
+/// Pushes a value to the group at `path`. Returns the outcome and, unless acknowledged, the error.
+pub(super) async fn push(
+    client: &mut Client,
+    path: &str,
+    value: u64,
+    timeout: Duration,
+) -> (Outcome, Option<String>) {
+    let body = format!("# TYPE {METRIC} gauge\n{METRIC} {value}\n");
+    match client.exchange(Method::PUT, path, &[], body, Instant::now() + timeout).await {
+        Ok(response) if response.status.is_success() => (Outcome::Acknowledged, None),
+        Ok(response) => {
+            (classify_error(response.status, &response.headers), Some(response.summary()))
         }
-    }
-
-    /// Scrapes all groups with every acknowledged push, whatever the server's `--read.consistency`.
-    pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Response, String> {
-        self.scrape_path("/metrics?consistency=linearizable", deadline).await
-    }
-
-    pub(super) async fn scrape_path(
-        &mut self,
-        path: &str,
-        deadline: Instant,
-    ) -> Result<Response, String> {
-        let response = self.exchange(Method::GET, path, &[], "", deadline).await;
-        let response = response.map_err(|err| err.to_string())?;
-        if response.status == StatusCode::OK { Ok(response) } else { Err(response.summary()) }
+        Err(err @ RequestError::NotSent(_)) => (Outcome::Failed, Some(err.to_string())),
+        Err(err) => (Outcome::Unknown, Some(err.to_string())),
     }
 }
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use super::client::{Client, Endpoint, LINEARIZABLE_SCRAPE, Response, fetch, fetch_data, scrape};
+use super::error::Error;
 use crate::api::ServerStatus;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::ctl::remote::client::{Client, Response, fetch};
-use crate::ctl::remote::endpoint::Endpoint;
 use crate::ctl::status::digest::{Samples, Verdict};
 use crate::ctl::table::or_dash;
 use crate::time::go_duration::parse_duration;
@@ -34,19 +34,16 @@ pub(super) struct HealthyCluster {
 }
 
 /// Fetches the cluster status from each endpoint.
-pub(super) async fn fetch_statuses(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
-    let requests = endpoints.iter().map(|endpoint| async {
-        let response = fetch(endpoint, CLUSTER_PATH, STATUS_TIMEOUT).await?;
-        response.data().map_err(|failure| failure.to_string())
-    });
-    join_all(requests).await
+pub(super) async fn fetch_statuses(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, Error>> {
+    join_all(endpoints.iter().map(|endpoint| fetch_data(endpoint, CLUSTER_PATH, STATUS_TIMEOUT)))
+        .await
 }
 
 /// The highest `--read.max-staleness` of the endpoints that report `--read.consistency=stale`.
 pub(super) async fn max_staleness(endpoints: &[Endpoint], timeout: Duration) -> Option<Duration> {
     let limits = endpoints.iter().map(|endpoint| async {
-        let response = fetch(endpoint, "/api/v1/status", timeout).await.ok()?;
-        let ServerStatus { flags, .. } = response.data().ok()?;
+        let ServerStatus { flags, .. } =
+            fetch_data(endpoint, "/api/v1/status", timeout).await.ok()?;
         flags.get("read.consistency").filter(|value| *value == "stale")?;
         let nanos = parse_duration(flags.get("read.max-staleness")?).ok()?.0;
         Some(Duration::from_nanos(nanos.try_into().ok()?))
@@ -55,76 +52,60 @@ pub(super) async fn max_staleness(endpoints: &[Endpoint], timeout: Duration) -> 
 }
 
 /// Checks that these statuses describe one healthy cluster; the error is the first problem found.
-pub(super) fn check_healthy(
-    statuses: &[Result<ClusterInfo, String>],
-) -> Result<HealthyCluster, String> {
-    let mut found: Option<HealthyCluster> = None;
+pub(super) fn check_healthy(statuses: &[ClusterInfo]) -> Result<HealthyCluster, Error> {
+    let first = statuses.first().ok_or(Error::NoEndpoints)?;
     for info in statuses {
-        let info = info.as_ref().map_err(Clone::clone)?;
         let name = or_dash(&info.replica);
         if !info.healthy || info.leader.is_empty() {
-            let why = info.waits_for.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-            return Err(format!("{name} reports an unhealthy status{why}"));
+            return Err(Error::UnhealthyStatus { name, why: info.waits_for.clone() });
         }
         if let Some(down) = info.members.iter().find(|member| !member.reachable) {
-            return Err(format!("{} is unreachable from {name}; start or reconnect it", down.name));
+            return Err(Error::Unreachable { name, member: down.name.clone() });
         }
-        let leader = info.members.iter().find(|member| member.name == info.leader);
-        let current = HealthyCluster {
-            cluster_id: info.cluster_id.clone(),
-            leader_address: leader.map_or_else(String::new, |member| or_dash(&member.address)),
-            version: leader.map_or_else(String::new, |member| or_dash(&member.version)),
-            leader: info.leader.clone(),
-            term: info.term,
-            voters: info.voter_count(),
-            names: Vec::new(),
-        };
-        let first = found.get_or_insert_with(|| current.clone());
-        if first.cluster_id != current.cluster_id {
-            return Err(format!(
-                "the endpoints belong to different clusters; check the URL of {name}"
-            ));
+        if info.cluster_id != first.cluster_id {
+            return Err(Error::OtherCluster(name));
         }
-        if (&first.leader, &first.term) != (&current.leader, &current.term) {
-            let (leader, other) = (&current.leader, &first.leader);
-            return Err(format!(
-                "{name} follows leader {leader}, but others follow {other} (terms {} and {})",
-                current.term, first.term
-            ));
+        if info.leader != first.leader || info.term != first.term {
+            let (leader, other) = (info.leader.clone(), first.leader.clone());
+            return Err(Error::OtherLeader { name, leader, other, terms: (info.term, first.term) });
         }
-        first.names.push(name);
     }
-    found.ok_or_else(|| "there are no endpoints".to_owned())
+    let leader = first.members.iter().find(|member| member.name == first.leader);
+    Ok(HealthyCluster {
+        cluster_id: first.cluster_id.clone(),
+        leader: first.leader.clone(),
+        leader_address: leader.map_or_else(String::new, |member| or_dash(&member.address)),
+        term: first.term,
+        voters: first.voter_count(),
+        names: statuses.iter().map(|info| or_dash(&info.replica)).collect(),
+        version: leader.map_or_else(String::new, |member| or_dash(&member.version)),
+    })
 }
 
-async fn check_ready(endpoints: &[Endpoint]) -> Result<(), String> {
+/// Checks once that all endpoints are ready, and that the cluster is healthy.
+async fn poll_health(endpoints: &[Endpoint]) -> Result<HealthyCluster, Error> {
     for result in join_all(endpoints.iter().map(|e| fetch(e, "/-/ready", STATUS_TIMEOUT))).await {
         let response = result?;
         if !response.status.is_success() {
-            return Err(format!("{} is not ready: {}", response.endpoint, response.first_line()));
+            return Err(Error::NotReady { why: response.first_line(), url: response.endpoint });
         }
     }
-    Ok(())
+    let statuses: Result<Vec<_>, _> = fetch_statuses(endpoints).await.into_iter().collect();
+    check_healthy(&statuses?)
 }
 
 /// Waits until the cluster is ready and healthy, with the same leader, in two consecutive polls.
 pub(super) async fn wait_until_healthy(
     endpoints: &[Endpoint],
     limit: Duration,
-) -> Result<HealthyCluster, String> {
+) -> Result<HealthyCluster, Error> {
     let deadline = Instant::now() + limit;
     let mut before = None;
     loop {
-        let now = match check_ready(endpoints).await {
-            Ok(()) => check_healthy(&fetch_statuses(endpoints).await),
-            Err(why) => Err(why),
-        };
-        match (&now, &before) {
-            (Ok(now), Some(before)) if now.leader == *before => return Ok(now.clone()),
-            (Err(why), _) if Instant::now() > deadline => {
-                return Err(format!("the cluster is not healthy: {why}"));
-            }
-            _ => before = now.ok().map(|now| now.leader),
+        match poll_health(endpoints).await {
+            Ok(now) if before.as_ref() == Some(&now.leader) => return Ok(now),
+            Err(why) if Instant::now() > deadline => return Err(Error::NotHealthy(why.into())),
+            now => before = now.ok().map(|now| now.leader),
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -136,7 +117,7 @@ pub(super) async fn wait_for_new_leader(
     victim: usize,
     leader: &str,
     limit: Duration,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let survivors = endpoints.iter().enumerate().filter(|(index, _)| *index != victim);
     let survivors: Vec<Endpoint> = survivors.map(|(_, endpoint)| endpoint.clone()).collect();
     let deadline = Instant::now() + limit;
@@ -147,7 +128,7 @@ pub(super) async fn wait_for_new_leader(
             return Ok(());
         }
         if Instant::now() > deadline {
-            return Err(format!("no new leader replaced {leader} within {limit:?} (--wait)"));
+            return Err(Error::NoNewLeader(leader.to_owned(), limit));
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -219,14 +200,17 @@ pub(super) async fn compare_digests(endpoints: &[Endpoint]) -> (Comparison, u64)
 pub(super) async fn scrape_all(
     endpoints: &[Endpoint],
     timeout: Duration,
-) -> Vec<Result<Response, String>> {
+) -> Vec<Result<Response, Error>> {
     let scraping = endpoints.iter().map(|endpoint| async move {
         let deadline = Instant::now() + COMPARE_TIMEOUT;
         loop {
             let mut client = Client::new(endpoint.clone());
-            match client.scrape(Instant::now() + timeout).await {
+            match scrape(&mut client, LINEARIZABLE_SCRAPE, timeout).await {
                 Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
-                done => return done.map_err(|why| format!("{}: {why}", endpoint.url)),
+                Err(err) => {
+                    return Err(Error::Scrape { url: endpoint.url.clone(), source: err.into() });
+                }
+                Ok(response) => return Ok(response),
             }
         }
     });
@@ -234,19 +218,18 @@ pub(super) async fn scrape_all(
 }
 
 /// Checks that these scrapes were taken at the same log index and are byte-identical.
-pub(super) fn compare_scrapes(scrapes: &[Result<Response, String>]) -> Comparison {
+pub(super) fn compare_scrapes(scrapes: &[Result<Response, Error>]) -> Comparison {
     let mut first: Option<&Response> = None;
     for scrape in scrapes {
         let response = match scrape {
             Ok(response) => response,
-            Err(why) => return Comparison::Unknown(why.clone()),
+            Err(why) => return Comparison::Unknown(why.to_string()),
         };
         let first = *first.get_or_insert(response);
-        if response.index().is_none() || first.index() != response.index() {
+        let Some(index) = response.index().filter(|index| first.index() == Some(*index)) else {
             return Comparison::Unknown("the scrapes were taken at different log indexes".into());
-        }
+        };
         if first.body != response.body {
-            let index = response.index().unwrap_or_default();
             return Comparison::Different(format!("scrapes differ at index {index}"));
         }
     }

@@ -3,6 +3,7 @@
 //! Guarantees: the commands run one at a time, and the heal command of an active fault still runs
 //! if the drill fails or is interrupted.
 
+use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use super::error::Error;
 use super::progress::Progress;
 use crate::ctl::one_line;
 
@@ -42,19 +44,20 @@ impl FaultCommands {
         &self,
         mut fault: Command,
         heal: Option<Command>,
-    ) -> Result<(), String> {
-        let (guard, progress) = (self.acquire().await, self.progress);
+    ) -> Result<(), Error> {
+        let guard = self.acquire().await;
+        let progress = self.progress;
         *self.pending_heal.lock() = heal;
         run_blocking(Some(guard), move || run("fault", &mut fault, progress)).await
     }
 
     /// Runs the pending heal command, if any. A command that fails stays pending.
-    pub(super) async fn heal(&self) -> Result<(), String> {
+    pub(super) async fn heal(&self) -> Result<(), Error> {
         let guard = self.acquire().await;
         self.heal_with_guard(Some(guard)).await
     }
 
-    async fn heal_with_guard(&self, guard: Option<CommandGuard>) -> Result<(), String> {
+    async fn heal_with_guard(&self, guard: Option<CommandGuard>) -> Result<(), Error> {
         let Some(mut heal) = self.pending_heal.lock().take() else { return Ok(()) };
         // A separate process group keeps Ctrl-C from killing the heal command.
         heal.process_group(0);
@@ -70,34 +73,32 @@ impl FaultCommands {
     }
 
     /// Heals the active fault after the drill was aborted, waiting at most `wait` for each command.
-    /// Returns `why`, the reason for the abort, with any further errors appended.
-    pub(super) async fn heal_after_abort(&self, wait: Duration, why: String) -> String {
-        let timed_out = || format!("a command is still running after {wait:?}");
+    /// Returns what went wrong.
+    pub(super) async fn heal_after_abort(&self, wait: Duration) -> Vec<Error> {
         // Let the fault command finish, or its effect could follow the heal. If it hangs, heal anyway.
-        let guard = timeout(wait, self.acquire()).await.map_err(|_| timed_out());
-        let hangs = guard.as_ref().err().cloned();
-        let healed = timeout(wait, self.heal_with_guard(guard.ok())).await;
-        let failed = healed.unwrap_or_else(|_| Err(timed_out())).err();
-        [Some(why), hangs, failed].into_iter().flatten().collect::<Vec<_>>().join("; ")
+        let guard = timeout(wait, self.acquire()).await.ok();
+        let hangs = guard.is_none().then_some(Error::CommandHangs(wait));
+        let healed = timeout(wait, self.heal_with_guard(guard)).await;
+        hangs.into_iter().chain(healed.unwrap_or(Err(Error::CommandHangs(wait))).err()).collect()
     }
 }
 
 /// Runs `run` on a blocking thread, holding the lock until it ends even if the caller is cancelled.
 async fn run_blocking(
     guard: Option<CommandGuard>,
-    run: impl FnOnce() -> Result<(), String> + Send + 'static,
-) -> Result<(), String> {
+    run: impl FnOnce() -> Result<(), Error> + Send + 'static,
+) -> Result<(), Error> {
     let running = spawn_blocking(move || {
         let result = run();
         drop(guard);
         result
     });
-    running.await.unwrap_or_else(|err| Err(err.to_string()))
+    running.await.map_err(io::Error::other)?
 }
 
 /// Runs a command and prints its output, whether or not it succeeds.
-fn run(kind: &str, shell: &mut Command, progress: Progress) -> Result<(), String> {
-    let failed = |why: &str| format!("the {kind} command failed: {}", one_line(why));
+fn run(kind: &'static str, shell: &mut Command, progress: Progress) -> Result<(), Error> {
+    let failed = |why: &str| Error::CommandFailed { kind, why: one_line(why) };
     let output = shell.output().map_err(|err| failed(&err.to_string()))?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let printed = printed.trim_end();

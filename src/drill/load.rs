@@ -9,11 +9,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
-use super::client::parse_group_values;
+use super::client::{self, Client, Endpoint, group_path, parse_group_values};
 use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
-use crate::ctl::remote::client::Client;
-use crate::ctl::remote::endpoint::Endpoint;
 
 /// A running load generator.
 pub(super) struct Load {
@@ -44,7 +42,8 @@ impl Load {
         max_staleness: Duration,
         ledger: &Arc<Ledger>,
     ) -> Load {
-        let (mut workers, stop) = (JoinSet::new(), CancellationToken::new());
+        let mut workers = JoinSet::new();
+        let stop = CancellationToken::new();
         let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
         let period = Duration::from_secs(1) * count / settings.rate;
         for (index, endpoint) in endpoints.iter().enumerate() {
@@ -112,8 +111,8 @@ impl Worker {
     async fn push_once(&self, client: &mut Client, due: Instant) {
         let group = self.ledger.take_group();
         let value = self.ledger.value(group);
-        let deadline = Instant::now() + self.settings.timeout;
-        let (outcome, reason) = client.push(&self.run, (group, value), deadline).await;
+        let path = group_path(&self.run, group);
+        let (outcome, reason) = client::push(client, &path, value, self.settings.timeout).await;
         let (due, ended) = (self.ledger.elapsed_at(due), self.ledger.now());
         let push = Push { endpoint: self.index, group, due, ended, outcome };
         self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", self.endpoint.url)));
@@ -132,7 +131,7 @@ impl Worker {
 
     async fn scrape_once(&self, client: &mut Client, due: Instant) {
         let began = self.ledger.now();
-        let scraped = client.scrape_path("/metrics", Instant::now() + self.settings.timeout).await;
+        let scraped = client::scrape(client, "/metrics", self.settings.timeout).await;
         let ended = self.ledger.now();
         let stale = scraped.as_ref().map_or(0, |response| {
             let is_stale_read = response.headers.contains_key("x-quorumgate-staleness");

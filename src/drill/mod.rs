@@ -9,6 +9,7 @@ mod args;
 mod client;
 mod cluster;
 mod command;
+mod error;
 mod fault;
 mod health;
 mod load;
@@ -26,12 +27,15 @@ mod stats;
 mod tests;
 
 use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::runtime::Builder;
 
 pub(crate) use self::args::command;
 use self::command::FaultCommands;
+use self::error::{Error, cannot};
 use self::progress::Progress;
 use self::report::Report;
 use self::rounds::DrillRecord;
@@ -54,57 +58,72 @@ pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> A
         Err(answer) => return answer,
     };
     let start = Clock::System.now();
-    let Settings { endpoints, credentials, local, .. } = &mut settings;
-    let attached = match local {
-        Some(_) => Ok(()),
-        None => access::attach_credentials(endpoints, credentials, environment, None),
-    };
-    match attached.and_then(|()| run_drill(&settings, start)) {
+    match run_drill(&mut settings, environment, start) {
         Ok(report) => write_reports(&settings, &report),
-        Err(text) => {
-            no_result::write(&settings, start, &format!("the drill could not be run: {text}"));
-            setup_error(&text)
+        Err(err) => {
+            no_result::write(&settings, start, &format!("the drill could not be run: {err}"));
+            setup_error(&err)
         }
     }
 }
 
 /// The result for a drill that could not be run: exit code 2.
-fn setup_error(text: &str) -> Answer {
-    Answer::error(2, &one_line(text))
+fn setup_error(err: &Error) -> Answer {
+    Answer::error(2, &one_line(&err.to_string()))
 }
 
-fn run_drill(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
-    for path in [&settings.json, &settings.html].into_iter().flatten() {
-        check_writable(path)?;
+fn run_drill(
+    settings: &mut Settings,
+    environment: &Environment,
+    start: UnixNanos,
+) -> Result<Report, Error> {
+    let Settings { endpoints, credentials, local, .. } = settings;
+    if local.is_none() {
+        let attached = access::attach_credentials(endpoints, credentials, environment, None);
+        attached.map_err(Error::client)?;
+    }
+    let reports = [&settings.json, &settings.html].into_iter().flatten();
+    for path in reports.filter(|path| !is_stdout(path)) {
+        // Fail now rather than after the drill.
+        let opened = File::options().create(true).append(true).open(path);
+        opened.map_err(cannot("write", path.display()))?;
     }
     no_result::write(settings, start, "the drill is still running, or was killed");
-    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let runtime = runtime.map_err(|err| err.to_string())?;
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let result = runtime.block_on(run_until_interrupted(settings, start));
     // Do not wait for a hung command; the result already reports it.
     runtime.shutdown_background();
     result
 }
 
-async fn run_until_interrupted(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
-    let run = run_id(start);
-    let stop = signals::ending().map_err(|err| err.to_string())?;
-    let passes = |record: &DrillRecord| report::passes(settings, record);
+async fn run_until_interrupted(settings: &Settings, start: UnixNanos) -> Result<Report, Error> {
+    let stop = signals::ending()?;
     let commands = FaultCommands::new(Progress { quiet: settings.quiet });
-    let mut record = DrillRecord::default();
+    let mut record = DrillRecord { run: run_id(start), ..DrillRecord::default() };
     let result = tokio::select! {
-        result = rounds::run(settings, &run, &commands, &mut record, passes) => result,
-        _ = stop => Err("interrupted".to_owned()),
+        result = rounds::run(settings, &commands, &mut record) => result,
+        _ = stop => Err(Error::Interrupted),
     };
-    if let Err(why) = result {
-        let why = commands.heal_after_abort(settings.wait, why).await;
-        let why = clean_up_after_abort(settings, &record, why).await;
-        if record.rounds.is_empty() {
-            return Err(why);
+    let local = match result {
+        Ok(local) => local,
+        Err(err) => {
+            let mut errors = vec![err];
+            errors.extend(commands.heal_after_abort(settings.wait).await);
+            errors.extend(clean_up_after_abort(settings, &record).await.err());
+            let why = Error::Aborted(errors);
+            if record.rounds.is_empty() {
+                return Err(why);
+            }
+            record.errors.push(format!("after round {}: {why}", record.rounds.len()));
+            None
         }
-        record.errors.push(format!("after round {}: {why}", record.rounds.len()));
+    };
+    let mut report = Report::new(settings, record, start);
+    if let Some(mut local) = local.filter(|_| !report.passed()) {
+        let dir = local.keep().display();
+        report.record.remarks.push(format!("logs and data directories are kept in {dir}"));
     }
-    Ok(Report::new(settings, record, start))
+    Ok(report)
 }
 
 /// How long an aborted drill may spend deleting its groups.
@@ -113,10 +132,10 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long cancelled pushes may still be in flight in a healthy cluster.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(500);
 
-/// Deletes the groups of an aborted drill. Returns `why`, with a note if groups may remain.
-async fn clean_up_after_abort(settings: &Settings, record: &DrillRecord, why: String) -> String {
+/// Deletes the groups of an aborted drill.
+async fn clean_up_after_abort(settings: &Settings, record: &DrillRecord) -> Result<(), Error> {
     if settings.local.is_some() || !record.pushed {
-        return why;
+        return Ok(());
     }
     let run = &record.run;
     let sweep =
@@ -128,8 +147,8 @@ async fn clean_up_after_abort(settings: &Settings, record: &DrillRecord, why: St
         sweep().await
     };
     match tokio::time::timeout(CLEANUP_TIMEOUT, sweeping).await {
-        Ok(Ok(_)) => why,
-        _ => format!("{why}; groups of job {}, run {run} may be left over", client::JOB),
+        Ok(Ok(_)) => Ok(()),
+        _ => Err(Error::GroupsLeft { job: client::JOB, run: run.clone() }),
     }
 }
 
@@ -139,34 +158,17 @@ fn run_id(now: UnixNanos) -> String {
     format!("{seconds:x}-{:x}", std::process::id())
 }
 
-fn check_writable(path: &std::path::Path) -> Result<(), String> {
-    if is_stdout(path) {
-        return Ok(());
-    }
-    let opened = std::fs::OpenOptions::new().create(true).append(true).open(path);
-    opened.map(drop).map_err(|err| format!("cannot write {}: {err}", path.display()))
-}
-
 /// Writes the requested report files, and returns the standard output and exit code.
 fn write_reports(settings: &Settings, report: &Report) -> Answer {
-    let json = report.json();
-    let mut out = report.text();
-    let mut failed = Vec::new();
-    let mut save = |path: &std::path::Path, text: &str| {
-        if let Err(err) = std::fs::write(path, text) {
-            failed.push(format!("cannot write {}: {err}", path.display()));
-        }
+    let save = |path: &Path, text| fs::write(path, text).map_err(cannot("write", path.display()));
+    let (out, json) = match &settings.json {
+        Some(path) if is_stdout(path) => (report.json(), Ok(())),
+        Some(path) => (report.text(), save(path, report.json())),
+        None => (report.text(), Ok(())),
     };
-    match &settings.json {
-        Some(path) if is_stdout(path) => out = json,
-        Some(path) => save(path, &json),
-        None => {}
+    let html = settings.html.as_ref().map_or(Ok(()), |path| save(path, report.html()));
+    match json.and(html) {
+        Ok(()) => Answer { out, err: String::new(), code: u8::from(!report.passed()) },
+        Err(err) => Answer { out, ..setup_error(&err) },
     }
-    if let Some(path) = &settings.html {
-        save(path, &report.html());
-    }
-    if let Some(why) = failed.first() {
-        return Answer { out, ..setup_error(why) };
-    }
-    Answer { out, err: String::new(), code: u8::from(!report.passed()) }
 }

@@ -9,14 +9,13 @@ use http::Method;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
+use super::client::{Client, Endpoint, send};
 use super::cluster::{HealthyCluster, check_healthy};
 use super::health::{HealthSignal, SignalEvent, from_metrics, from_readiness, from_status};
 use super::record::Ledger;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::ctl::remote::client::{Client, RequestError, Response};
-use crate::ctl::remote::endpoint::Endpoint;
 
 /// The pause between two probes of a replica. Each probe makes three requests.
 const PROBE_INTERVAL: Duration = Duration::from_millis(400);
@@ -33,47 +32,49 @@ pub(super) struct HealthMonitor {
 struct Shared {
     /// The cluster before the fault.
     before: HealthyCluster,
+    /// The source of all times, which are relative to the start of the round.
+    ledger: Arc<Ledger>,
     fault_detected: Notify,
     inner: Mutex<Inner>,
 }
 
+#[derive(Default)]
 struct Inner {
-    /// The latest cluster status, or error, from each endpoint.
-    statuses: Vec<Result<ClusterInfo, String>>,
-    /// When the latest probe of each endpoint started.
-    probed_at: Vec<Instant>,
+    /// The latest probe of each endpoint.
+    probes: Vec<Probe>,
     /// When the last probe started that found the cluster healthy and unchanged.
-    last_healthy: Instant,
+    last_healthy: Duration,
     has_changed: bool,
     down: BTreeSet<usize>,
-    signals: Vec<(usize, Instant, HealthSignal)>,
+    signals: Vec<SignalEvent>,
 }
 
 /// The result of probing one replica.
 struct Probe {
-    start: Instant,
-    status: Result<ClusterInfo, String>,
-    signals: Vec<(Instant, HealthSignal)>,
+    start: Duration,
+    /// `None` if the replica did not respond.
+    status: Option<ClusterInfo>,
+    signals: Vec<(Duration, HealthSignal)>,
 }
 
 impl HealthMonitor {
     /// Starts monitoring after one baseline probe per replica, whose signals are not recorded.
-    pub(super) async fn start(endpoints: &[Endpoint], before: &HealthyCluster) -> HealthMonitor {
+    pub(super) async fn start(
+        endpoints: &[Endpoint],
+        before: &HealthyCluster,
+        ledger: &Arc<Ledger>,
+    ) -> HealthMonitor {
         let mut clients: Vec<Client> = endpoints.iter().cloned().map(Client::new).collect();
-        let first = join_all(clients.iter_mut().map(probe)).await;
-        let inner = Inner {
-            statuses: first.iter().map(|probe| probe.status.clone()).collect(),
-            probed_at: first.iter().map(|probe| probe.start).collect(),
-            last_healthy: Instant::now(),
-            has_changed: false,
-            down: BTreeSet::new(),
-            signals: Vec::new(),
-        };
-        let (before, inner) = (before.clone(), Mutex::new(inner));
-        let shared = Arc::new(Shared { before, fault_detected: Notify::new(), inner });
+        let probes = join_all(clients.iter_mut().map(|client| probe(client, ledger))).await;
+        let shared = Arc::new(Shared {
+            before: before.clone(),
+            ledger: Arc::clone(ledger),
+            fault_detected: Notify::new(),
+            inner: Mutex::new(Inner { probes, last_healthy: ledger.now(), ..Inner::default() }),
+        });
         let mut tasks = JoinSet::new();
-        for (at, (client, first)) in clients.into_iter().zip(first).enumerate() {
-            tasks.spawn(Arc::clone(&shared).probe_loop(at, client, first));
+        for (endpoint, client) in clients.into_iter().enumerate() {
+            tasks.spawn(Arc::clone(&shared).probe_loop(endpoint, client));
         }
         HealthMonitor { shared, _tasks: tasks }
     }
@@ -82,14 +83,14 @@ impl HealthMonitor {
     /// probed again, so that a replica is recorded as down even if it is healed right away.
     pub(super) async fn wait_for_fault(&self) {
         self.shared.fault_detected.notified().await;
-        let now = Instant::now();
-        while self.shared.inner.lock().probed_at.iter().any(|time| *time < now) {
+        let now = self.shared.ledger.now();
+        while self.shared.inner.lock().probes.iter().any(|probe| probe.start < now) {
             sleep(PROBE_INTERVAL / 8).await;
         }
     }
 
     /// The last time at which the cluster was seen healthy and unchanged.
-    pub(super) fn last_healthy(&self) -> Instant {
+    pub(super) fn last_healthy(&self) -> Duration {
         self.shared.inner.lock().last_healthy
     }
 
@@ -99,96 +100,81 @@ impl HealthMonitor {
     }
 
     /// The health signals that fired, in chronological order.
-    pub(super) fn signals(&self, ledger: &Ledger) -> Vec<SignalEvent> {
-        let inner = self.shared.inner.lock();
-        let to_event = |(endpoint, at, signal): &(usize, Instant, HealthSignal)| SignalEvent {
-            endpoint: *endpoint,
-            at: ledger.elapsed_at(*at),
-            signal: signal.clone(),
-        };
-        let mut signals: Vec<SignalEvent> = inner.signals.iter().map(to_event).collect();
+    pub(super) fn signals(&self) -> Vec<SignalEvent> {
+        let mut signals = self.shared.inner.lock().signals.clone();
         signals.sort_by_key(|event| event.at);
         signals
     }
 }
 
 impl Shared {
-    async fn probe_loop(self: Arc<Self>, at: usize, mut client: Client, mut before: Probe) {
+    async fn probe_loop(self: Arc<Self>, endpoint: usize, mut client: Client) {
         loop {
             sleep(PROBE_INTERVAL).await;
-            let now = probe(&mut client).await;
-            self.record(at, &now, &before);
-            before = now;
+            self.record(endpoint, probe(&mut client, &self.ledger).await);
         }
     }
 
-    fn record(&self, at: usize, now: &Probe, before: &Probe) {
-        let mut inner = self.inner.lock();
-        let is_new = |(_, signal): &&(Instant, HealthSignal)| {
-            !before.signals.iter().any(|(_, s)| s == signal)
-        };
-        let new = now.signals.iter().filter(is_new);
-        inner.signals.extend(new.map(|(when, signal)| (at, *when, signal.clone())));
-        let Inner { statuses, probed_at, .. } = &mut *inner;
-        if let (Some(status), Some(time)) = (statuses.get_mut(at), probed_at.get_mut(at)) {
-            status.clone_from(&now.status);
-            *time = now.start;
-        }
-        // A single endpoint may be a load balancer, so it does not identify a replica.
-        if inner.statuses.len() > 1 {
-            let down = down_endpoints(&inner.statuses, &self.before.names);
-            inner.down.extend(down);
-        }
-        if check_healthy(&inner.statuses).is_ok_and(|now| now.term == self.before.term) {
-            if !inner.has_changed {
-                inner.last_healthy = now.start;
+    fn record(&self, endpoint: usize, probe: Probe) {
+        let inner = &mut *self.inner.lock();
+        let Some(latest) = inner.probes.get_mut(endpoint) else { return };
+        for (at, signal) in &probe.signals {
+            if latest.signals.iter().all(|(_, known)| known != signal) {
+                inner.signals.push(SignalEvent { endpoint, at: *at, signal: signal.clone() });
             }
-        } else {
+        }
+        let start = probe.start;
+        *latest = probe;
+        // A single endpoint may be a load balancer, so it does not identify a replica.
+        if inner.probes.len() > 1 {
+            inner.down.extend(down_endpoints(&inner.probes, &self.before.names));
+        }
+        let statuses: Option<Vec<_>> =
+            inner.probes.iter().map(|probe| probe.status.clone()).collect();
+        let cluster = statuses.and_then(|statuses| check_healthy(&statuses).ok());
+        if cluster.is_none_or(|cluster| cluster.term != self.before.term) {
             inner.has_changed = true;
             self.fault_detected.notify_one();
+        } else if !inner.has_changed {
+            inner.last_healthy = start;
         }
     }
 }
 
 /// Reads a replica's readiness, self-metrics and cluster status.
-async fn probe(client: &mut Client) -> Probe {
-    let start = Instant::now();
+async fn probe(client: &mut Client, ledger: &Ledger) -> Probe {
+    let start = ledger.now();
     let mut signals = Vec::new();
-    let status = read(client, &mut signals).await.map_err(|err| err.to_string());
-    Probe { start, status, signals }
-}
-
-async fn read(
-    client: &mut Client,
-    signals: &mut Vec<(Instant, HealthSignal)>,
-) -> Result<ClusterInfo, RequestError> {
-    let mut add = |found: Vec<HealthSignal>| {
-        let now = Instant::now();
+    let status = read(client, |found| {
+        let now = ledger.now();
         signals.extend(found.into_iter().map(|signal| (now, signal)));
-    };
-    let ready = get(client, "/-/ready").await;
-    let status = ready.as_ref().ok().map(|response| response.status);
-    add(from_readiness(status).into_iter().collect());
-    ready?;
-    let metrics = get(client, "/-/metrics").await?;
-    add(from_metrics(&String::from_utf8_lossy(&metrics.body)));
-    let cluster = get(client, CLUSTER_PATH).await?.data().unwrap_or_default();
-    add(from_status(&cluster));
-    Ok(cluster)
+    });
+    Probe { start, status: status.await, signals }
 }
 
-async fn get(client: &mut Client, path: &str) -> Result<Response, RequestError> {
-    client.exchange(Method::GET, path, &[], "", Instant::now() + PROBE_TIMEOUT).await
+/// Passes the signals in each response to `add`. Stops at the first request without a response.
+async fn read(client: &mut Client, mut add: impl FnMut(Vec<HealthSignal>)) -> Option<ClusterInfo> {
+    let ready =
+        send(client, Method::GET, "/-/ready", PROBE_TIMEOUT).await.ok().map(|ready| ready.status);
+    add(from_readiness(ready).into_iter().collect());
+    ready?;
+    let metrics = send(client, Method::GET, "/-/metrics", PROBE_TIMEOUT).await.ok()?;
+    add(from_metrics(&String::from_utf8_lossy(&metrics.body)));
+    let response = send(client, Method::GET, CLUSTER_PATH, PROBE_TIMEOUT).await.ok()?;
+    // A replica that responds with an error is unhealthy, but not down.
+    let cluster = response.data().unwrap_or_default();
+    add(from_status(&cluster));
+    Some(cluster)
 }
 
 /// The endpoint indexes of replicas that do not respond, or that a healthy replica cannot reach.
-fn down_endpoints(statuses: &[Result<ClusterInfo, String>], names: &[String]) -> Vec<usize> {
-    let members =
-        statuses.iter().flatten().filter(|info| info.healthy).flat_map(|info| &info.members);
+fn down_endpoints(probes: &[Probe], names: &[String]) -> Vec<usize> {
+    let healthy =
+        probes.iter().filter_map(|probe| probe.status.as_ref()).filter(|info| info.healthy);
+    let members = healthy.flat_map(|info| &info.members);
     let unreached: Vec<_> = members.filter(|m| !m.reachable).map(|m| &m.name).collect();
-    let is_down = |at: &usize| {
-        let silent = statuses.get(*at).is_some_and(Result::is_err);
-        silent || names.get(*at).is_some_and(|name| unreached.contains(&name))
-    };
-    (0..statuses.len()).filter(is_down).collect()
+    let replicas = probes.iter().zip(names).enumerate();
+    let down =
+        replicas.filter(|(_, (probe, name))| probe.status.is_none() || unreached.contains(name));
+    down.map(|(endpoint, _)| endpoint).collect()
 }

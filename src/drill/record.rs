@@ -98,10 +98,7 @@ pub(super) struct Ledger {
 struct Inner {
     next_group: u64,
     retired: BTreeSet<u64>,
-    pushes: Vec<Push>,
-    scrapes: Vec<Scrape>,
-    /// Error messages and their counts.
-    reasons: BTreeMap<String, usize>,
+    requests: RequestLog,
 }
 
 /// The maximum number of distinct error messages recorded per round.
@@ -141,57 +138,43 @@ impl Ledger {
     }
 
     pub(super) fn record_push(&self, push: Push, reason: Option<String>) {
-        let mut inner = self.inner.lock();
-        inner.pushes.push(push);
-        inner.count_error(reason);
+        let requests = &mut self.inner.lock().requests;
+        requests.pushes.push(push);
+        requests.count_error(reason);
     }
 
     /// Whether each of the `endpoints` has acknowledged at least one push.
     pub(super) fn has_ack_from_each(&self, endpoints: usize) -> bool {
-        let inner = self.inner.lock();
-        let at = |at| inner.pushes.iter().any(|push| push.endpoint == at && push.is_acknowledged());
+        let pushes = &self.inner.lock().requests.pushes;
+        let at = |at| pushes.iter().any(|push| push.endpoint == at && push.is_acknowledged());
         (0..endpoints).all(at)
     }
 
     /// How many of the pushes that were acknowledged before `time` are missing from `values`.
     pub(super) fn count_missing(&self, time: Duration, values: &GroupValues) -> usize {
-        let inner = self.inner.lock();
-        let due = inner.pushes.iter().filter(|push| push.is_acknowledged() && push.ended < time);
+        let pushes = &self.inner.lock().requests.pushes;
+        let due = pushes.iter().filter(|push| push.is_acknowledged() && push.ended < time);
         due.filter(|push| values.get(&push.group) != Some(&self.value(push.group))).count()
     }
 
     pub(super) fn record_scrape(&self, scrape: Scrape, reason: Option<String>) {
-        let mut inner = self.inner.lock();
-        inner.scrapes.push(scrape);
-        inner.count_error(reason);
+        let requests = &mut self.inner.lock().requests;
+        requests.scrapes.push(scrape);
+        requests.count_error(reason);
     }
 
     /// The counts of acknowledged, failed and unknown pushes, and the time of the last acknowledgement.
     pub(super) fn counts(&self) -> ([usize; 3], Duration) {
-        let inner = self.inner.lock();
-        let count = |outcome| inner.pushes.iter().filter(|push| push.outcome == outcome).count();
-        let last = inner.pushes.iter().rev().find(|push| push.is_acknowledged());
+        let pushes = &self.inner.lock().requests.pushes;
+        let count = |outcome| pushes.iter().filter(|push| push.outcome == outcome).count();
+        let last = pushes.iter().rev().find(|push| push.is_acknowledged());
         let counts = [Outcome::Acknowledged, Outcome::Failed, Outcome::Unknown].map(count);
         (counts, last.map_or(Duration::ZERO, |push| push.ended))
     }
 
     /// Takes the recorded requests. Call it when none is in flight any more.
     pub(super) fn finish(&self) -> RequestLog {
-        let mut inner = self.inner.lock();
-        RequestLog {
-            pushes: std::mem::take(&mut inner.pushes),
-            scrapes: std::mem::take(&mut inner.scrapes),
-            reasons: std::mem::take(&mut inner.reasons),
-        }
-    }
-}
-
-impl Inner {
-    fn count_error(&mut self, reason: Option<String>) {
-        let Some(reason) = reason else { return };
-        if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(&reason) {
-            *self.reasons.entry(reason).or_default() += 1;
-        }
+        std::mem::take(&mut self.inner.lock().requests)
     }
 }
 
@@ -205,6 +188,7 @@ pub(super) fn value(round: u64, group: u64) -> u64 {
 pub(super) struct RequestLog {
     pub(super) pushes: Vec<Push>,
     pub(super) scrapes: Vec<Scrape>,
+    /// Error messages and their counts.
     pub(super) reasons: BTreeMap<String, usize>,
 }
 
@@ -212,5 +196,12 @@ impl RequestLog {
     /// The groups whose pushes had this outcome.
     pub(super) fn groups_with(&self, outcome: Outcome) -> impl Iterator<Item = u64> + '_ {
         self.pushes.iter().filter(move |push| push.outcome == outcome).map(|push| push.group)
+    }
+
+    fn count_error(&mut self, reason: Option<String>) {
+        let Some(reason) = reason else { return };
+        if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(&reason) {
+            *self.reasons.entry(reason).or_default() += 1;
+        }
     }
 }

@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
-use super::client::parse_group_values;
+use super::client::{JOB, parse_group_values};
 use super::cluster::{
     Comparison, HealthyCluster, compare_digests, compare_scrapes, max_staleness, scrape_all,
     wait_for_new_leader, wait_until_healthy,
 };
 use super::command::FaultCommands;
+use super::error::Error;
 use super::fault::Fault;
 use super::health::SignalEvent;
 use super::load::Load;
@@ -28,7 +30,7 @@ use super::stats::{Gap, longest_gap, ms};
 pub(super) struct Round {
     pub(super) fault: Fault,
     /// Counted from 1, across all faults.
-    pub(super) number: usize,
+    pub(super) number: u64,
     /// The leader before and after the fault.
     pub(super) leaders: [String; 2],
     /// The number of endpoints.
@@ -135,66 +137,59 @@ pub(super) struct DrillRecord {
 }
 
 /// Runs all rounds. Updates `record` as it proceeds, so an interrupted drill keeps its finished
-/// rounds. An error means that the drill could not be run. `run` is the run id. Unless `passed`
-/// returns true, the logs and data of a `--local` cluster are kept.
+/// rounds. An error means that the drill could not be run. Returns the cluster of `--local`.
 pub(super) async fn run(
     settings: &Settings,
-    run: &str,
     commands: &FaultCommands,
     record: &mut DrillRecord,
-    passed: impl Fn(&DrillRecord) -> bool,
-) -> Result<(), String> {
-    let progress = Progress { quiet: settings.quiet };
-    let mut settings = settings.clone();
-    let mut skipped = Vec::new();
-    let mut local = None;
-    let mut endpoints = settings.endpoints.clone();
+) -> Result<Option<LocalCluster>, Error> {
+    let mut runner = Runner {
+        settings: settings.clone(),
+        endpoints: settings.endpoints.clone(),
+        local: None,
+        run: record.run.clone(),
+        progress: Progress { quiet: settings.quiet },
+        commands: commands.clone(),
+    };
     if let Some(replicas) = settings.local {
-        let supported;
-        (supported, skipped) = LocalCluster::supported_faults(&settings.faults);
-        for (fault, why) in &skipped {
-            progress.print(&format!("SKIPPED: {fault}: {why}"));
-        }
-        if supported.is_empty() {
-            let why = skipped.iter().map(|(fault, why)| format!("{fault}: {why}"));
-            let why = why.collect::<Vec<_>>().join("; ");
-            return Err(format!("this machine supports none of the requested faults: {why}"));
-        }
-        settings.faults = supported;
-        progress.print(&format!("starting {replicas} replicas"));
-        let started =
-            tokio::task::block_in_place(|| LocalCluster::start(replicas, &settings, run))?;
-        endpoints = started.endpoints()?;
-        local = Some(started);
+        runner.start_local(replicas, record)?;
     }
-    let (run_name, commands) = (Arc::from(run), commands.clone());
-    let mut runner = Runner { settings, endpoints, local, run: run_name, progress, commands };
     let cluster = runner.wait_for_startup().await?;
     // Check before pushing that `/metrics` works: the cleanup needs it to find the groups.
-    delete_run(&runner.endpoints, run, runner.settings.load.timeout, Duration::ZERO).await?;
-    *record = DrillRecord {
-        run: run.to_owned(),
-        endpoints: runner.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect(),
-        names: cluster.names,
-        cluster_id: cluster.cluster_id,
-        version: cluster.version,
-        skipped,
-        ..DrillRecord::default()
-    };
+    delete_run(&runner.endpoints, &runner.run, settings.load.timeout, Duration::ZERO).await?;
+    record.endpoints = runner.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect();
+    record.names = cluster.names;
+    record.cluster_id = cluster.cluster_id;
+    record.version = cluster.version;
     runner.run_rounds(record).await?;
     // Retry a heal command that failed earlier.
-    record.errors.extend(runner.commands.heal().await.err());
+    record.errors.extend(commands.heal().await.err().map(|err| err.to_string()));
     runner.clean_up(record).await;
-    if let Some(local) = runner.local.as_mut().filter(|_| !passed(record)) {
-        let dir = local.keep().display();
-        record.remarks.push(format!("logs and data directories are kept in {dir}"));
-    }
-    Ok(())
+    Ok(runner.local)
 }
 
 impl Runner {
+    /// Starts the cluster of `--local`. Skips the faults that this machine does not support.
+    fn start_local(&mut self, replicas: usize, record: &mut DrillRecord) -> Result<(), Error> {
+        self.settings.faults.retain(|&fault| {
+            let Err(why) = LocalCluster::check_supported(fault) else { return true };
+            self.progress.print(&format!("SKIPPED: {fault}: {why}"));
+            record.skipped.push((fault, why.to_string()));
+            false
+        });
+        if self.settings.faults.is_empty() {
+            let reasons = record.skipped.iter().map(|(fault, why)| format!("{fault}: {why}"));
+            return Err(Error::NoSupportedFault(reasons.collect()));
+        }
+        self.progress.print(&format!("starting {replicas} replicas"));
+        let local = block_in_place(|| LocalCluster::start(replicas, &self.settings, &self.run))?;
+        self.endpoints = local.endpoints()?;
+        self.local = Some(local);
+        Ok(())
+    }
+
     /// Waits until the cluster is healthy for the first time. Fails early if a local replica exits.
-    async fn wait_for_startup(&mut self) -> Result<HealthyCluster, String> {
+    async fn wait_for_startup(&mut self) -> Result<HealthyCluster, Error> {
         let deadline = Instant::now() + self.settings.wait;
         loop {
             let why = match wait_until_healthy(&self.endpoints, PROCESS_POLL_INTERVAL).await {
@@ -205,13 +200,13 @@ impl Runner {
                 return Err(died);
             }
             if Instant::now() > deadline {
-                return Err(format!("{why} (--wait {:?})", self.settings.wait));
+                return Err(Error::StartupTimeout { wait: self.settings.wait, source: why.into() });
             }
         }
     }
 
     /// Runs rounds until all are done or one goes wrong. An error means that the first could not run.
-    async fn run_rounds(&mut self, record: &mut DrillRecord) -> Result<(), String> {
+    async fn run_rounds(&mut self, record: &mut DrillRecord) -> Result<(), Error> {
         let mut expected = ExpectedState::default();
         let limit = max_staleness(&self.endpoints, self.settings.load.timeout).await;
         record.remarks.extend(limit.map(|limit| {
@@ -220,30 +215,31 @@ impl Runner {
                  {limit:?} (--read.max-staleness); the check after each round is linearizable"
             )
         }));
-        let total = self.settings.faults.len() * self.settings.rounds;
-        for fault in self.settings.faults.clone() {
-            for _ in 0..self.settings.rounds {
-                let number = record.rounds.len() + 1;
-                self.progress.print(&format!("round {number} of {total}: {fault}"));
-                let before = match wait_until_healthy(&self.endpoints, self.settings.wait).await {
-                    Ok(before) => before,
-                    Err(why) if number == 1 => return Err(why),
-                    Err(why) => {
-                        self.progress.print(&format!("skipping the remaining rounds: {why}"));
-                        record.errors.push(format!("round {number}: {why}"));
-                        return Ok(());
-                    }
-                };
-                record.pushed = true;
-                let round = self.run_round((fault, number), &before, limit, &mut expected).await?;
-                let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
-                self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
-                let stop_reason = round.stop_reason().cloned();
-                record.rounds.push(round);
-                if let Some(why) = stop_reason {
+        let rounds = |fault: &Fault| std::iter::repeat_n(*fault, self.settings.rounds);
+        let faults: Vec<Fault> = self.settings.faults.iter().flat_map(rounds).collect();
+        let total = faults.len();
+        for (number, fault) in (1..).zip(faults) {
+            self.progress.print(&format!("round {number} of {total}: {fault}"));
+            let before = match wait_until_healthy(&self.endpoints, self.settings.wait).await {
+                Ok(before) => before,
+                Err(why) if number == 1 => return Err(why),
+                Err(why) => {
                     self.progress.print(&format!("skipping the remaining rounds: {why}"));
+                    record.errors.push(format!("round {number}: {why}"));
                     return Ok(());
                 }
+            };
+            record.pushed = true;
+            let victim = self.victim(fault, &before);
+            let context = RoundContext { fault, round: number, before: &before, victim };
+            let round = self.run_round(&context, limit, &mut expected).await?;
+            let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
+            self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
+            let stop_reason = round.stop_reason().cloned();
+            record.rounds.push(round);
+            if let Some(why) = stop_reason {
+                self.progress.print(&format!("skipping the remaining rounds: {why}"));
+                return Ok(());
             }
         }
         Ok(())
@@ -251,21 +247,17 @@ impl Runner {
 
     async fn run_round(
         &mut self,
-        (fault, round): (Fault, usize),
-        before: &HealthyCluster,
+        context: &RoundContext<'_>,
         max_staleness: Option<Duration>,
         expected: &mut ExpectedState,
-    ) -> Result<Round, String> {
-        let number = u64::try_from(round).unwrap_or(u64::MAX);
-        let ledger = Arc::new(Ledger::new(number, expected.retired.clone()));
+    ) -> Result<Round, Error> {
+        let ledger = Arc::new(Ledger::new(context.round, expected.retired.clone()));
         let limit = max_staleness.unwrap_or_default();
         let load = Load::start(&self.endpoints, &self.run, self.settings.load, limit, &ledger);
         let reporter = self.progress.print_periodically(&ledger);
         sleep(self.settings.duration / 5).await;
         self.wait_for_first_acks(&ledger).await;
-        let victim = self.victim(fault, before);
-        let context = RoundContext { fault, round, before, victim };
-        let outcome = self.run_fault(&context, &ledger).await;
+        let outcome = self.run_fault(context, &ledger).await;
         if outcome.is_ok() {
             sleep(self.settings.duration * 3 / 10).await;
         }
@@ -275,10 +267,10 @@ impl Runner {
         let mut round = outcome?;
         round.end = end;
         round.requests = ledger.finish();
-        if fault == Fault::Manual {
+        if round.fault == Fault::Manual {
             round.estimate_fault_time();
         }
-        expected.add(number, &round.requests);
+        expected.add(round.number, &round.requests);
         round.verification = self.verify(&round, expected).await;
         Ok(round)
     }
@@ -296,34 +288,24 @@ impl Runner {
     async fn run_fault(
         &mut self,
         context: &RoundContext<'_>,
-        ledger: &Ledger,
-    ) -> Result<Round, String> {
-        let monitor = HealthMonitor::start(&self.endpoints, context.before).await;
-        let progress = self.progress;
+        ledger: &Arc<Ledger>,
+    ) -> Result<Round, Error> {
+        let monitor = HealthMonitor::start(&self.endpoints, context.before, ledger).await;
         let before = ledger.now();
-        let injected = self.inject(context, &monitor).await;
-        let fault_at = if context.fault == Fault::Manual {
-            ledger.elapsed_at(monitor.last_healthy())
-        } else {
-            before
-        };
-        let mut fault_errors = Vec::new();
-        let mut record_error = |done: Result<(), String>| {
-            if let Err(why) = done {
-                progress.print(&format!("  {why}"));
-                fault_errors.push(why);
-            }
-        };
-        let not_injected = injected.clone().err();
-        record_error(match injected {
-            Ok(()) => self.hold_fault(context).await,
-            failed => failed,
-        });
+        let mut result = self.inject(context, &monitor).await;
+        let fault_at = if context.fault == Fault::Manual { monitor.last_healthy() } else { before };
+        let is_fatal = result.is_err() && context.round == 1;
+        if result.is_ok() {
+            result = self.hold_fault(context).await;
+        }
+        let progress = self.progress;
+        let print = |err: &Error| progress.print(&format!("  {err}"));
+        let mut errors: Vec<Error> = result.inspect_err(print).err().into_iter().collect();
         let healed_at = context.fault.needs_healing().then(|| ledger.now());
         // Heal even if injection failed: the fault may be partly applied.
-        record_error(self.heal(context).await);
-        if let Some(why) = not_injected.filter(|_| context.round == 1) {
-            return Err(why);
+        errors.extend(self.heal(context).await.inspect_err(print).err());
+        if is_fatal {
+            return Err(errors.remove(0));
         }
         let after = wait_until_healthy(&self.endpoints, self.settings.wait).await;
         let recovered_at = ledger.now();
@@ -333,6 +315,7 @@ impl Runner {
             None => Vec::new(),
         };
         let new_leader = after.as_ref().map_or("-", |cluster| &cluster.leader).to_owned();
+        let recovery_error = after.err().map(|err| err.to_string());
         Ok(Round {
             fault: context.fault,
             number: context.round,
@@ -343,16 +326,16 @@ impl Runner {
             healed_at,
             recovered_at,
             end: recovered_at,
-            fault_errors,
-            signals: monitor.signals(ledger),
+            fault_errors: errors.iter().map(Error::to_string).collect(),
+            signals: monitor.signals(),
             requests: RequestLog::default(),
-            verification: Verification { recovery_error: after.err(), ..Verification::default() },
+            verification: Verification { recovery_error, ..Verification::default() },
         })
     }
 
     /// Keeps the fault active for its share of `--duration`. If it hit the leader, also waits for a
     /// new one: an old leader that returned earlier could be re-elected, which tests no failover.
-    async fn hold_fault(&self, context: &RoundContext<'_>) -> Result<(), String> {
+    async fn hold_fault(&self, context: &RoundContext<'_>) -> Result<(), Error> {
         if !context.fault.needs_healing() {
             sleep(self.settings.duration / 5).await;
             return Ok(());
@@ -370,7 +353,6 @@ impl Runner {
 
     /// Compares the replicas, and checks that every endpoint has all acknowledged pushes.
     async fn verify(&self, round: &Round, expected: &mut ExpectedState) -> Verification {
-        let number = u64::try_from(round.number).unwrap_or(u64::MAX);
         let (digests, index) = compare_digests(&self.endpoints).await;
         let deadline = Instant::now() + self.settings.wait.min(Duration::from_secs(20));
         let timeout = self.settings.load.timeout;
@@ -389,7 +371,7 @@ impl Runner {
             let response = match scrape {
                 Ok(response) => response,
                 Err(why) => {
-                    check.scrape_errors.push(why.clone());
+                    check.scrape_errors.push(why.to_string());
                     check.missing_at.push(None);
                     continue;
                 }
@@ -398,7 +380,7 @@ impl Runner {
             let missing_here = expected.missing_in(&values);
             check.missing_at.push(Some(missing_here.len()));
             missing.extend(missing_here);
-            let is_stored = |group: &u64| values.get(group) == Some(&value(number, *group));
+            let is_stored = |group: &u64| values.get(group) == Some(&value(round.number, *group));
             rejected_but_stored
                 .extend(round.requests.groups_with(Outcome::Failed).filter(is_stored));
         }
@@ -423,8 +405,8 @@ impl Runner {
         match delete_run(&self.endpoints, &self.run, timeout, wait).await {
             Ok(removed) => self.progress.print(&format!("deleted {removed} groups")),
             Err(why) => {
-                let (job, run) = (super::client::JOB, &self.run);
-                let why = format!("cannot delete the groups of job {job}, run {run}: {why}");
+                let run = &self.run;
+                let why = format!("cannot delete the groups of job {JOB}, run {run}: {why}");
                 record.errors.push(why);
             }
         }

@@ -1,24 +1,24 @@
 //! Injects and heals faults, and deletes the drill's groups afterwards.
 
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::client::{group_path, parse_group_values};
+use super::client::{
+    Client, Endpoint, LINEARIZABLE_SCRAPE, group_path, parse_group_values, scrape, send,
+};
 use super::cluster::HealthyCluster;
 use super::command::FaultCommands;
+use super::error::Error;
 use super::fault::{Fault, Target};
 use super::local::LocalCluster;
 use super::monitor::HealthMonitor;
 use super::progress::Progress;
 use super::settings::Settings;
 use crate::ctl::membership::members;
-use crate::ctl::remote::client::Client;
-use crate::ctl::remote::endpoint::Endpoint;
 
 /// Runs the rounds of a drill against one cluster.
 pub(super) struct Runner {
@@ -26,7 +26,7 @@ pub(super) struct Runner {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) local: Option<LocalCluster>,
     /// The unique id of this drill run, which labels the groups that it pushes.
-    pub(super) run: Arc<str>,
+    pub(super) run: String,
     pub(super) progress: Progress,
     pub(super) commands: FaultCommands,
 }
@@ -34,7 +34,7 @@ pub(super) struct Runner {
 /// What is needed to inject and heal the fault of one round.
 pub(super) struct RoundContext<'a> {
     pub(super) fault: Fault,
-    pub(super) round: usize,
+    pub(super) round: u64,
     pub(super) before: &'a HealthyCluster,
     /// The endpoint index of the replica that the fault hits, if the drill chooses it.
     pub(super) victim: Option<usize>,
@@ -55,7 +55,7 @@ impl Runner {
         &mut self,
         context: &RoundContext<'_>,
         monitor: &HealthMonitor,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         match (context.fault, context.victim, &mut self.local) {
             (Fault::Transfer, ..) => self.transfer(context.before).await,
             (Fault::Manual, ..) => self.wait_for_operator(context, monitor).await,
@@ -69,14 +69,12 @@ impl Runner {
                 None => Ok(()),
             },
             (fault, Some(victim), Some(local)) => block_in_place(|| local.inject(fault, victim)),
-            (fault, ..) => Err(format!(
-                "no target replica for --fault {fault}: no replica of --local has the role in --target"
-            )),
+            (fault, ..) => Err(Error::NoTarget(fault)),
         }
     }
 
     /// Heals the fault. Manual faults are left to the operator.
-    pub(super) async fn heal(&mut self, context: &RoundContext<'_>) -> Result<(), String> {
+    pub(super) async fn heal(&mut self, context: &RoundContext<'_>) -> Result<(), Error> {
         let wait = self.settings.wait;
         match (context.fault, context.victim, &mut self.local) {
             (Fault::Command, ..) => self.commands.heal().await,
@@ -88,30 +86,21 @@ impl Runner {
     }
 
     /// Asks the cluster to transfer leadership (`--fault transfer`).
-    async fn transfer(&self, before: &HealthyCluster) -> Result<(), String> {
+    async fn transfer(&self, before: &HealthyCluster) -> Result<(), Error> {
         if before.voters < 2 {
-            return Err("cannot transfer leadership: the cluster has only one voter; add \
-                        replicas, or try --local 3"
-                .to_owned());
+            return Err(Error::OnlyVoter);
         }
         let transferred = members::transfer_leadership(&self.endpoints, self.settings.wait).await;
-        transferred.map_err(|why| {
-            format!("leadership transfer failed: {why}; try --fault manual or --fault-command")
-        })
+        transferred.map_err(|err| Error::Transfer(err.into()))
     }
 
     /// Waits until the fault command has a visible effect; its exit code alone proves nothing.
-    async fn wait_for_detection(&self, monitor: &HealthMonitor) -> Result<(), String> {
+    async fn wait_for_detection(&self, monitor: &HealthMonitor) -> Result<(), Error> {
         let wait = self.settings.wait;
         if self.settings.may_go_unnoticed {
             return Ok(());
         }
-        timeout(wait, monitor.wait_for_fault()).await.map_err(|_| {
-            format!(
-                "the fault command succeeded, but the cluster stayed healthy and had the same leader \
-                 for {wait:?} (--wait); if that is intended, pass --may-go-unnoticed"
-            )
-        })
+        timeout(wait, monitor.wait_for_fault()).await.map_err(|_| Error::CommandUnnoticed(wait))
     }
 
     /// Prompts the operator to cause a fault (`--fault manual`), and waits until it is detected.
@@ -119,14 +108,14 @@ impl Runner {
         &self,
         context: &RoundContext<'_>,
         monitor: &HealthMonitor,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let wait = self.settings.wait;
         Progress::prompt(&format!(
             "round {}: kill, pause or isolate a replica now (leader: {}, {}); waiting {wait:?}",
             context.round, context.before.leader, context.before.leader_address,
         ));
         let noticed = timeout(wait, monitor.wait_for_fault()).await;
-        noticed.map_err(|_| format!("no fault was detected within {wait:?} (--wait)"))?;
+        noticed.map_err(|_| Error::NoManualFault(wait))?;
         Progress::prompt("fault noticed; heal it when you are ready");
         Ok(())
     }
@@ -144,7 +133,7 @@ impl Runner {
             .env("QUORUMGATE_DRILL_LEADER_ADDRESS", &context.before.leader_address)
             .env("QUORUMGATE_DRILL_LEADER_ENDPOINT", endpoint.map_or("", |e| e.url.as_str()))
             .env("QUORUMGATE_DRILL_ROUND", context.round.to_string())
-            .env("QUORUMGATE_DRILL_RUN", &*self.run)
+            .env("QUORUMGATE_DRILL_RUN", &self.run)
             .stdin(Stdio::null());
         shell
     }
@@ -160,7 +149,7 @@ pub(super) async fn delete_run(
     run: &str,
     timeout: Duration,
     limit: Duration,
-) -> Result<usize, String> {
+) -> Result<usize, Error> {
     let deadline = Instant::now() + limit;
     // Any replica can delete them, and the first one may be down.
     for endpoint in endpoints.iter().cycle() {
@@ -169,16 +158,17 @@ pub(super) async fn delete_run(
             done => return done,
         }
     }
-    Err("there are no endpoints".to_owned())
+    Err(Error::NoEndpoints)
 }
 
 /// Scrapes and deletes the run's groups through one endpoint, until none is left.
-async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Result<usize, String> {
+async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Result<usize, Error> {
     let mut removed = 0;
     loop {
         let mut client = Client::new(endpoint.clone());
-        let response = client.scrape(Instant::now() + timeout).await;
-        let response = response.map_err(|why| format!("{}: GET /metrics: {why}", endpoint.url))?;
+        let response = scrape(&mut client, LINEARIZABLE_SCRAPE, timeout).await;
+        let response =
+            response.map_err(|err| cleanup_error(endpoint, "GET /metrics".to_owned(), err))?;
         let groups: Vec<u64> = parse_group_values(&response.body, run).into_keys().collect();
         if groups.is_empty() {
             return Ok(removed);
@@ -186,6 +176,10 @@ async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Res
         removed += groups.len();
         delete_groups(endpoint, run, groups, timeout).await?;
     }
+}
+
+fn cleanup_error(endpoint: &Endpoint, request: String, err: Error) -> Error {
+    Error::Cleanup { url: endpoint.url.clone(), request, source: err.into() }
 }
 
 /// The number of concurrent DELETE requests.
@@ -196,20 +190,18 @@ async fn delete_groups(
     run: &str,
     groups: Vec<u64>,
     timeout: Duration,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let chunk_size = groups.len().div_ceil(DELETE_CONCURRENCY).max(1);
     let removing = groups.chunks(chunk_size).map(|groups| async move {
         let mut client = Client::new(endpoint.clone());
         for group in groups {
             let path = group_path(run, *group);
-            let deadline = Instant::now() + timeout;
-            let response = client.exchange(Method::DELETE, &path, &[], "", deadline).await;
-            let why = match response {
+            let err = match send(&mut client, Method::DELETE, &path, timeout).await {
                 Ok(response) if response.status.is_success() => continue,
-                Ok(response) => response.summary(),
-                Err(err) => err.to_string(),
+                Ok(response) => Error::Client(response.summary()),
+                Err(err) => err,
             };
-            return Err(format!("{}: DELETE {path}: {why}", endpoint.url));
+            return Err(cleanup_error(endpoint, format!("DELETE {path}"), err));
         }
         Ok(())
     });

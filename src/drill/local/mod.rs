@@ -4,7 +4,7 @@ mod net;
 mod tool;
 mod volume;
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File};
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -15,9 +15,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use self::net::Net;
 use self::volume::Volume;
+use super::client::Endpoint;
+use super::error::{Error, cannot};
 use super::fault::Fault;
 use super::settings::Settings;
-use crate::ctl::remote::endpoint::Endpoint;
 use crate::settings;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.
@@ -25,68 +26,87 @@ pub(super) struct LocalCluster {
     dir: PathBuf,
     replicas: Vec<Replica>,
     net: Option<Net>,
-    program: PathBuf,
-    flags: Vec<String>,
     keep: bool,
 }
 
 struct Replica {
     name: String,
-    /// The listen address for clients; `peer` is the one for other replicas.
+    /// The listen address for clients.
     web: String,
-    peer: String,
+    log: PathBuf,
+    command: Command,
     child: Option<Child>,
     volume: Option<Volume>,
 }
 
 impl LocalCluster {
-    /// Splits `faults` into those that this machine supports and the others, each with the reason.
-    pub(super) fn supported_faults(faults: &[Fault]) -> (Vec<Fault>, Vec<(Fault, String)>) {
-        let (mut supported, mut skipped) = (Vec::new(), Vec::new());
-        for fault in faults {
-            let support = match fault {
-                Fault::Partition => Net::check_supported(),
-                Fault::PowerCut => Volume::check_supported(),
-                _ => Ok(()),
-            };
-            match support {
-                Ok(()) => supported.push(*fault),
-                Err(why) => skipped.push((*fault, why)),
-            }
+    /// Checks that this machine supports `fault`.
+    pub(super) fn check_supported(fault: Fault) -> Result<(), Error> {
+        match fault {
+            Fault::Partition => Net::check_supported(),
+            Fault::PowerCut => Volume::check_supported(),
+            _ => Ok(()),
         }
-        (supported, skipped)
     }
 
     /// Starts `count` replicas of the current binary as one cluster.
-    pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Self, String> {
-        let program = std::env::current_exe()
-            .map_err(|err| format!("cannot find the path of this binary: {err}"))?;
+    pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Self, Error> {
+        let program = std::env::current_exe().map_err(cannot("find the path of", "this binary"))?;
         let parent = settings.storage_path.clone().unwrap_or_else(std::env::temp_dir);
         let dir = parent.join(format!("quorumgate-drill-{run}"));
         create_dir(&dir)?;
-        let (replicas, flags) = (Vec::new(), settings.replica_flags.clone());
-        let mut local = LocalCluster { dir, replicas, net: None, program, flags, keep: false };
+        let mut local = LocalCluster { dir, replicas: Vec::new(), net: None, keep: false };
         if settings.faults.contains(&Fault::Partition) {
             local.net = Some(Net::new(count)?);
         }
-        local.make_replicas(count, settings.faults.contains(&Fault::PowerCut))?;
-        for index in 0..count {
-            local.start_replica(index)?;
-        }
+        local.make_replicas(count, settings, &program)?;
+        local.replicas.iter_mut().try_for_each(Replica::start)?;
         Ok(local)
     }
 
-    fn make_replicas(&mut self, count: usize, with_volumes: bool) -> Result<(), String> {
+    fn make_replicas(
+        &mut self,
+        count: usize,
+        settings: &Settings,
+        program: &Path,
+    ) -> Result<(), Error> {
         let addresses = match &self.net {
             Some(net) => net.addresses(),
             None => loopback_addresses(count)?,
         };
+        let peers = addresses.iter().map(|(_, peer)| peer.as_str()).collect::<Vec<_>>().join(",");
         for (index, (web, peer)) in addresses.into_iter().enumerate() {
             let name = format!("gate-{index}");
             let dir = self.dir.join(&name);
             create_dir(&dir)?;
-            let volume = with_volumes.then(|| Volume::new(&dir)).transpose()?;
-            self.replicas.push(Replica { name, web, peer, child: None, volume });
+            let has_volume = settings.faults.contains(&Fault::PowerCut);
+            let volume = has_volume.then(|| Volume::new(&dir)).transpose()?;
+            let dir = volume.as_ref().map_or(&*dir, |volume| Path::new(&volume.mount_point));
+            let log = self.dir.join(format!("{name}.log"));
+            let stderr = File::options().create(true).append(true).open(&log);
+            let mut command = match &self.net {
+                Some(net) => net.command(index, program),
+                None => Command::new(program),
+            };
+            // The caller's variables may describe a real replica, with its files and addresses.
+            for variable in settings::all_variables() {
+                command.env_remove(variable);
+            }
+            command
+                .arg(format!("--storage.path={}", dir.join("data").display()))
+                .arg(format!("--web.listen-address={web}"))
+                .arg(format!("--cluster.listen-address={peer}"))
+                .arg(format!("--cluster.advertise-address={peer}"))
+                .arg(format!("--cluster.name={name}"))
+                .arg(format!("--cluster.join={peers}"))
+                .arg(format!("--cluster.bootstrap-expect={count}"))
+                .args(&settings.replica_flags)
+                .stdin(Stdio::null())
+                .stdout(Stdio::null())
+                .stderr(stderr.map_err(cannot("write", log.display()))?)
+                // A separate process group: Ctrl-C reaches only the drill, which stops the replicas.
+                .process_group(0);
+            self.replicas.push(Replica { name, web, log, command, child: None, volume });
         }
         Ok(())
     }
@@ -98,135 +118,83 @@ impl LocalCluster {
     }
 
     /// The client endpoints of the replicas.
-    pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, String> {
-        self.replicas.iter().map(|replica| Endpoint::parse(&replica.web)).collect()
+    pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, Error> {
+        let parse = |replica: &Replica| Endpoint::parse(&replica.web).map_err(Error::client);
+        self.replicas.iter().map(parse).collect()
     }
 
     /// Describes the first replica that has exited unexpectedly, including its last log line.
-    pub(super) fn find_exited(&mut self) -> Option<String> {
-        let dir = self.dir.clone();
+    pub(super) fn find_exited(&mut self) -> Option<Error> {
         self.replicas.iter_mut().find_map(|replica| {
             let status = replica.child.as_mut()?.try_wait().ok()??;
-            let output = std::fs::read_to_string(log_path(&dir, &replica.name)).unwrap_or_default();
-            let last = output.lines().last().unwrap_or_default();
-            Some(format!("{} exited with {status}: {last}", replica.name))
+            let output = fs::read_to_string(&replica.log).unwrap_or_default();
+            let last_line = output.lines().last().unwrap_or_default().to_owned();
+            Some(Error::Exited { name: replica.name.clone(), status, last_line })
         })
     }
 
-    fn replica(&mut self, index: usize) -> Result<&mut Replica, String> {
-        self.replicas.get_mut(index).ok_or_else(|| "there is no such replica".to_owned())
-    }
-
-    fn start_replica(&mut self, index: usize) -> Result<(), String> {
-        let peers: Vec<&str> = self.replicas.iter().map(|replica| replica.peer.as_str()).collect();
-        let (peers, count) = (peers.join(","), self.replicas.len());
-        let mut command = match &self.net {
-            Some(net) => net.command(index, &self.program),
-            None => Command::new(&self.program),
-        };
-        let replica = self.replicas.get(index).ok_or("there is no such replica")?;
-        if replica.child.is_some() {
-            // The replica is still running, because injecting the fault failed.
-            return Ok(());
-        }
-        let dir = self.dir.join(&replica.name);
-        let dir = replica.volume.as_ref().map_or(dir, Volume::mount_point);
-        // The caller's variables may describe a real replica, with its files and addresses.
-        for variable in settings::all_variables() {
-            command.env_remove(variable);
-        }
-        command
-            .arg(format!("--storage.path={}", dir.join("data").display()))
-            .arg(format!("--web.listen-address={}", replica.web))
-            .arg(format!("--cluster.listen-address={}", replica.peer))
-            .arg(format!("--cluster.advertise-address={}", replica.peer))
-            .arg(format!("--cluster.name={}", replica.name))
-            .arg(format!("--cluster.join={peers}"))
-            .arg(format!("--cluster.bootstrap-expect={count}"))
-            .args(&self.flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(open_log(&log_path(&self.dir, &replica.name))?)
-            // A separate process group: Ctrl-C reaches only the drill, which stops the replicas.
-            .process_group(0);
-        let child = command.spawn().map_err(|err| format!("cannot start {}: {err}", replica.name));
-        self.replica(index)?.child = Some(child?);
-        Ok(())
-    }
-
     /// Injects a fault into the replica with this `index`.
-    pub(super) fn inject(&mut self, fault: Fault, index: usize) -> Result<(), String> {
-        match fault {
-            Fault::Kill => self.replica(index)?.kill(),
-            Fault::Stop => self.replica(index)?.signal(Signal::STOP),
-            Fault::Term => self.replica(index)?.signal(Signal::TERM),
-            Fault::Partition => {
-                self.net.as_ref().ok_or("network namespaces were not set up")?.isolate(index)
-            }
-            Fault::PowerCut => {
-                let replica = self.replica(index)?;
-                let volume = replica.volume.as_ref();
-                volume.ok_or("the replica has no loop-mounted volume")?.cut_power()?;
-                replica.kill()
-            }
-            Fault::Transfer | Fault::Manual | Fault::Command => Ok(()),
+    pub(super) fn inject(&mut self, fault: Fault, index: usize) -> Result<(), Error> {
+        let replica = self.replicas.get_mut(index).ok_or(Error::NoTarget(fault))?;
+        match (fault, &self.net, &replica.volume) {
+            (Fault::Kill, ..) => replica.kill(),
+            (Fault::Stop, ..) => replica.signal(Signal::STOP),
+            (Fault::Term, ..) => replica.signal(Signal::TERM),
+            (Fault::Partition, Some(net), _) => net.isolate(index),
+            (Fault::PowerCut, _, Some(volume)) => volume.cut_power().and_then(|()| replica.kill()),
+            _ => Err(Error::NotSetUp(fault)),
         }
     }
 
-    /// Heals a fault of the replica with index `at`; `wait` limits a graceful shutdown.
-    pub(super) fn heal(&mut self, fault: Fault, at: usize, wait: Duration) -> Result<(), String> {
-        match fault {
-            Fault::Kill => self.start_replica(at),
-            Fault::Stop => self.replica(at)?.signal(Signal::CONT),
-            Fault::Term => {
-                self.replica(at)?.wait_for_exit(wait)?;
-                self.start_replica(at)
-            }
-            Fault::Partition => self.net.as_ref().map_or(Ok(()), |net| net.reconnect(at)),
-            Fault::PowerCut => {
-                if let Some(volume) = &self.replica(at)?.volume {
-                    volume.power_on()?;
-                }
-                self.start_replica(at)
-            }
-            Fault::Transfer | Fault::Manual | Fault::Command => Ok(()),
+    /// Heals a fault of the replica with this `index`; `wait` limits a graceful shutdown.
+    pub(super) fn heal(&mut self, fault: Fault, index: usize, wait: Duration) -> Result<(), Error> {
+        let replica = self.replicas.get_mut(index).ok_or(Error::NoTarget(fault))?;
+        match (fault, &self.net, &replica.volume) {
+            (Fault::Kill, ..) => replica.start(),
+            (Fault::Stop, ..) => replica.signal(Signal::CONT),
+            (Fault::Term, ..) => replica.wait_for_exit(wait).and_then(|()| replica.start()),
+            (Fault::Partition, Some(net), _) => net.reconnect(index),
+            (Fault::PowerCut, _, Some(volume)) => volume.power_on().and_then(|()| replica.start()),
+            _ => Err(Error::NotSetUp(fault)),
         }
     }
 }
 
 impl Replica {
-    fn kill(&mut self) -> Result<(), String> {
-        let Some(mut child) = self.child.take() else { return Ok(()) };
-        let killed = child.kill().and_then(|()| child.wait());
-        killed.map(|_| ()).map_err(|err| format!("cannot kill {}: {err}", self.name))
+    fn start(&mut self) -> Result<(), Error> {
+        // The replica is still running if injecting the fault failed.
+        if self.child.is_none() {
+            self.child = Some(self.command.spawn().map_err(cannot("start", &self.name))?);
+        }
+        Ok(())
     }
 
-    fn signal(&self, signal: Signal) -> Result<(), String> {
-        let child = self.child.as_ref().ok_or_else(|| format!("{} is not running", self.name))?;
-        kill_process(Pid::from_child(child), signal)
-            .map_err(|err| format!("cannot send a signal to {}: {err}", self.name))
+    fn kill(&mut self) -> Result<(), Error> {
+        let Some(mut child) = self.child.take() else { return Ok(()) };
+        child.kill().and_then(|()| child.wait()).map(drop).map_err(cannot("kill", &self.name))
     }
 
-    fn wait_for_exit(&mut self, wait: Duration) -> Result<(), String> {
-        let Some(mut child) = self.child.take() else { return Ok(()) };
+    fn signal(&self, signal: Signal) -> Result<(), Error> {
+        let child = self.child.as_ref().ok_or_else(|| Error::NotRunning(self.name.clone()))?;
+        let sent = kill_process(Pid::from_child(child), signal).map_err(std::io::Error::from);
+        sent.map_err(cannot("send a signal to", &self.name))
+    }
+
+    fn wait_for_exit(&mut self, wait: Duration) -> Result<(), Error> {
+        let Some(child) = &mut self.child else { return Ok(()) };
         let deadline = Instant::now() + wait;
-        loop {
-            match child.try_wait() {
-                Ok(Some(status)) if status.success() => return Ok(()),
-                Ok(Some(status)) => {
-                    let name = &self.name;
-                    return Err(format!("{name} exited with {status} after SIGTERM; see its log"));
-                }
-                Ok(None) if Instant::now() < deadline => {
-                    std::thread::sleep(Duration::from_millis(20));
-                }
-                Ok(None) => {
-                    self.child = Some(child);
-                    let name = &self.name;
-                    return Err(format!("{name} did not exit within {wait:?} of SIGTERM (--wait)"));
-                }
-                Err(err) => return Err(format!("{}: {err}", self.name)),
+        let status = loop {
+            match child.try_wait().map_err(cannot("wait for", &self.name))? {
+                Some(status) => break status,
+                None if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(20)),
+                None => return Err(Error::ShutdownTimeout(self.name.clone(), wait)),
             }
+        };
+        self.child = None;
+        if status.success() {
+            Ok(())
+        } else {
+            Err(Error::ShutdownFailed(self.name.clone(), status))
         }
     }
 }
@@ -240,27 +208,18 @@ impl Drop for LocalCluster {
         }
         drop(self.net.take());
         if !self.keep {
-            drop(std::fs::remove_dir_all(&self.dir));
+            drop(fs::remove_dir_all(&self.dir));
         }
     }
 }
 
-fn create_dir(dir: &Path) -> Result<(), String> {
-    std::fs::create_dir_all(dir).map_err(|err| format!("cannot create {}: {err}", dir.display()))
-}
-
-fn log_path(dir: &Path, name: &str) -> PathBuf {
-    dir.join(format!("{name}.log"))
-}
-
-fn open_log(path: &Path) -> Result<File, String> {
-    let opened = OpenOptions::new().create(true).append(true).open(path);
-    opened.map_err(|err| format!("cannot write {}: {err}", path.display()))
+fn create_dir(dir: &Path) -> Result<(), Error> {
+    fs::create_dir_all(dir).map_err(cannot("create", dir.display()))
 }
 
 /// Picks a (client, peer) address pair for each replica. Each replica gets its own loopback IP
 /// address, so that no other process takes its ports while it is down.
-fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, String> {
+fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, Error> {
     let process = std::process::id();
     for attempt in 0..100 {
         let seed = process.wrapping_add(attempt);
@@ -276,5 +235,5 @@ fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, String> {
             return Ok(addresses);
         }
     }
-    Err("cannot listen on any loopback address in 127.2.0.0/16, which --local needs".to_owned())
+    Err(Error::NoLoopbackAddress)
 }

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
+use super::super::error::Error;
+use super::super::fault::Fault;
 use super::tool::{require_root, run};
 
 /// An unused MAC address. Packets sent to it are silently dropped.
@@ -21,14 +23,14 @@ pub(super) struct Net {
 
 impl Net {
     /// Checks that this process can create bridges and network namespaces.
-    pub(super) fn check_supported() -> Result<(), String> {
+    pub(super) fn check_supported() -> Result<(), Error> {
         require_root()?;
         let probe = Net { bridge: name("p"), subnet: 0, namespaces: vec![name("p0")] };
         probe.add_bridge()?;
         run("ip", &["netns", "add", &name("p0")])
     }
 
-    pub(super) fn new(count: usize) -> Result<Net, String> {
+    pub(super) fn new(count: usize) -> Result<Net, Error> {
         let subnet = std::process::id() % 256;
         let mut net = Net { bridge: name("b"), subnet, namespaces: Vec::new() };
         net.add_bridge()?;
@@ -40,11 +42,11 @@ impl Net {
         Ok(net)
     }
 
-    fn add_bridge(&self) -> Result<(), String> {
+    fn add_bridge(&self) -> Result<(), Error> {
         run("ip", &["link", "add", &self.bridge, "type", "bridge"])
     }
 
-    fn add_namespace(&mut self, index: usize) -> Result<(), String> {
+    fn add_namespace(&mut self, index: usize) -> Result<(), Error> {
         let netns = name(&index.to_string());
         run("ip", &["netns", "add", &netns])?;
         self.namespaces.push(netns.clone());
@@ -78,7 +80,7 @@ impl Net {
     }
 
     /// Drops all packets between a replica and its peers, in both directions.
-    pub(super) fn isolate(&self, index: usize) -> Result<(), String> {
+    pub(super) fn isolate(&self, index: usize) -> Result<(), Error> {
         self.for_each_link(index, |netns, host| {
             let lost = ["lladdr", BLACKHOLE_MAC, "dev", "eth0", "nud", "permanent"];
             run("ip", &[&["-n", netns, "neigh", "replace", host], &lost[..]].concat())
@@ -86,7 +88,7 @@ impl Net {
     }
 
     /// Reconnects an isolated replica to its peers.
-    pub(super) fn reconnect(&self, index: usize) -> Result<(), String> {
+    pub(super) fn reconnect(&self, index: usize) -> Result<(), Error> {
         self.for_each_link(index, |netns, host| {
             run("ip", &["-n", netns, "neigh", "del", host, "dev", "eth0"])
         })
@@ -96,9 +98,9 @@ impl Net {
     fn for_each_link(
         &self,
         index: usize,
-        change: impl Fn(&str, &str) -> Result<(), String>,
-    ) -> Result<(), String> {
-        let here = self.namespaces.get(index).ok_or("there is no such replica")?;
+        change: impl Fn(&str, &str) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let here = self.namespaces.get(index).ok_or(Error::NotSetUp(Fault::Partition))?;
         let others = self.namespaces.iter().enumerate().filter(|(other, _)| *other != index);
         for (other, netns) in others {
             change(here, &self.host(other))?;

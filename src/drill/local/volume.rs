@@ -1,7 +1,8 @@
 //! Simulated power loss, using a small file system on a loop device.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use super::super::error::Error;
 use super::tool::{require_root, run};
 
 const SIZE: &str = "1G";
@@ -24,66 +25,54 @@ const POWER_CUT_SCRIPTS: [[&str; 3]; 2] = [
 ];
 
 /// The interpreter, flag and script of the first of [`POWER_CUT_SCRIPTS`] that can run here.
-fn power_cut_script() -> Result<[&'static str; 3], &'static str> {
+fn power_cut_script() -> Result<[&'static str; 3], Error> {
     let is_installed = |[program, ..]: &[&str; 3]| run(program, &["--version"]).is_ok();
-    POWER_CUT_SCRIPTS.into_iter().find(is_installed).ok_or("needs perl or python3")
+    POWER_CUT_SCRIPTS.into_iter().find(is_installed).ok_or(Error::Needs("perl or python3"))
 }
 
 /// A mounted ext4 file system in an image file; unmounted on drop.
 pub(super) struct Volume {
-    dir: PathBuf,
+    image: String,
+    pub(super) mount_point: String,
 }
 
 impl Volume {
     /// Checks that this process can create a volume, and has an interpreter to cut its power.
-    pub(super) fn check_supported() -> Result<(), String> {
+    pub(super) fn check_supported() -> Result<(), Error> {
         require_root()?;
         power_cut_script()?;
         let dir = std::env::temp_dir().join(format!("quorumgate-drill-{}", std::process::id()));
-        let created = std::fs::create_dir_all(&dir).map_err(|err| err.to_string());
-        let result = created.and_then(|()| Volume::new(&dir)).map(drop);
+        let result = Volume::new(&dir).map(drop);
         // A leftover in the temporary directory is harmless.
         drop(std::fs::remove_dir_all(&dir));
         result
     }
 
     /// Creates and mounts a file system in `dir`.
-    pub(super) fn new(dir: &Path) -> Result<Volume, String> {
-        let volume = Volume { dir: dir.to_owned() };
-        std::fs::create_dir_all(volume.mount_point()).map_err(|err| err.to_string())?;
-        let image = volume.image();
-        run("truncate", &["-s", SIZE, &image])?;
-        run("mkfs.ext4", &["-q", "-F", "-m", "0", &image])?;
+    pub(super) fn new(dir: &Path) -> Result<Volume, Error> {
+        let [image, mount_point] =
+            ["image", "disk"].map(|name| dir.join(name).display().to_string());
+        std::fs::create_dir_all(dir.join("disk"))?;
+        let volume = Volume { image, mount_point };
+        run("truncate", &["-s", SIZE, &volume.image])?;
+        run("mkfs.ext4", &["-q", "-F", "-m", "0", &volume.image])?;
         volume.mount()?;
         Ok(volume)
     }
 
-    /// The path of the image file.
-    fn image(&self) -> String {
-        self.dir.join("image").display().to_string()
-    }
-
-    pub(super) fn mount_point(&self) -> PathBuf {
-        self.dir.join("disk")
-    }
-
-    fn mount_point_arg(&self) -> String {
-        self.mount_point().display().to_string()
-    }
-
-    fn mount(&self) -> Result<(), String> {
-        run("mount", &["-o", "loop", &self.image(), &self.mount_point_arg()])
+    fn mount(&self) -> Result<(), Error> {
+        run("mount", &["-o", "loop", &self.image, &self.mount_point])
     }
 
     /// Discards all unsynced writes. The file system is unusable until `power_on`.
-    pub(super) fn cut_power(&self) -> Result<(), String> {
+    pub(super) fn cut_power(&self) -> Result<(), Error> {
         let [program, flag, script] = power_cut_script()?;
-        run(program, &[flag, script, &self.mount_point_arg()])
+        run(program, &[flag, script, &self.mount_point])
     }
 
     /// Mounts the file system again, replaying its journal.
-    pub(super) fn power_on(&self) -> Result<(), String> {
-        run("umount", &[&self.mount_point_arg()])?;
+    pub(super) fn power_on(&self) -> Result<(), Error> {
+        run("umount", &[&self.mount_point])?;
         self.mount()
     }
 }
@@ -91,6 +80,6 @@ impl Volume {
 impl Drop for Volume {
     fn drop(&mut self) {
         // Unmount lazily, in case it is busy. This fails harmlessly if it is not mounted.
-        drop(run("umount", &["-l", &self.mount_point_arg()]));
+        drop(run("umount", &["-l", &self.mount_point]));
     }
 }

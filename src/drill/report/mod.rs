@@ -24,7 +24,7 @@ use crate::time::clock::UnixNanos;
 #[derive(Debug)]
 pub(super) struct Report {
     settings: Settings,
-    record: DrillRecord,
+    pub(super) record: DrillRecord,
     start: UnixNanos,
     /// Totals over all rounds and endpoints.
     total: Counts,
@@ -94,32 +94,25 @@ struct EndpointStats {
     latency: Option<Latency>,
 }
 
-/// Whether the recorded rounds meet all thresholds and checks.
-pub(super) fn passes(settings: &Settings, record: &DrillRecord) -> bool {
-    verdict::reasons(settings.thresholds, record, &fault_stats(record)).is_empty()
-}
-
 impl Report {
     pub(super) fn new(settings: &Settings, record: DrillRecord, start: UnixNanos) -> Report {
-        let faults = fault_stats(&record);
         let mut client_errors: BTreeMap<String, usize> = BTreeMap::new();
         for (reason, count) in record.rounds.iter().flat_map(|round| &round.requests.reasons) {
             *client_errors.entry(reason.clone()).or_default() += count;
         }
-        let reasons = verdict::reasons(settings.thresholds, &record, &faults);
-        Report {
+        let mut report = Report {
             total: count_requests(&record.rounds, |_, _| true),
             at_survivors: count_requests(&record.rounds, Round::is_survivor),
-            endpoints: (0..record.endpoints.len())
-                .map(|index| endpoint_stats(&record, index))
-                .collect(),
+            endpoints: endpoint_stats(&record),
+            faults: fault_stats(&record),
             settings: settings.clone(),
             record,
             start,
-            faults,
             client_errors,
-            reasons,
-        }
+            reasons: Vec::new(),
+        };
+        report.reasons = verdict::reasons(&report);
+        report
     }
 
     pub(super) fn passed(&self) -> bool {
@@ -221,18 +214,22 @@ fn phase_of(round: &Round, push: &Push) -> usize {
     }
 }
 
-fn endpoint_stats(record: &DrillRecord, index: usize) -> EndpointStats {
+fn endpoint_stats(record: &DrillRecord) -> Vec<EndpointStats> {
     let rounds = &record.rounds;
-    let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
-    let pushes = pushes.filter(|push| push.endpoint == index && push.is_acknowledged());
-    let surviving = rounds.iter().filter(|round| round.is_survivor(index));
-    EndpointStats {
-        url: record.endpoints.get(index).cloned().unwrap_or_default(),
-        name: record.names.get(index).cloned().unwrap_or_default(),
-        counts: count_requests(rounds, |_, endpoint| endpoint == index),
-        gap: rounds.iter().map(|round| round.gap_at(index).length()).max().unwrap_or_default(),
-        gap_surviving: surviving.map(|round| round.gap_at(index).length()).max(),
-        rounds_down: rounds.iter().filter(|round| round.down.contains(&index)).count(),
-        latency: Latency::from_samples(pushes.map(Push::latency)),
-    }
+    let endpoints = record.endpoints.iter().zip(&record.names).enumerate();
+    let stats = endpoints.map(|(index, (url, name))| {
+        let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
+        let pushes = pushes.filter(|push| push.endpoint == index && push.is_acknowledged());
+        let gap = |round: &Round| round.gap_at(index).length();
+        EndpointStats {
+            url: url.clone(),
+            name: name.clone(),
+            counts: count_requests(rounds, |_, endpoint| endpoint == index),
+            gap: rounds.iter().map(gap).max().unwrap_or_default(),
+            gap_surviving: rounds.iter().filter(|round| round.is_survivor(index)).map(gap).max(),
+            rounds_down: rounds.iter().filter(|round| round.down.contains(&index)).count(),
+            latency: Latency::from_samples(pushes.map(Push::latency)),
+        }
+    });
+    stats.collect()
 }

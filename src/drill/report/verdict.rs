@@ -3,33 +3,25 @@
 use super::super::cluster::Comparison;
 use super::super::rounds::{DrillRecord, Round};
 use super::super::settings::Thresholds;
-use super::FaultStats;
+use super::{FaultStats, Report};
 
 /// All reasons why the drill fails; empty if it passes.
-pub(super) fn reasons(
-    thresholds: Thresholds,
-    record: &DrillRecord,
-    faults: &[FaultStats],
-) -> Vec<String> {
+pub(super) fn reasons(report: &Report) -> Vec<String> {
+    let Report { settings, record, faults, at_survivors, .. } = report;
+    let thresholds = settings.thresholds;
     let mut reasons = Vec::new();
-    let missing: usize = faults.iter().map(|stats| stats.missing).sum();
+    let missing = report.missing();
     if missing > thresholds.missing {
         let max = thresholds.missing;
         reasons.push(format!("{missing} acknowledged pushes are missing (--max-missing {max})"));
     }
-    let not_acknowledged: usize =
-        faults.iter().map(|stats| stats.at_survivors.failed + stats.at_survivors.unknown).sum();
-    if not_acknowledged > thresholds.failed {
-        reasons.push(format!(
-            "{not_acknowledged} pushes at surviving replicas were not acknowledged (--max-failed {})",
-            thresholds.failed
-        ));
-    }
-    let scrapes: usize = faults.iter().map(|stats| stats.at_survivors.scrapes_failed).sum();
-    if scrapes > thresholds.failed {
-        let max = thresholds.failed;
-        reasons
-            .push(format!("{scrapes} scrapes at surviving replicas failed (--max-failed {max})"));
+    for (count, what) in [
+        (at_survivors.unacknowledged(), "pushes at surviving replicas were not acknowledged"),
+        (at_survivors.scrapes_failed, "scrapes at surviving replicas failed"),
+    ] {
+        if count > thresholds.failed {
+            reasons.push(format!("{count} {what} (--max-failed {})", thresholds.failed));
+        }
     }
     for stats in faults {
         reasons.extend(fault_failures(thresholds, stats));

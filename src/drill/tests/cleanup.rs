@@ -3,13 +3,13 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
-use std::sync::Arc;
 
 use tokio::time::timeout;
 
 use super::{drill_record, ms, round, settings};
 use crate::drill::clean_up_after_abort;
 use crate::drill::command::FaultCommands;
+use crate::drill::error::Error;
 use crate::drill::progress::Progress;
 use crate::drill::rounds::DrillRecord;
 use crate::drill::runner::Runner;
@@ -29,10 +29,10 @@ async fn the_heal_command_is_retried_until_it_succeeds() {
     let heal = format!("echo >> {0}; test $(wc -l < {0}) = 2", tries.display());
     let commands = FaultCommands::new(QUIET);
     commands.inject(shell("true"), Some(shell(&heal))).await.unwrap();
-    let why = commands.heal().await.unwrap_err();
+    let why = commands.heal().await.unwrap_err().to_string();
     assert!(why.starts_with("the heal command failed: "), "{why}");
     for _ in 0..2 {
-        assert_eq!(commands.heal_after_abort(ms(60_000), "why".to_owned()).await, "why");
+        assert!(commands.heal_after_abort(ms(60_000)).await.is_empty());
     }
     assert_eq!(std::fs::read_to_string(tries).unwrap(), "\n\n");
 }
@@ -45,13 +45,13 @@ async fn a_hung_command_times_out_and_the_fault_is_still_healed() {
     let commands = FaultCommands::new(QUIET);
     let heal = shell(&format!("touch {}", healed.display()));
     assert!(timeout(ms(50), commands.inject(hang(), Some(heal))).await.is_err());
-    let why = commands.heal_after_abort(ms(2000), "why".to_owned()).await;
-    assert_eq!((why.as_str(), healed.exists()), ("why; a command is still running after 2s", true));
+    let why = Error::Aborted(commands.heal_after_abort(ms(2000)).await).to_string();
+    assert_eq!((why.as_str(), healed.exists()), ("a command is still running after 2s", true));
 
     let commands = FaultCommands::new(QUIET);
     commands.inject(shell("true"), Some(hang())).await.unwrap();
-    let why = commands.heal_after_abort(ms(100), "why".to_owned()).await;
-    assert_eq!(why, "why; a command is still running after 100ms");
+    let why = Error::Aborted(commands.heal_after_abort(ms(100)).await).to_string();
+    assert_eq!(why, "a command is still running after 100ms");
 }
 
 /// Starts a server that sends these statuses, one per connection, and then stops.
@@ -73,17 +73,17 @@ async fn an_aborted_drill_retries_its_cleanup() {
     let addr = mock_server(&["503 Service Unavailable", "200 OK", "200 OK"]);
     let settings = settings(&format!("drill --endpoint {addr}"));
     let pushed = drill_record(Vec::new());
-    assert_eq!(clean_up_after_abort(&settings, &pushed, "why".to_owned()).await, "why");
+    clean_up_after_abort(&settings, &pushed).await.unwrap();
     // The server has stopped, but nothing was pushed, so no request is made.
     let idle = DrillRecord { pushed: false, ..pushed };
-    assert_eq!(clean_up_after_abort(&settings, &idle, "why".to_owned()).await, "why");
+    clean_up_after_abort(&settings, &idle).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_failed_cleanup_is_reported_after_earlier_errors() {
     let settings = settings("drill --endpoint 127.0.0.1:1 --wait 1ns");
     let (endpoints, commands) = (settings.endpoints.clone(), FaultCommands::new(QUIET));
-    let run = Arc::from("a");
+    let run = "a".to_owned();
     let runner = Runner { settings, endpoints, local: None, run, progress: QUIET, commands };
     let cut_short = vec!["round 2: b is down".to_owned()];
     let mut record = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };

@@ -4,20 +4,18 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::{LEADERLESS, ms, report, round, signal_event};
+use crate::api::cluster::ClusterInfo;
 use crate::drill::cluster::check_healthy;
 use crate::drill::health::{HealthSignal, from_metrics, from_readiness, from_status};
 
-type Status = Result<crate::api::cluster::ClusterInfo, String>;
-
-#[expect(clippy::unnecessary_wraps, reason = "matches the input type of the health check")]
-fn status(name: &str, leader: &str, down: Option<&str>) -> Status {
+fn status(name: &str, leader: &str, down: Option<&str>) -> ClusterInfo {
     let member = |name: &str| {
         json!({ "name": name, "address": format!("{name}:1"), "voter": true,
             "reachable": down != Some(name) })
     };
     let info = json!({ "cluster_id": "c", "replica": name, "leader": leader, "term": 2, "healthy": true,
         "members": [member("a"), member("b")] });
-    Ok(serde_json::from_value(info).unwrap())
+    serde_json::from_value(info).unwrap()
 }
 
 #[test]
@@ -32,9 +30,12 @@ fn a_cluster_is_healthy_when_all_endpoints_agree() {
         ),
         (vec![status("a", "b", Some("b"))], "b is unreachable from a"),
         (vec![status("a", "", None)], "unhealthy"),
-        (vec![Err("http://a: refused".to_owned())], "refused"),
+        (
+            vec![ClusterInfo { waits_for: Some("a peer".to_owned()), ..status("a", "", None) }],
+            "a reports an unhealthy status: a peer",
+        ),
     ] {
-        let why = check_healthy(&statuses).unwrap_err();
+        let why = check_healthy(&statuses).unwrap_err().to_string();
         assert!(why.contains(part), "{why}");
     }
 }
