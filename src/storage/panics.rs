@@ -5,7 +5,7 @@
 //! [`is_panic_tolerated`] on the panicking thread.
 
 use std::any::Any;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -16,7 +16,6 @@ static RAFT_ENGINE: AtomicUsize = AtomicUsize::new(0);
 const SLED_THREADS: &str = "sled-";
 
 thread_local! {
-    static THREAD: Cell<usize> = const { Cell::new(0) };
     static CONDITION: RefCell<Option<Condition>> = const { RefCell::new(None) };
 }
 
@@ -36,7 +35,7 @@ pub(super) enum Scope {
 }
 
 impl Scope {
-    /// The counter of active guards that covers this scope's other threads.
+    /// The counter of running calls that cover this scope's other threads.
     fn others(self) -> Option<&'static AtomicUsize> {
         match self {
             Scope::Thread => None,
@@ -56,15 +55,18 @@ pub(crate) fn is_panic_tolerated() -> bool {
     let others = match std::thread::current().name() {
         None => &RAFT_ENGINE,
         Some(name) if name.starts_with(SLED_THREADS) => &SLED,
-        Some(_) => return THREAD.get() > 0,
+        Some(_) => return false,
     };
-    THREAD.get() > 0 || others.load(Ordering::SeqCst) > 0
+    others.load(Ordering::SeqCst) > 0
 }
 
 /// Runs `work`, and returns the message of a panic as an error.
 pub(super) fn catch<T>(scope: Scope, work: impl FnOnce() -> T) -> Result<T, String> {
-    let _guard = Guard::enter(scope);
-    catch_unwind(AssertUnwindSafe(work)).map_err(|payload| message(payload.as_ref()))
+    let Some(others) = scope.others() else { return catch_if(|| true, work) };
+    others.fetch_add(1, Ordering::SeqCst);
+    let result = catch_if(|| true, work);
+    others.fetch_sub(1, Ordering::SeqCst);
+    result
 }
 
 /// Like [`catch`] for the calling thread, but the hook tolerates a panic only if `condition` holds then.
@@ -72,9 +74,11 @@ pub(super) fn catch_if<T>(
     condition: impl Fn() -> bool + 'static,
     work: impl FnOnce() -> T,
 ) -> Result<T, String> {
-    let outer = CONDITION.replace(Some(Box::new(condition)));
+    // An engine may be dropped by the destructor of another thread-local.
+    let install = |new| CONDITION.try_with(|current| current.replace(new)).ok().flatten();
+    let outer = install(Some(Box::new(condition)));
     let result = catch_unwind(AssertUnwindSafe(work));
-    CONDITION.set(outer);
+    install(outer);
     result.map_err(|payload| message(payload.as_ref()))
 }
 
@@ -84,28 +88,6 @@ fn message(payload: &(dyn Any + Send)) -> String {
         .copied()
         .or_else(|| payload.downcast_ref::<String>().map(String::as_str));
     text.unwrap_or("panicked").to_owned()
-}
-
-/// Tolerates panics in a scope until dropped.
-struct Guard(Scope);
-
-impl Guard {
-    fn enter(scope: Scope) -> Guard {
-        THREAD.set(THREAD.get() + 1);
-        if let Some(others) = scope.others() {
-            others.fetch_add(1, Ordering::SeqCst);
-        }
-        Guard(scope)
-    }
-}
-
-impl Drop for Guard {
-    fn drop(&mut self) {
-        THREAD.set(THREAD.get() - 1);
-        if let Some(others) = self.0.others() {
-            others.fetch_sub(1, Ordering::SeqCst);
-        }
-    }
 }
 
 #[cfg(test)]
@@ -119,7 +101,7 @@ mod tests {
         assert_eq!(inside, Ok(true));
         let caught = catch(Scope::Thread, || panic!("page {} is gone", 7));
         assert_eq!(caught, Err::<(), _>("page 7 is gone".to_owned()));
-        assert_eq!(THREAD.get(), 0);
+        assert!(CONDITION.with_borrow(Option::is_none));
     }
 
     #[test]
