@@ -2,11 +2,9 @@
 //!
 //! It is a hint for a start during a DNS outage, and not part of the replica's data.
 
-use std::fs;
-
-use super::data_dir::{DataDir, write_error};
-use super::error::Error;
-use super::{codec, fsutil};
+use super::codec;
+use super::data_dir::DataDir;
+use super::error::{Error, Subject};
 
 const NAME: &str = "ADDRESSES";
 const MAGIC: &[u8] = b"QG-ADDR1\n";
@@ -14,14 +12,12 @@ const MAGIC: &[u8] = b"QG-ADDR1\n";
 impl DataDir {
     /// Reads the lines. `None`: the file is missing, unreadable or corrupt.
     pub(crate) fn address_hints(&self) -> Option<String> {
-        let content = fs::read(self.path().join(NAME)).ok()?;
+        let content = self.read_file(NAME, Subject::DataDir).ok()??;
         String::from_utf8(codec::verify_checksum(&content)?.strip_prefix(MAGIC)?.to_vec()).ok()
     }
 
     /// Replaces the lines, durably and atomically.
     pub(crate) fn write_address_hints(&self, lines: &str) -> Result<(), Error> {
-        let (path, mut content) = (self.path().join(NAME), [MAGIC, lines.as_bytes()].concat());
-        codec::append_checksum(&mut content);
-        fsutil::replace_file(&path, &content).map_err(write_error(&path))
+        self.write_checksummed(NAME, Subject::DataDir, [MAGIC, lines.as_bytes()].concat())
     }
 }

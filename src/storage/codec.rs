@@ -35,6 +35,11 @@ impl<'a> FieldReader<'a> {
         let len = self.u16()?;
         self.take(usize::from(len))
     }
+
+    /// Reads UTF-8 with a 16-bit length prefix.
+    pub(super) fn string(&mut self) -> Option<String> {
+        String::from_utf8(self.short_bytes()?.to_vec()).ok()
+    }
 }
 
 /// Appends bytes with a 16-bit length prefix. Returns `None` if they are too long.

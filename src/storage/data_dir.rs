@@ -12,10 +12,8 @@ use parking_lot::Mutex;
 use super::error::{Action, Error, Kind, Subject};
 use super::hard_state::HardState;
 use super::identity::{self, Identity};
-use super::metadata::{self, NodeMetadata};
-use super::peer_indexes::{self, PeerDurableIndexes};
 use super::slots::SlotFile;
-use super::{ballast, fsutil, high_water, removal};
+use super::{ballast, codec, fsutil, high_water, removal};
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::os::private;
 
@@ -48,7 +46,7 @@ pub(crate) struct DataDir {
     path: PathBuf,
     /// The operating system releases the lock when the process exits, even after a crash.
     _lock: File,
-    metadata_lock: Mutex<()>,
+    pub(super) metadata_lock: Mutex<()>,
 }
 
 pub(super) fn read_error(path: &Path) -> impl Fn(io::Error) -> Error {
@@ -175,8 +173,7 @@ impl DataDir {
     /// Completes a [`DataDir::set_aside`] that a crash interrupted.
     fn resume_moving(&self) -> Result<(), Error> {
         let marker = self.path.join(MOVING);
-        let target = fsutil::if_found(fs::read(&marker)).map_err(read_error(&marker))?;
-        let Some(target) = target else { return Ok(()) };
+        let Some(target) = self.read_file(MOVING, Subject::DataDir)? else { return Ok(()) };
         let target = PathBuf::from(OsString::from_vec(target));
         // Use only the name: the data directory itself may have been moved since.
         let detail = "it names no target directory for an interrupted move to set-aside-N";
@@ -200,43 +197,22 @@ impl DataDir {
         fsutil::sync_dir(&self.path).map_err(write_error(&self.path))
     }
 
-    /// Reads the log indexes known to be durable on each peer.
-    pub(crate) fn peer_durable_indexes(&self) -> Result<PeerDurableIndexes, Error> {
-        peer_indexes::read(&self.path.join("WITNESS"))
+    /// Reads a small file of this directory; `None` if there is none.
+    pub(super) fn read_file(&self, name: &str, subject: Subject) -> Result<Option<Vec<u8>>, Error> {
+        let path = self.path.join(name);
+        fsutil::if_found(fs::read(&path)).map_err(Error::wrap(subject, Action::Read, &path))
     }
 
-    /// Stores the log indexes known to be durable on each peer.
-    pub(crate) fn write_peer_durable_indexes(
+    /// Replaces a small file with `content` and its checksum, durably and atomically.
+    pub(super) fn write_checksummed(
         &self,
-        indexes: &PeerDurableIndexes,
+        name: &str,
+        subject: Subject,
+        mut content: Vec<u8>,
     ) -> Result<(), Error> {
-        peer_indexes::write(&self.path.join("WITNESS"), indexes)
-    }
-
-    /// Reads the node metadata. Returns the default if it is missing, corrupt or of another identity.
-    pub(crate) fn metadata(&self, identity: &Identity) -> Result<NodeMetadata, Error> {
-        metadata::read(&self.path.join("NOTES"), identity)
-    }
-
-    /// Stores the node metadata, durably and atomically.
-    pub(crate) fn write_metadata(
-        &self,
-        identity: &Identity,
-        metadata: &NodeMetadata,
-    ) -> Result<(), Error> {
-        metadata::write(&self.path.join("NOTES"), identity, metadata)
-    }
-
-    /// Reads, changes and stores the node metadata under a lock, so that no concurrent update is lost.
-    pub(crate) fn update_metadata(
-        &self,
-        identity: &Identity,
-        change: impl FnOnce(&mut NodeMetadata),
-    ) -> Result<(), Error> {
-        let _guard = self.metadata_lock.lock();
-        let mut metadata = self.metadata(identity)?;
-        change(&mut metadata);
-        self.write_metadata(identity, &metadata)
+        let path = self.path.join(name);
+        codec::append_checksum(&mut content);
+        fsutil::replace_file(&path, &content).map_err(Error::wrap(subject, Action::Write, &path))
     }
 
     /// Path of the Raft log.

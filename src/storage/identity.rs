@@ -43,8 +43,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
         return Err(Error::new(Kind::UnknownFormat, Subject::Identity, Action::Read, path, detail));
     }
     let mut parse = || {
-        let (cluster, node) = (fields.array()?, fields.u64()?);
-        let name = String::from_utf8(fields.short_bytes()?.to_vec()).ok()?;
+        let (cluster, node, name) = (fields.array()?, fields.u64()?, fields.string()?);
         (node != 0 && fields.0.is_empty()).then_some(Identity { cluster, node, name })
     };
     parse().map(Some).ok_or_else(|| corrupt("its fields are invalid"))

@@ -3,14 +3,12 @@
 //! The file records its owner's identity, because an older version leaves it behind when it resets
 //! the directory. It is not needed to read the data: a missing or corrupt file yields the defaults.
 
-use std::fs;
-use std::path::Path;
-
 use super::codec::{self, FieldReader};
-use super::error::{Action, Error, Subject};
-use super::fsutil;
+use super::data_dir::DataDir;
+use super::error::{Error, Subject};
 use super::identity::Identity;
 
+const NAME: &str = "NOTES";
 const MAGIC: &[u8; 8] = b"QG-NOTES";
 /// Maximum number of entries stored per list.
 const LIST_MAX: usize = 64;
@@ -136,11 +134,33 @@ impl NodeMetadata {
     }
 }
 
-/// Reads the file. Returns the default if it is missing, corrupt or belongs to another identity.
-pub(super) fn read(path: &Path, identity: &Identity) -> Result<NodeMetadata, Error> {
-    let content = fsutil::if_found(fs::read(path));
-    let content = content.map_err(Error::wrap(Subject::Metadata, Action::Read, path))?;
-    Ok(content.and_then(|content| parse(&content, identity)).unwrap_or_default())
+impl DataDir {
+    /// Reads the file. Returns the default if it is missing, corrupt or belongs to another identity.
+    pub(crate) fn metadata(&self, identity: &Identity) -> Result<NodeMetadata, Error> {
+        let content = self.read_file(NAME, Subject::Metadata)?;
+        Ok(content.and_then(|content| parse(&content, identity)).unwrap_or_default())
+    }
+
+    /// Writes the file durably and atomically.
+    pub(crate) fn write_metadata(
+        &self,
+        identity: &Identity,
+        metadata: &NodeMetadata,
+    ) -> Result<(), Error> {
+        self.write_checksummed(NAME, Subject::Metadata, encode(identity, metadata))
+    }
+
+    /// Reads, changes and stores the node metadata under a lock, so that no concurrent update is lost.
+    pub(crate) fn update_metadata(
+        &self,
+        identity: &Identity,
+        change: impl FnOnce(&mut NodeMetadata),
+    ) -> Result<(), Error> {
+        let _guard = self.metadata_lock.lock();
+        let mut metadata = self.metadata(identity)?;
+        change(&mut metadata);
+        self.write_metadata(identity, &metadata)
+    }
 }
 
 /// Ignores trailing bytes, which are fields of a newer version.
@@ -151,8 +171,8 @@ fn parse(content: &[u8], identity: &Identity) -> Option<NodeMetadata> {
         return None;
     }
     let (incarnation, bootstrap_expect) = (fields.u64()?, fields.u64()?);
-    let (distrust_reason, replaced) = (string(&mut fields)?, string(&mut fields)?);
-    let (groups, name, settled) = (fields.u64()?, string(&mut fields)?, fields.array()? == [1]);
+    let (distrust_reason, replaced) = (fields.string()?, fields.string()?);
+    let (groups, name, settled) = (fields.u64()?, fields.string()?, fields.array()? == [1]);
     let sources = read_list(&mut fields, FieldReader::array)?;
     let upgraded = read_upgrade(&mut fields);
     // Derive the newer fields, in case an older version wrote the file.
@@ -181,7 +201,7 @@ fn read_newer_fields(
     metadata.lineage.replaces_sources = replaces_sources == 1;
     metadata.lineage.unserved = unserved == 1;
     let cluster = fields.array()?;
-    let (name, address, label) = (string(fields)?, string(fields)?, string(fields)?);
+    let (name, address, label) = (fields.string()?, fields.string()?, fields.string()?);
     let by = ReplicaRef { cluster, name, address, label };
     let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
     let kind = kinds.into_iter().find(|known| *known as u8 == kind);
@@ -209,16 +229,7 @@ fn read_upgrade(fields: &mut FieldReader<'_>) -> Option<UpgradeRecord> {
     (format > 0).then_some(UpgradeRecord { format, at_nanos, term })
 }
 
-fn string(fields: &mut FieldReader<'_>) -> Option<String> {
-    String::from_utf8(fields.short_bytes()?.to_vec()).ok()
-}
-
-/// Writes the file durably and atomically.
-pub(super) fn write(
-    path: &Path,
-    identity: &Identity,
-    metadata: &NodeMetadata,
-) -> Result<(), Error> {
+fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     let NodeMetadata { incarnation, bootstrap_expect, fence, lineage, upgraded, .. } = metadata;
     let kind = fence.as_ref().map(|fence| fence.kind);
     let mut out = MAGIC.to_vec();
@@ -250,8 +261,7 @@ pub(super) fn write(
     });
     put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
     out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
-    codec::append_checksum(&mut out);
-    fsutil::replace_file(path, &out).map_err(Error::wrap(Subject::Metadata, Action::Write, path))
+    out
 }
 
 fn put_list<T>(out: &mut Vec<u8>, items: &[T], bytes: impl Fn(&T) -> Vec<u8>) {
@@ -267,6 +277,8 @@ fn put_text(out: &mut Vec<u8>, text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn identity() -> Identity {
@@ -302,19 +314,24 @@ mod tests {
     #[test]
     fn round_trip_and_corruption_yields_defaults() {
         let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::lock(dir.path()).unwrap();
         let path = dir.path().join("NOTES");
-        assert_eq!(read(&path, &identity()).unwrap(), NodeMetadata::default());
-        write(&path, &identity(), &metadata()).unwrap();
-        assert_eq!(read(&path, &identity()).unwrap(), metadata());
+        assert_eq!(data_dir.metadata(&identity()).unwrap(), NodeMetadata::default());
+        data_dir.write_metadata(&identity(), &metadata()).unwrap();
+        assert_eq!(data_dir.metadata(&identity()).unwrap(), metadata());
         let good = fs::read(&path).unwrap();
         for offset in 0..good.len() {
             let mut corrupted = good.clone();
             corrupted[offset] ^= 1;
             fs::write(&path, &corrupted).unwrap();
-            assert_eq!(read(&path, &identity()).unwrap(), NodeMetadata::default(), "{offset}");
+            assert_eq!(
+                data_dir.metadata(&identity()).unwrap(),
+                NodeMetadata::default(),
+                "{offset}"
+            );
             fs::write(&path, &good[..offset]).unwrap();
             assert_eq!(
-                read(&path, &identity()).unwrap(),
+                data_dir.metadata(&identity()).unwrap(),
                 NodeMetadata::default(),
                 "cut at {offset}"
             );
@@ -324,18 +341,18 @@ mod tests {
     #[test]
     fn ignores_foreign_metadata_and_truncates_long_fields() {
         let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("NOTES");
-        write(&path, &identity(), &metadata()).unwrap();
+        let data_dir = DataDir::lock(dir.path()).unwrap();
+        data_dir.write_metadata(&identity(), &metadata()).unwrap();
         for other in
             [Identity { node: 43, ..identity() }, Identity { cluster: [8; 16], ..identity() }]
         {
-            assert_eq!(read(&path, &other).unwrap(), NodeMetadata::default());
+            assert_eq!(data_dir.metadata(&other).unwrap(), NodeMetadata::default());
         }
         let mut long = metadata();
         long.distrust_reason = "ä".repeat(TEXT_BYTES_MAX);
         long.lineage.sources = vec![[9; 16]; 1000];
-        write(&path, &identity(), &long).unwrap();
-        let kept = read(&path, &identity()).unwrap();
+        data_dir.write_metadata(&identity(), &long).unwrap();
+        let kept = data_dir.metadata(&identity()).unwrap();
         assert_eq!(kept.distrust_reason.len(), TEXT_BYTES_MAX);
         assert_eq!(kept.lineage.sources.len(), LIST_MAX);
     }
@@ -365,14 +382,17 @@ mod tests {
     #[test]
     fn every_fence_survives_a_rollback() {
         let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::lock(dir.path()).unwrap();
         let path = dir.path().join("NOTES");
         for kind in [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate] {
             let fence = Some(Fence { kind, by: ReplicaRef::default() });
-            write(&path, &identity(), &NodeMetadata { fence, ..NodeMetadata::default() }).unwrap();
+            data_dir
+                .write_metadata(&identity(), &NodeMetadata { fence, ..NodeMetadata::default() })
+                .unwrap();
             let content = fs::read(&path).unwrap();
             // As f562ca8 reads it: the magic, the identity, two numbers, and two texts.
             let mut fields = FieldReader(&content[8 + 16 + 3 * 8..]);
-            assert_eq!([string(&mut fields).unwrap(), string(&mut fields).unwrap()], ["", FENCED]);
+            assert_eq!([fields.string().unwrap(), fields.string().unwrap()], ["", FENCED]);
         }
     }
 
@@ -380,12 +400,13 @@ mod tests {
     #[test]
     fn fields_of_a_newer_version_are_skipped() {
         let dir = tempfile::tempdir().unwrap();
+        let data_dir = DataDir::lock(dir.path()).unwrap();
         let path = dir.path().join("NOTES");
-        write(&path, &identity(), &metadata()).unwrap();
+        data_dir.write_metadata(&identity(), &metadata()).unwrap();
         let mut content = codec::verify_checksum(&fs::read(&path).unwrap()).unwrap().to_vec();
         content.extend_from_slice(b"more");
         codec::append_checksum(&mut content);
         fs::write(&path, &content).unwrap();
-        assert_eq!(read(&path, &identity()).unwrap(), metadata());
+        assert_eq!(data_dir.metadata(&identity()).unwrap(), metadata());
     }
 }

@@ -42,12 +42,13 @@ pub(super) struct LatestRecord {
 impl SlotFile {
     /// Makes the file durable with `record` at sequence 0 in both slots, replacing what was there.
     pub(super) fn create(path: &Path, subject: Subject, record: &[u8]) -> Result<(), Error> {
-        let slot = frame(0, record);
-        let mut content = vec![0; 2 * SLOT_BYTES];
-        for half in content.chunks_exact_mut(SLOT_BYTES) {
-            half.iter_mut().zip(&slot).for_each(|(to, from)| *to = *from);
-        }
-        fsutil::replace_file(path, &content).map_err(Error::wrap(subject, Action::Write, path))
+        let mut slot = frame(0, record);
+        slot.resize(SLOT_BYTES, 0);
+        fsutil::replace_file(path, &slot.repeat(2)).map_err(Error::wrap(
+            subject,
+            Action::Write,
+            path,
+        ))
     }
 
     /// Opens the file and reads the newest record. A missing file is reported as corrupt.
@@ -61,14 +62,12 @@ impl SlotFile {
             _ => Error::io(subject, Action::Read, path, &e),
         })?;
         let mut slots = Vec::new();
-        for half in content.chunks_exact(SLOT_BYTES) {
-            match unframe(half) {
-                Frame::Valid(sequence, record) => slots.push((sequence, record.to_vec())),
-                Frame::Corrupt => {}
-                Frame::NewerFormat => {
-                    let (kind, detail) = (Kind::UnknownFormat, "a newer version wrote it");
-                    return Err(Error::new(kind, subject, Action::Read, path, detail));
-                }
+        for (magic, sequence, record) in content.chunks_exact(SLOT_BYTES).filter_map(unframe) {
+            if magic == *MAGIC {
+                slots.push((sequence, record.to_vec()));
+            } else if magic.starts_with(b"QG-SLOT") {
+                let detail = "a newer version wrote it";
+                return Err(Error::new(Kind::UnknownFormat, subject, Action::Read, path, detail));
             }
         }
         let other_slot_corrupt = slots.len() == 1;
@@ -126,27 +125,12 @@ fn frame(sequence: u64, record: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The decoded content of one slot.
-enum Frame<'a> {
-    Valid(u64, &'a [u8]),
-    Corrupt,
-    NewerFormat,
-}
-
-fn unframe(slot: &[u8]) -> Frame<'_> {
-    let parse = || {
-        let mut fields = FieldReader(slot);
-        let magic: [u8; 8] = fields.array()?;
-        let sequence = fields.u64()?;
-        let record = fields.short_bytes()?;
-        codec::verify_checksum(slot.get(..FRAME_BYTES + record.len())?)?;
-        Some((magic, sequence, record))
-    };
-    match parse() {
-        Some((magic, sequence, record)) if magic == *MAGIC => Frame::Valid(sequence, record),
-        Some((magic, ..)) if magic.starts_with(b"QG-SLOT") => Frame::NewerFormat,
-        _ => Frame::Corrupt,
-    }
+/// The magic, the sequence number and the record of a slot. `None`: the slot is corrupt.
+fn unframe(slot: &[u8]) -> Option<([u8; 8], u64, &[u8])> {
+    let mut fields = FieldReader(slot);
+    let (magic, sequence, record) = (fields.array()?, fields.u64()?, fields.short_bytes()?);
+    codec::verify_checksum(slot.get(..FRAME_BYTES + record.len())?)?;
+    Some((magic, sequence, record))
 }
 
 #[cfg(test)]
