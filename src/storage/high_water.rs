@@ -12,28 +12,25 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
 use super::error::{Action, Error, Subject, is_disk_full};
 use super::hard_state::HardState;
+use super::join::JoinOnDrop;
 use super::slots::SlotFile;
 
-/// The high-water mark of an open log, with the thread that syncs it.
-#[derive(Debug)]
+/// The high-water mark of an open log, with the thread that syncs it. Dropping it syncs the mark.
 pub(super) struct HighWater {
     shared: Arc<Shared>,
-    thread: Option<JoinHandle<()>>,
+    _thread: JoinOnDrop,
 }
 
-#[derive(Debug)]
 struct Shared {
     slots: SlotFile,
     pending: Mutex<Pending>,
     changed: Condvar,
-    interval: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -68,19 +65,16 @@ impl HighWater {
             .filter(|state| state.sequence == latest.sequence)
             .ok_or_else(|| Error::corrupt(Subject::HighWater, path, "its fields are invalid"))?;
         let mark = Mark { state, slot_corrupt: latest.other_slot_corrupt };
-        let pending = Mutex::default();
-        let is_manual = interval.is_none();
-        let interval = interval.unwrap_or_default();
-        let shared = Arc::new(Shared { slots, pending, changed: Condvar::new(), interval });
-        if is_manual {
-            return Ok((HighWater { shared, thread: None }, mark));
-        }
-        let thread = std::thread::Builder::new().name("high-water".into()).spawn({
+        let shared = Arc::new(Shared { slots, pending: Mutex::default(), changed: Condvar::new() });
+        let thread = interval.map(|interval| {
             let shared = shared.clone();
-            move || shared.sync_loop()
+            std::thread::Builder::new()
+                .name("high-water".into())
+                .spawn(move || shared.sync_loop(interval))
         });
-        let thread = thread.map_err(Error::wrap(Subject::HighWater, Action::Open, path))?;
-        Ok((HighWater { shared, thread: Some(thread) }, mark))
+        let thread =
+            thread.transpose().map_err(Error::wrap(Subject::HighWater, Action::Open, path))?;
+        Ok((HighWater { shared, _thread: JoinOnDrop(thread) }, mark))
     }
 
     /// Records that `state` is durable in the log. Fails if an earlier sync of the mark failed.
@@ -115,33 +109,17 @@ impl HighWater {
             self.shared.slots.sync().unwrap();
         }
     }
-
-    /// Syncs the mark and stops the thread.
-    pub(super) fn close(mut self) -> io::Result<()> {
-        self.stop();
-        match &self.shared.pending.lock().failed {
-            Some((kind, text)) => Err(io::Error::new(*kind, text.clone())),
-            None => Ok(()),
-        }
-    }
-
-    fn stop(&mut self) {
-        self.shared.pending.lock().closing = true;
-        self.shared.changed.notify_all();
-        if let Some(thread) = self.thread.take() {
-            drop(thread.join());
-        }
-    }
 }
 
 impl Drop for HighWater {
     fn drop(&mut self) {
-        self.stop();
+        self.shared.pending.lock().closing = true;
+        self.shared.changed.notify_all();
     }
 }
 
 impl Shared {
-    fn sync_loop(&self) {
+    fn sync_loop(&self, interval: Duration) {
         let mut pending = self.pending.lock();
         loop {
             while !pending.dirty && !pending.closing {
@@ -151,7 +129,7 @@ impl Shared {
                 return;
             }
             // Wait first, to coalesce the batches of one interval into one sync.
-            self.changed.wait_while_for(&mut pending, |p| !p.closing, self.interval);
+            self.changed.wait_while_for(&mut pending, |p| !p.closing, interval);
             pending.dirty = false;
             drop(pending);
             let synced = self.slots.sync();
@@ -180,9 +158,6 @@ mod tests {
             for sequence in round * 10 + 1..=round * 10 + 10 {
                 let state = HardState { sequence, next: sequence * 2, ..HardState::default() };
                 high_water.record(&state).unwrap();
-            }
-            if round == 1 {
-                high_water.close().unwrap();
             }
         }
     }

@@ -89,6 +89,17 @@ pub(crate) use temp_copy::{TempCopy, lock_shared, remove_temp_copies};
 /// Delay before a failed read is retried, to ride out a short outage of network storage.
 const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Repeats `read` once after an I/O error: treating it as corruption may discard more data.
+fn read_with_retry<T>(read: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
+    match read() {
+        Err(Error { kind: Kind::Io, .. }) => {
+            std::thread::sleep(READ_RETRY_DELAY);
+            read()
+        }
+        result => result,
+    }
+}
+
 /// Fails if anything that a running replica needs was removed, moved or replaced. May block.
 pub(crate) fn check_present(data_dir: &DataDir, log: &RaftLog) -> Result<(), Error> {
     data_dir.check_present()?;

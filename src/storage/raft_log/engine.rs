@@ -62,19 +62,6 @@ pub(super) struct Failure {
     pub(super) fatal: bool,
 }
 
-/// A failure to read an entry.
-pub(super) struct ReadFailure {
-    pub(super) detail: String,
-    /// The cause is an I/O error, such as an outage of network storage, so a retry may succeed.
-    pub(super) is_transient: bool,
-}
-
-impl<T: Into<String>> From<T> for ReadFailure {
-    fn from(detail: T) -> ReadFailure {
-        ReadFailure { detail: detail.into(), is_transient: false }
-    }
-}
-
 /// Lets raft-engine extract the log index from an entry.
 struct Entries;
 
@@ -211,26 +198,24 @@ impl LogEngine {
         self.files.check_newest().map_err(|missing| self.mark_broken(io::Error::other(missing)))
     }
 
-    /// Fails if a file of the log was removed, moved or replaced.
-    pub(super) fn check_present(&self) -> Result<(), Error> {
-        self.files.check_all()
-    }
-
-    /// Reads and verifies one entry. Only the reader thread may call this.
-    pub(super) fn read(&self, index: u64) -> Result<Record, ReadFailure> {
-        let read = || self.engine.get_entry::<Entries>(REGION, index);
-        let entry = panics::catch(Scope::Thread, read)?.map_err(|e| {
-            let is_transient = matches!(&e, raft_engine::Error::Io(_));
-            ReadFailure { detail: e.to_string(), is_transient }
+    /// Reads and verifies one entry. Only the reader thread may call this. Errors omit the index.
+    pub(super) fn read(&self, index: u64) -> Result<Record, Error> {
+        let corrupt = |detail: &str| Error::corrupt(Subject::RaftLog, &self.dir, detail);
+        let read = panics::catch(Scope::Thread, || self.engine.get_entry::<Entries>(REGION, index));
+        let entry = read.map_err(|panic| corrupt(&panic))?.map_err(|e| {
+            let kind =
+                if matches!(e, raft_engine::Error::Io(_)) { Kind::Io } else { Kind::Corrupt };
+            Error::new(kind, Subject::RaftLog, Action::Read, &self.dir, e)
         })?;
-        let value = entry.ok_or("it is missing")?.value;
+        let value = entry.ok_or_else(|| corrupt("it is missing"))?.value;
         let mut fields = FieldReader(&value);
-        let (found, sum) = fields.u64().zip(fields.u32()).ok_or("it is too short")?;
+        let (found, sum) =
+            fields.u64().zip(fields.u32()).ok_or_else(|| corrupt("it is too short"))?;
         if found != index {
-            return Err(format!("found entry {found} instead").into());
+            return Err(corrupt(&format!("found entry {found} instead")));
         }
         if checksum(index, fields.0) != sum {
-            return Err("checksum mismatch".into());
+            return Err(corrupt("checksum mismatch"));
         }
         Ok(Record { index, bytes: Bytes::from(value).slice(PREFIX_BYTES..) })
     }
@@ -280,13 +265,6 @@ impl LogEngine {
     fn mark_broken(&self, cause: io::Error) -> Failure {
         self.broken.store(true, Ordering::Relaxed);
         Failure { cause, fatal: true }
-    }
-
-    /// Builds the error for an entry that could not be read.
-    pub(super) fn read_error(&self, index: u64, why: &ReadFailure) -> Error {
-        let kind = if why.is_transient { Kind::Io } else { Kind::Corrupt };
-        let detail = format_args!("entry {index}: {}", why.detail);
-        Error::new(kind, Subject::RaftLog, Action::Read, &self.dir, detail)
     }
 
     pub(super) fn io_error(&self, action: Action, cause: &io::Error) -> Error {

@@ -52,7 +52,12 @@ impl ManualWriter {
     /// Writes and syncs a batch, and runs its callbacks. Returns whether the engine is still usable.
     pub(crate) fn write_batch(&mut self, batch: PendingBatch) -> bool {
         let purges = batch.0.iter().any(|queued| super::writer::is_purge(&queued.operation));
-        self.writer.write_batch(batch.0) && (!purges || self.writer.reclaim())
+        let usable = self.writer.write_batch(batch.0);
+        if !usable || !purges {
+            return usable;
+        }
+        super::reclaimer::reclaim(&self.writer.engine, &self.writer.shared);
+        !self.writer.engine.is_broken()
     }
 
     /// Syncs the high-water mark if it has changed.

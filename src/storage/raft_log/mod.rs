@@ -207,7 +207,7 @@ impl RaftLog {
     /// A number that grows with each completed write, and whether a write is pending. It includes the
     /// syncs within a batch, because starting a new file takes several.
     pub(crate) fn write_progress(&self) -> (u64, bool) {
-        let syncs = self.reader.lock().as_ref().map_or(0, |reader| reader.syncs());
+        let syncs = self.reader.lock().as_ref().map_or(0, |reader| reader.files().syncs());
         let live = self.shared.live.lock();
         (live.written + syncs, live.written < live.operations)
     }
@@ -241,15 +241,15 @@ impl RaftLog {
     /// Fails if a file of the open log was removed, moved or replaced. May block.
     pub(super) fn check_present(&self) -> Result<(), Error> {
         let reader = self.reader.lock().clone();
-        reader.map_or(Ok(()), |reader| reader.check_present())
+        reader.map_or(Ok(()), |reader| reader.files().check_all())
     }
 
-    /// Returns disk usage, entry count and queue length. Reads file metadata, so it may block.
+    /// Returns disk usage and entry count. Reads file metadata, so it may block.
     pub(crate) fn stats(&self) -> Result<Stats, Error> {
         let bytes_on_disk =
             fsutil::bytes_on_disk(&self.dir).map_err(|e| self.error(Action::Read, &e))?;
         let live = self.shared.live.lock();
-        Ok(Stats { bytes_on_disk, entries: live.next - live.first, waiting: live.queue.len() })
+        Ok(Stats { bytes_on_disk, entries: live.next - live.first })
     }
 
     /// Makes the log writable again after [`Recovered`] reported corruption or a lost tail, by dropping
@@ -273,7 +273,8 @@ impl RaftLog {
         // Stop the reader first, so that the writer holds the last reference and closes the engine.
         let reader = self.reader.lock().take();
         if let Some(reader) = reader {
-            reader.stop_waiting_for_space();
+            // Make writes fail on a full disk, so that the writer can exit.
+            reader.files().space.set(false);
         }
         let writer = self.writer.lock().take();
         if let Some(writer) = writer {

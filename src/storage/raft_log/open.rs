@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
@@ -16,6 +16,9 @@ use super::reclaimer::Reclaimer;
 use super::state::{LogState, RequiredReset};
 use super::writer::{ExpectedBatch, Writer};
 use super::{LostTail, Options, RaftLog, Recovered, Shared};
+
+/// Maximum delay before the high-water mark is synced.
+const MARK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl RaftLog {
     /// Opens the log in `dir` and its high-water mark, which must both exist. Blocks while it reads
@@ -31,9 +34,9 @@ impl RaftLog {
         #[cfg(test)]
         let (on_wake, on_open) = options.manual_writer.map(|h| (h.on_wake, h.on_open)).unzip();
         #[cfg(test)]
-        let interval = on_wake.is_none().then_some(options.mark_interval);
+        let interval = on_wake.is_none().then_some(MARK_INTERVAL);
         #[cfg(not(test))]
-        let interval = Some(options.mark_interval);
+        let interval = Some(MARK_INTERVAL);
         let (high_water, Mark { state: mark, slot_corrupt }) =
             HighWater::open(high_water, interval)?;
         let io = Error::wrap(Subject::RaftLog, Action::Open, dir);

@@ -1,8 +1,5 @@
 //! Configuration of a Raft log.
 
-use std::fmt;
-use std::time::Duration;
-
 use super::OnSync;
 
 /// Tuning parameters and hooks of a Raft log.
@@ -11,8 +8,6 @@ pub(crate) struct Options {
     pub(crate) file_bytes: u64,
     /// Size of the cache of recent records. Unwritten records stay in memory regardless.
     pub(crate) tail_bytes_max: usize,
-    /// Maximum delay before the high-water mark is synced.
-    pub(crate) mark_interval: Duration,
     /// See [`OnSync`].
     pub(crate) on_sync: OnSync,
     /// If set, no writer thread is started and the test drives the writer.
@@ -25,16 +20,9 @@ impl Default for Options {
         Options {
             file_bytes: crate::limits::LOG_FILE_BYTES,
             tail_bytes_max: 128 << 10,
-            mark_interval: Duration::from_millis(100),
             on_sync: Box::new(|_, _, _| {}),
             #[cfg(test)]
             manual_writer: None,
         }
-    }
-}
-
-impl fmt::Debug for Options {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("Options").field("file_bytes", &self.file_bytes).finish_non_exhaustive()
     }
 }

@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{SyncSender, sync_channel};
 
-use super::super::READ_RETRY_DELAY;
-use super::super::error::{Action, Error};
+use super::super::error::{Action, Error, Kind};
 use super::super::join::JoinOnDrop;
-use super::engine::{LogEngine, ReadFailure};
+use super::super::read_with_retry;
+use super::engine::LogEngine;
+use super::files::LogFileSystem;
 use super::{CorruptEntries, Record, closed};
 
 /// Capacity of the request queue. Further callers block.
@@ -21,18 +22,18 @@ pub(super) struct Reader {
     engine: Arc<LogEngine>,
 }
 
-enum Request {
-    Probe(SyncSender<bool>),
-    Read { range: Range<u64>, bytes_max: usize, reply: SyncSender<Result<Vec<Record>, Error>> },
-    Verify { range: Range<u64>, reply: SyncSender<Result<Option<CorruptEntries>, Error>> },
-}
+type Request = Box<dyn FnOnce(&LogEngine) + Send>;
 
 impl Reader {
     pub(super) fn start(engine: Arc<LogEngine>) -> Result<Reader, Error> {
-        let (requests, received) = sync_channel(QUEUE_LEN_MAX);
+        let (requests, received) = sync_channel::<Request>(QUEUE_LEN_MAX);
         let thread = std::thread::Builder::new().name("raft-log-read".into()).spawn({
             let engine = engine.clone();
-            move || serve(&engine, &received)
+            move || {
+                for request in received {
+                    request(&engine);
+                }
+            }
         });
         let thread = thread.map_err(|e| engine.io_error(Action::Open, &e))?;
         Ok(Reader { requests, _thread: JoinOnDrop(Some(thread)), engine })
@@ -40,52 +41,32 @@ impl Reader {
 
     /// Reads existing entries in order, up to `bytes_max` but at least one.
     pub(super) fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
-        self.call(|reply| Request::Read { range, bytes_max, reply })?
+        self.call(move |engine| read(engine, range, bytes_max))?
     }
 
     /// Verifies every entry in `range`, and returns the span of those that are corrupt.
     pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
-        self.call(|reply| Request::Verify { range, reply })?
-    }
-
-    /// Fails if a file of the log was removed, moved or replaced.
-    pub(super) fn check_present(&self) -> Result<(), Error> {
-        self.engine.check_present()
+        self.call(|engine| verify(engine, range))?
     }
 
     /// Whether the newest file can be read.
     pub(super) fn probe(&self) -> bool {
-        self.call(Request::Probe).unwrap_or(false)
+        self.call(|engine| engine.files.can_read_newest()).unwrap_or(false)
     }
 
-    /// How many syncs of the log's files have completed.
-    pub(super) fn syncs(&self) -> u64 {
-        self.engine.files.syncs()
+    pub(super) fn files(&self) -> &LogFileSystem {
+        &self.engine.files
     }
 
-    /// Makes writes fail on a full disk, so that the writer can exit.
-    pub(super) fn stop_waiting_for_space(&self) {
-        self.engine.files.space.set(false);
-    }
-
-    fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
+    /// Runs `work` on the reader thread, and waits for its result.
+    fn call<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&LogEngine) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let (reply, receiver) = sync_channel(1);
-        let sent = self.requests.send(request(reply)).ok();
+        let sent = self.requests.send(Box::new(move |engine| drop(reply.send(work(engine))))).ok();
         let result = sent.and_then(|()| receiver.recv().ok());
         result.ok_or_else(|| self.engine.io_error(Action::Read, &closed()))
-    }
-}
-
-fn serve(engine: &LogEngine, requests: &Receiver<Request>) {
-    // A failed send means that the caller no longer waits for the reply.
-    while let Ok(request) = requests.recv() {
-        match request {
-            Request::Probe(reply) => _ = reply.send(engine.files.can_read_newest()),
-            Request::Read { range, bytes_max, reply } => {
-                drop(reply.send(read(engine, range, bytes_max)));
-            }
-            Request::Verify { range, reply } => drop(reply.send(verify(engine, range))),
-        }
     }
 }
 
@@ -93,8 +74,7 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     let mut records = Vec::new();
     let mut bytes = 0;
     for index in range {
-        let record =
-            read_with_retry(engine, index).map_err(|why| engine.read_error(index, &why))?;
+        let record = read_with_retry(|| engine.read(index)).map_err(|why| in_entry(index, why))?;
         bytes += record.bytes.len();
         if bytes > bytes_max && !records.is_empty() {
             break;
@@ -104,23 +84,17 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     Ok(records)
 }
 
-fn read_with_retry(engine: &LogEngine, index: u64) -> Result<Record, ReadFailure> {
-    match engine.read(index) {
-        Err(ReadFailure { is_transient: true, .. }) => {
-            std::thread::sleep(READ_RETRY_DELAY);
-            engine.read(index)
-        }
-        read => read,
-    }
+fn in_entry(index: u64, error: Error) -> Error {
+    Error { detail: format!("entry {index}: {}", error.detail), ..error }
 }
 
 fn verify(engine: &LogEngine, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
     let mut found = None;
     for index in range {
-        match read_with_retry(engine, index) {
+        match read_with_retry(|| engine.read(index)) {
             Ok(_) => {}
-            Err(why) if why.is_transient => return Err(engine.read_error(index, &why)),
-            Err(ReadFailure { detail, .. }) => {
+            Err(why) if why.kind == Kind::Io => return Err(in_entry(index, why)),
+            Err(Error { detail, .. }) => {
                 found.get_or_insert(CorruptEntries { first: index, last: index, detail }).last =
                     index;
             }

@@ -55,13 +55,11 @@ pub(crate) struct LostTail {
     pub(crate) batches: u64,
 }
 
-/// Size and backlog of the log.
+/// Size of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stats {
     /// Bytes that the log's files occupy.
     pub(crate) bytes_on_disk: u64,
     /// Entries between the purge point and the end.
     pub(crate) entries: u64,
-    /// Operations waiting for the disk.
-    pub(crate) waiting: usize,
 }

@@ -223,13 +223,6 @@ impl Writer {
         Ok(true)
     }
 
-    /// Deletes purged files on the calling thread. Returns whether the engine is still usable.
-    #[cfg(test)]
-    pub(super) fn reclaim(&self) -> bool {
-        super::reclaimer::reclaim(&self.engine, &self.shared);
-        !self.engine.is_broken()
-    }
-
     /// Writes the last commit hint, and closes the high-water mark and the engine.
     pub(super) fn finish(mut self) {
         drop(self.reclaimer.take());
@@ -247,7 +240,7 @@ impl Writer {
                 drop(self.engine.write(&mut self.batch, false));
             }
         }
-        drop(self.high_water.close());
+        drop(self.high_water);
         if usable {
             drop(self.engine);
         } else {

@@ -29,10 +29,9 @@ use std::{fs, io};
 use bytes::Bytes;
 
 pub(crate) use self::format::{SNAPSHOT_END_BYTES, is_snapshot_end, is_snapshot_start};
-pub(crate) use self::reader::Items;
 pub(crate) use self::writer::{Encoder, IncomingSnapshot};
-use super::error::{Action, Error, Kind, Subject};
-use super::{READ_RETRY_DELAY, fsutil, removal};
+use super::error::{Action, Error, Subject};
+use super::{fsutil, read_with_retry, removal};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::time::clock::UnixNanos;
 
@@ -94,7 +93,7 @@ impl Snapshots {
     pub(crate) fn newest(&self) -> Result<NewestSnapshot, Error> {
         let mut newest = NewestSnapshot::default();
         for (_, path) in self.list()? {
-            match verify_with_retry(&path) {
+            match read_with_retry(|| SnapshotFile::verify(&path)) {
                 Ok(file) if file.path == self.path_of(file.index, file.term) => {
                     newest.file = Some(file);
                     break;
@@ -155,29 +154,6 @@ impl Snapshots {
         }
         Ok(())
     }
-}
-
-impl SnapshotFile {
-    /// Verifies a snapshot file at any path. Blocks while it reads the entire file.
-    pub(crate) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
-        reader::verify(path)
-    }
-
-    /// Iterates over the items, verifying them again.
-    pub(crate) fn items(&self) -> Result<Items, Error> {
-        Items::open(&self.path)
-    }
-}
-
-/// Verifies a file, and retries once after an I/O error: treating it as corrupt may discard more data.
-fn verify_with_retry(path: &Path) -> Result<SnapshotFile, Error> {
-    reader::verify(path).or_else(|err| {
-        if err.kind != Kind::Io {
-            return Err(err);
-        }
-        std::thread::sleep(READ_RETRY_DELAY);
-        reader::verify(path)
-    })
 }
 
 fn parse_name(path: &Path) -> Option<IndexAndTerm> {

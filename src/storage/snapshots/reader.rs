@@ -38,13 +38,22 @@ struct Header {
     meta: Bytes,
 }
 
-/// Verifies an entire file and returns its description.
-pub(super) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
-    let mut items = Items::open(path)?;
-    while items.skip_item()? {}
-    let (bytes, created) = size_and_mtime(items.file.get_ref()).map_err(|e| items.io(&e))?;
-    let Header { index, term, meta } = items.head;
-    Ok(SnapshotFile { index, term, meta, path: items.path, bytes, created })
+impl SnapshotFile {
+    /// Verifies a snapshot file at any path. Blocks while it reads the entire file.
+    pub(crate) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
+        let mut items = Items::open(path)?;
+        while let Some(len) = items.start_item()? {
+            items.consume(len, |_| {})?;
+        }
+        let (bytes, created) = size_and_mtime(items.file.get_ref()).map_err(|e| items.io(&e))?;
+        let Header { index, term, meta } = items.head;
+        Ok(SnapshotFile { index, term, meta, path: items.path, bytes, created })
+    }
+
+    /// Iterates over the items, verifying them again.
+    pub(crate) fn items(&self) -> Result<Items, Error> {
+        Items::open(&self.path)
+    }
 }
 
 impl Items {
@@ -93,53 +102,39 @@ impl Items {
 
     /// Reads the next item, if there is one.
     fn item(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let Some(len) = self.item_len()? else { return Ok(None) };
+        let Some(len) = self.start_item()? else { return Ok(None) };
         // The length is not trusted, so allocate as the bytes arrive.
         let mut item = Vec::with_capacity(len.min(BLOCK_BYTES_MAX));
-        while item.len() < len {
-            let part = self.next_bytes(len - item.len())?;
-            item.extend_from_slice(part);
-        }
-        self.item_count += 1;
+        self.consume(len, |part| item.extend_from_slice(part))?;
         Ok(Some(item))
     }
 
-    /// Skips the next item. Returns whether there was one.
-    fn skip_item(&mut self) -> Result<bool, Error> {
-        let Some(mut len) = self.item_len()? else { return Ok(false) };
-        while len > 0 {
-            len -= self.next_bytes(len)?.len();
-        }
-        self.item_count += 1;
-        Ok(true)
-    }
-
-    fn item_len(&mut self) -> Result<Option<usize>, Error> {
-        if self.ended || (self.block_at == self.block.len() && !self.next_block()?) {
+    /// Counts the next item and returns its length, if there is one.
+    fn start_item(&mut self) -> Result<Option<usize>, Error> {
+        if self.block_at == self.block.len() && !self.next_block()? {
             return Ok(None);
         }
-        let mut encoded = [0; 4];
-        let mut filled = 0;
-        while filled < encoded.len() {
-            let part = self.next_bytes(encoded.len() - filled)?;
-            let len = part.len();
-            encoded.iter_mut().skip(filled).zip(part).for_each(|(to, from)| *to = *from);
-            filled += len;
-        }
-        let len = usize::try_from(u32::from_le_bytes(encoded));
-        len.map(Some).map_err(|_| self.corrupt("an item is too long"))
+        let mut encoded = Vec::with_capacity(4);
+        self.consume(4, |part| encoded.extend_from_slice(part))?;
+        self.item_count += 1;
+        let len = FieldReader(&encoded).u32().and_then(|len| usize::try_from(len).ok());
+        len.map(Some).ok_or_else(|| self.corrupt("an item is too long"))
     }
 
-    /// Returns the next 1 to `max` bytes of the item stream.
-    fn next_bytes(&mut self, max: usize) -> Result<&[u8], Error> {
-        if self.block_at == self.block.len() && !self.next_block()? {
-            return Err(self.corrupt("it ends within an item"));
+    /// Passes the next `len` bytes of the item stream to `sink`, in one part per block.
+    fn consume(&mut self, mut len: usize, mut sink: impl FnMut(&[u8])) -> Result<(), Error> {
+        while len > 0 {
+            if self.block_at == self.block.len() && !self.next_block()? {
+                return Err(self.corrupt("it ends within an item"));
+            }
+            let (_, rest) = self.block.split_at(self.block_at);
+            let part = rest.get(..len).unwrap_or(rest);
+            sink(part);
+            self.block_at += part.len();
+            self.bytes += part.len() as u64;
+            len -= part.len();
         }
-        let start = self.block_at;
-        let end = start.saturating_add(max).min(self.block.len());
-        self.block_at = end;
-        self.bytes += (end - start) as u64;
-        Ok(self.block.get(start..end).unwrap_or_default())
+        Ok(())
     }
 
     /// Reads the next block. Returns `false` after it has read and verified the footer.

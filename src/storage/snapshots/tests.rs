@@ -1,5 +1,6 @@
 use super::super::error::Kind;
 use super::super::testing::{Rng, corrupt_file, temp_dir};
+use super::reader::Items;
 use super::*;
 
 fn items() -> Vec<Vec<u8>> {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::super::error::{Action, Error, Subject};
 use super::super::{codec, fsutil};
 use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
-use super::{SnapshotFile, Snapshots, reader, size_and_mtime};
+use super::{SnapshotFile, Snapshots, size_and_mtime};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::os::private;
 
@@ -221,7 +221,7 @@ impl IncomingSnapshot {
     /// Syncs and verifies the received file, then gives it its final name. A corrupt file is removed.
     pub(crate) fn finish(self) -> Result<SnapshotFile, Error> {
         self.temporary.sync()?;
-        let mut file = reader::verify(&self.temporary.path)?;
+        let mut file = SnapshotFile::verify(&self.temporary.path)?;
         file.path = self.snapshots.path_of(file.index, file.term);
         self.snapshots.publish(&self.temporary.path, &file)?;
         Ok(file)

@@ -9,7 +9,7 @@ fn a_full_file_is_not_synced_again() {
     let dir = temp_dir();
     init_data_dir(dir.path());
     let (log, mut thread) = open_manual(dir.path());
-    let syncs = || log.reader.lock().as_ref().unwrap().syncs();
+    let syncs = || log.reader.lock().as_ref().unwrap().files().syncs();
     // The first record fills a file, so the second also syncs the header of a new one.
     for (index, expected) in [(0, 1), (1, 2)] {
         let before = syncs();
