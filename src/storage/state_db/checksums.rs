@@ -7,7 +7,8 @@ use siphasher::sip::SipHasher13;
 use siphasher::sip128::{Hasher128 as _, SipHasher13 as SipHasher13x128};
 
 use super::super::codec::FieldReader;
-use super::Item;
+use super::Unusable::Corrupt;
+use super::{Item, Unusable};
 
 /// Key prefixes of the totals record and of the caller's items.
 const TOTALS: u8 = 0;
@@ -24,8 +25,8 @@ pub(super) struct Checksums {
     /// Item hashes by key hash. A key collision is very unlikely, and would only cause a needless
     /// rebuild at the next start.
     hashes: HashMap<u64, u128>,
-    /// The stored totals, kept during loading until they are verified.
-    expected: Option<Totals>,
+    /// The totals that were loaded. A new database has no totals record, and no items.
+    expected: Totals,
 }
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -73,12 +74,12 @@ impl Checksums {
     }
 
     /// Verifies and accounts for a stored record. Returns the caller's item, or `None` for the totals.
-    pub(super) fn load(&mut self, key: &[u8], stored: &[u8]) -> Result<Option<Item>, String> {
+    pub(super) fn load(&mut self, key: &[u8], stored: &[u8]) -> Result<Option<Item>, Unusable> {
+        let truncated = || Corrupt(format!("item {} is truncated", display_key(key)));
         let mut fields = FieldReader(stored);
-        let claimed =
-            fields.u128().ok_or_else(|| format!("item {} is truncated", display_key(key)))?;
+        let claimed = fields.u128().ok_or_else(truncated)?;
         if hash(key, fields.0) != claimed {
-            return Err(format!("hash mismatch in item {}", display_key(key)));
+            return Err(Corrupt(format!("hash mismatch in item {}", display_key(key))));
         }
         match key.split_first() {
             Some((&ITEM, key)) => {
@@ -86,25 +87,28 @@ impl Checksums {
                 Ok(Some((key.to_vec(), fields.0.to_vec())))
             }
             Some((&TOTALS, [])) => {
-                self.expected = Some(decode(fields.0).ok_or("its totals record is unreadable")?);
+                let unreadable = || Corrupt("its totals record is unreadable".to_owned());
+                self.expected = decode(fields.0).ok_or_else(unreadable)?;
                 Ok(None)
             }
-            _ => Err(format!("it has an unexpected item {}", display_key(key))),
+            _ => Err(Corrupt(format!("it has an unexpected item {}", display_key(key)))),
         }
     }
 
     /// Checks that the loaded items match the stored totals, and include write number `flushed`.
-    pub(super) fn verify(&mut self, flushed: u64) -> Result<(), String> {
-        let claimed = self.expected.take().unwrap_or_default();
+    pub(super) fn verify(&mut self, flushed: u64) -> Result<(), Unusable> {
+        let claimed = self.expected;
         if (claimed.items, claimed.sum) != (self.totals.items, self.totals.sum) {
             let (found, expected) = (self.totals.items, claimed.items);
-            return Err(format!(
+            return Err(Corrupt(format!(
                 "its items do not match the stored totals: {found} found, {expected} expected"
-            ));
+            )));
         }
         if claimed.sequence < flushed {
-            let sequence = claimed.sequence;
-            return Err(format!("it ends at write {sequence}, but write {flushed} was flushed"));
+            let last = claimed.sequence;
+            return Err(Corrupt(format!(
+                "it ends at write {last}, but write {flushed} was flushed"
+            )));
         }
         self.totals.sequence = claimed.sequence;
         Ok(())

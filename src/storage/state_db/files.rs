@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use super::super::DataDir;
 use super::super::error::{Action, Error, Kind, Subject};
 use super::super::fsutil::{self, if_found};
-use super::super::panics::{self, Scope};
 use super::super::slots::SlotFile;
 use crate::os::private;
 
@@ -86,15 +85,10 @@ impl Files {
         if_found(fs::remove_file(&self.opening)).map(drop).map_err(self.io(Action::Open))
     }
 
-    /// Runs `work`, which opens sled and may panic, abort or hang. A panic is returned as the inner
-    /// error; after an abort or hang, the next start finds the marker file.
-    pub(super) fn guard_open<T>(
-        &self,
-        work: impl FnOnce() -> T,
-    ) -> Result<Result<T, String>, Error> {
-        let io = self.io(Action::Open);
-        private::create_file(&self.opening).map_err(io)?;
-        let result = panics::catch(Scope::Sled, work);
+    /// Runs `work`, which opens sled and may abort or hang: the next start then finds the marker file.
+    pub(super) fn guard_open<T>(&self, work: impl FnOnce() -> T) -> Result<T, Error> {
+        private::create_file(&self.opening).map_err(self.io(Action::Open))?;
+        let result = work();
         self.clear_open_marker()?;
         Ok(result)
     }

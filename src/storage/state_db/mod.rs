@@ -94,7 +94,8 @@ pub(crate) struct StateDb {
     garbage: usize,
     /// Bytes written since the last [`release_blobs`].
     unreleased: usize,
-    failed: Option<String>,
+    /// Why `db` is `None`.
+    failure: String,
     timeout: Duration,
 }
 
@@ -136,21 +137,20 @@ impl StateDb {
     fn create_empty(files: &Files) -> Result<StateDb, Error> {
         // Reset the mark only after the old database is removed, or that one would pass as current.
         files.create_mark()?;
-        let created = files.guard_open(|| open_empty(files))?;
+        let created = files.guard_open(|| panics::catch(Scope::Sled, || open_empty(files)))?;
         created.unwrap_or_else(|panic| Err(files.error(Action::Open, &panic)))
     }
 
     fn new(db: sled::Db, files: &Files, mark: SlotFile, checksums: Checksums) -> StateDb {
-        let (files, timeout) = (files.clone(), OPERATION_TIMEOUT);
         StateDb {
             db: Some(db),
-            files,
+            files: files.clone(),
             mark,
             checksums,
             garbage: 0,
             unreleased: 0,
-            failed: None,
-            timeout,
+            failure: String::new(),
+            timeout: OPERATION_TIMEOUT,
         }
     }
 
@@ -173,12 +173,12 @@ impl StateDb {
         let is_release_due = self.unreleased >= RELEASE_INTERVAL_BYTES;
         self.unreleased %= RELEASE_INTERVAL_BYTES;
         self.run(Action::Write, move |db| {
-            db.apply_batch(batch).map_err(|e| e.to_string())?;
+            db.apply_batch(batch)?;
             if is_release_due {
-                release_blobs(db).map_err(|e| e.to_string())?;
+                release_blobs(db)?;
             }
             // Passes sled's log buffers to the kernel; until then they exist only in this process.
-            db.flush().map_err(|e| e.to_string())?;
+            db.flush()?;
             free_garbage(count);
             Ok(())
         })?;
@@ -200,7 +200,7 @@ impl StateDb {
 
     /// Makes everything written so far durable.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
-        self.run(Action::Sync, |db| db.flush().map(drop).map_err(|e| e.to_string()))?;
+        self.run(Action::Sync, |db| db.flush().map(drop))?;
         let bare = fault_injection::bug(Bug::BareSledFlush);
         let synced = if bare { Ok(()) } else { self.files.sync() };
         let sequence = self.checksums.sequence();
@@ -213,21 +213,18 @@ impl StateDb {
     fn run(
         &mut self,
         action: Action,
-        work: impl FnOnce(&sled::Db) -> Result<(), String> + Send + 'static,
+        work: impl FnOnce(&sled::Db) -> sled::Result<()> + Send + 'static,
     ) -> Result<(), Error> {
-        if let Some(text) = &self.failed {
-            return Err(self.files.error(action, text));
-        }
-        let db = self.db.clone().ok_or_else(|| self.files.error(action, "it is closed"))?;
+        let db = self.db.clone().ok_or_else(|| self.files.error(action, &self.failure))?;
         let (sender, receiver) = sync_channel(1);
+        let worker = move || {
+            let result = panics::catch(Scope::Thread, || work(&db).map_err(|e| e.to_string()));
+            drop(db);
+            // The send fails if the caller has timed out.
+            drop(sender.send(result.flatten()));
+        };
         // The thread is abandoned if it hangs.
-        let thread =
-            std::thread::Builder::new().name("state-db-work".to_owned()).spawn(move || {
-                let result = panics::catch(Scope::Thread, || work(&db)).and_then(|result| result);
-                drop(db);
-                // The send fails if the caller has timed out.
-                drop(sender.send(result));
-            });
+        let thread = std::thread::Builder::new().name("state-db-work".to_owned()).spawn(worker);
         let result = thread.map_err(|e| e.to_string()).and_then(|_| {
             let timed_out =
                 |_| format!("the operation timed out after {} s", self.timeout.as_secs());
@@ -237,11 +234,10 @@ impl StateDb {
     }
 
     fn fail(&mut self, action: Action, text: String) -> Error {
-        let error = self.files.error(action, &text);
-        self.failed.get_or_insert(text);
+        self.failure = text;
         // Dropping a failed sled flushes, and may panic or block forever.
         std::mem::forget(self.db.take());
-        error
+        self.files.error(action, &self.failure)
     }
 }
 
@@ -280,16 +276,15 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
         let reason = "the process exited or was killed while it was being opened";
         return Err(Unusable::Corrupt(reason.to_owned()));
     }
-    let loaded = files.guard_open(|| read(files)).map_err(Unusable::Inaccessible)?;
-    loaded.unwrap_or_else(|panic| Err(Unusable::of(files, &panic)))
+    let loaded = files.guard_open(|| panics::catch(Scope::Sled, || read(files)));
+    loaded.map_err(Unusable::Inaccessible)?.map_err(|panic| Unusable::of(files, &panic))?
 }
 
 /// Opens sled, then reads and verifies every item.
 fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
-    let corrupt = Unusable::Corrupt;
     let (mark, flushed) = files.open_mark().map_err(|e| Unusable::of(files, &e))?;
     if flushed > 0 && !std::fs::exists(files.dir()).map_err(|e| Unusable::of(files, &e))? {
-        return Err(corrupt("its directory is missing".to_owned()));
+        return Err(Unusable::Corrupt("its directory is missing".to_owned()));
     }
     let db = open_sled(files)?;
     // Not dropped on failure: that would flush, and may panic or block forever.
@@ -298,9 +293,9 @@ fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     let mut items = Vec::new();
     for item in db.iter() {
         let (key, stored) = item.map_err(|e| Unusable::of(files, &e))?;
-        items.extend(checksums.load(&key, &stored).map_err(corrupt)?);
+        items.extend(checksums.load(&key, &stored)?);
     }
-    checksums.verify(flushed).map_err(corrupt)?;
+    checksums.verify(flushed)?;
     files.sync_dirs().map_err(Unusable::Inaccessible)?;
     let db = std::mem::ManuallyDrop::into_inner(db);
     Ok((StateDb::new(db, files, mark, checksums), items))
