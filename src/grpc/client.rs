@@ -73,7 +73,7 @@ impl<T> Stream for Outbound<T> {
 #[derive(Clone)]
 pub(crate) struct Connection {
     /// An error is one of the configuration, which every call returns.
-    channel: Result<Channel, String>,
+    channel: Result<Channel, CallError>,
     propose_streams: Arc<ProposeStreams>,
     /// `None` without TCP.
     dialer: Option<Arc<Dialer>>,
@@ -84,11 +84,11 @@ impl Connection {
     pub(crate) fn for_tool(lane: Lane, address: &str, tls: Option<&PeerCredentials>) -> Connection {
         match PeerSecurity::for_tool(tls) {
             Ok(security) => Connection::new(lane, address, security, Resolver::default()),
-            Err(why) => Connection::over(Err(why)),
+            Err(why) => Connection::over(Err(CallError::Unreachable(why.to_string()))),
         }
     }
 
-    fn over(channel: Result<Channel, String>) -> Connection {
+    fn over(channel: Result<Channel, CallError>) -> Connection {
         Connection { channel, propose_streams: Arc::default(), dialer: None }
     }
 
@@ -103,7 +103,11 @@ impl Connection {
         let uri = if is_socket { address.to_owned() } else { format!("http://{address}") };
         let endpoint = match Endpoint::from_shared(uri) {
             Ok(endpoint) => endpoint,
-            Err(err) => return Connection::over(Err(format!("{address:?}: {err}"))),
+            Err(err) => {
+                return Connection::over(Err(CallError::Unreachable(format!(
+                    "{address:?}: {err}"
+                ))));
+            }
         };
         let endpoint = endpoint
             .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
@@ -207,7 +211,7 @@ impl Connection {
     {
         let channel = self.channel.clone();
         async move {
-            let channel = channel.map_err(CallError::Unreachable)?;
+            let channel = channel?;
             let mut request = Request::new(message);
             route::write(call.route, request.metadata_mut());
             spans::write(request.metadata_mut());

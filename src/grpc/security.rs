@@ -20,8 +20,8 @@ use super::wrong_port;
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT, PEER_HANDSHAKE_TIMEOUT};
 use crate::raft::LogThrottle;
 use crate::telemetry::Metrics;
-use crate::tls::BoxedIo;
 use crate::tls::peers::{Mode, PeerCredentials, PeerSettings, PeerTls};
+use crate::tls::{BoxedIo, LoadError};
 
 /// The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter.
 const TLS_HANDSHAKE_BYTE: u8 = 0x16;
@@ -51,7 +51,7 @@ impl PeerSecurity {
     pub(crate) fn for_replica(
         settings: Option<&PeerSettings>,
         metrics: &Metrics,
-    ) -> Result<PeerSecurity, String> {
+    ) -> Result<PeerSecurity, LoadError> {
         let Some(PeerSettings { mode, credentials }) = settings else {
             return Ok(PeerSecurity::default());
         };
@@ -65,7 +65,9 @@ impl PeerSecurity {
     }
 
     /// Loads a command-line tool's credentials once.
-    pub(super) fn for_tool(credentials: Option<&PeerCredentials>) -> Result<PeerSecurity, String> {
+    pub(super) fn for_tool(
+        credentials: Option<&PeerCredentials>,
+    ) -> Result<PeerSecurity, LoadError> {
         let tls = credentials.cloned().map(PeerTls::load_once).transpose()?;
         Ok(PeerSecurity { tls: tls.map(|tls| (Mode::Require, tls)), throttles: None })
     }
@@ -112,7 +114,8 @@ impl PeerSecurity {
 
     /// Runs the TLS handshake if the caller starts one. Returns `None` if the caller is rejected.
     async fn admit(&self, stream: TcpStream) -> Option<BoxedIo> {
-        let (from, mut first) = (stream.peer_addr().ok()?, [0; 3]);
+        let from = stream.peer_addr().ok()?;
+        let mut first = [0; 3];
         // Do not log health checks that connect without sending anything.
         let count = stream.peek(&mut first).await.ok().filter(|count| *count > 0)?;
         if wrong_port::is_http1(first.get(..count)?) {

@@ -15,7 +15,7 @@ mod yaml;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
-pub(crate) use sources::{Sources, decode_text, with_path};
+pub(crate) use sources::{Cause, FileError, Sources, decode_text, with_path};
 use watcher::{Event, FileWatcher};
 pub(crate) use yaml::list;
 
@@ -47,11 +47,11 @@ impl<T> std::fmt::Debug for Reloaded<T> {
 impl<T: Send + Sync + 'static> Reloaded<T> {
     /// Loads the initial value. `name` is the `config` label in logs and metrics.
     /// On a reload, `load` also gets the active value.
-    pub(crate) fn open(
+    pub(crate) fn open<E: Into<Cause>>(
         name: &'static str,
-        load: impl Fn(&mut Sources, Option<&T>) -> Result<T, String> + Send + Sync + 'static,
-    ) -> Result<Reloaded<T>, String> {
-        let (watcher, first) = FileWatcher::open(Box::new(load))?;
+        load: impl Fn(&mut Sources, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
+    ) -> Result<Reloaded<T>, E> {
+        let (watcher, first) = FileWatcher::open(load)?;
         let (current, watcher) = (RwLock::new(Arc::new(first)), Mutex::new(Some(watcher)));
         Ok(Reloaded(Arc::new(Shared { name, current, watcher })))
     }
@@ -62,16 +62,8 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     }
 
     /// Starts a thread that reloads the files until all clones are dropped. Later calls do nothing.
-    pub(crate) fn watch(&self, metrics: &Metrics) {
-        self.watch_with(metrics, |_, _| {});
-    }
-
-    /// Like [`Self::watch`], and calls `on_load` with the active value now and after each reload.
-    pub(crate) fn watch_with(
-        &self,
-        metrics: &Metrics,
-        on_load: impl Fn(&T, &Metrics) + Send + 'static,
-    ) {
+    /// Calls `on_load` with the active value now and after each reload.
+    pub(crate) fn watch(&self, metrics: &Metrics, on_load: impl Fn(&T, &Metrics) + Send + 'static) {
         let watcher = self.0.watcher.lock().take();
         let Some(mut watcher) = watcher else { return };
         let (config, shared, gauges) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());

@@ -11,7 +11,18 @@ use serde::de::DeserializeOwned;
 use super::yaml;
 use crate::limits::CONFIG_FILE_BYTES_MAX;
 
-/// Reads and tracks the files from which one value is loaded. Errors start with the file's path.
+/// A file that cannot be read, or whose contents are invalid.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", .path.display())]
+pub(crate) struct FileError {
+    path: PathBuf,
+    source: Cause,
+}
+
+/// An error of any loader.
+pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// Reads and tracks the files from which one value is loaded.
 #[derive(Default)]
 pub(crate) struct Sources {
     /// The contents as read; `None` for a file that is unreadable or not a regular file.
@@ -32,7 +43,7 @@ impl Sources {
     }
 
     /// Reads an entire file.
-    pub(crate) fn bytes(&mut self, path: &Path) -> Result<Vec<u8>, String> {
+    pub(crate) fn bytes(&mut self, path: &Path) -> Result<Vec<u8>, FileError> {
         let is_regular = path.is_file();
         // A pipe can be read only once; a second read would block.
         let read = if self.is_reload && !is_regular && path.exists() {
@@ -48,7 +59,7 @@ impl Sources {
     }
 
     /// Reads a text file, with Windows encodings and line endings normalized.
-    pub(crate) fn text(&mut self, path: &Path) -> Result<String, String> {
+    pub(crate) fn text(&mut self, path: &Path) -> Result<String, FileError> {
         let text = decode_text(&self.bytes(path)?).map_err(with_path(path))?;
         // A full disk or a failed `command > file` leaves an empty file.
         if text.trim().is_empty() && !self.previous_text(path).trim().is_empty() {
@@ -66,13 +77,13 @@ impl Sources {
     }
 
     /// Parses a file with a single YAML document. An empty file is an empty mapping.
-    pub(crate) fn yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        self.parse_yaml(path, yaml::parse)
+    pub(crate) fn yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, FileError> {
+        self.parse_yaml(path, |text| text)
     }
 
     /// Parses the first YAML document of a file and ignores the rest, as Prometheus does.
-    pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
-        let value = self.parse_yaml(path, |text| yaml::parse(yaml::first_document(text)))?;
+    pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, FileError> {
+        let value = self.parse_yaml(path, yaml::first_document)?;
         if let Some(line) = self.texts.get(path).and_then(|text| yaml::second_document_line(text)) {
             self.warn(with_path(path)(format!(
                 "line {line} and the rest are ignored, because only the first YAML document \
@@ -82,14 +93,15 @@ impl Sources {
         Ok(value)
     }
 
-    fn parse_yaml<T>(
+    /// Parses the `part` of a file's text.
+    fn parse_yaml<T: DeserializeOwned>(
         &mut self,
         path: &Path,
-        parse: fn(&str) -> Result<T, String>,
-    ) -> Result<T, String> {
+        part: fn(&str) -> &str,
+    ) -> Result<T, FileError> {
         let previous = self.previous_text(path);
         let text = self.text(path)?;
-        let value = parse(&text).map_err(with_path(path))?;
+        let value = yaml::parse(part(&text)).map_err(with_path(path))?;
         // Half a value can grant more than the whole: `ci-*` of `ci-*-test`.
         let Some(complete) = yaml::without_truncated_line(&text, &previous) else {
             return Ok(value);
@@ -97,21 +109,21 @@ impl Sources {
         self.texts.insert(path.to_owned(), previous);
         let why = "the last line looks truncated and is ignored; if it is complete, add a newline";
         self.report(with_path(path)(why));
-        parse(complete).map_err(|_| with_path(path)(why))
+        yaml::parse(part(complete)).map_err(|_| with_path(path)(why))
     }
 
     /// Records an error that a reload has worked around.
-    pub(crate) fn report(&mut self, error: impl Into<String>) {
-        self.errors.push(error.into());
+    pub(crate) fn report(&mut self, error: impl Display) {
+        self.errors.push(error.to_string());
     }
 
     /// Returns the `loaded` part. If it is invalid, start-up fails, and a reload reports the error
     /// and uses `fallback`.
-    pub(crate) fn recover<T>(
+    pub(crate) fn recover<T, E: Display>(
         &mut self,
-        loaded: Result<T, String>,
+        loaded: Result<T, E>,
         fallback: Option<T>,
-    ) -> Result<T, String> {
+    ) -> Result<T, E> {
         match (loaded, fallback) {
             (Err(error), Some(fallback)) if self.is_reload => {
                 self.report(error);
@@ -121,17 +133,9 @@ impl Sources {
         }
     }
 
-    /// Like [`Self::recover`], for an entry that a reload leaves out if it is invalid.
-    pub(crate) fn skip_invalid<T>(
-        &mut self,
-        loaded: Result<T, String>,
-    ) -> Result<Option<T>, String> {
-        self.recover(loaded.map(Some), Some(None))
-    }
-
     /// Records a warning, which is logged before the value takes effect.
-    pub(crate) fn warn(&mut self, warning: impl Into<String>) {
-        self.warnings.push(warning.into());
+    pub(crate) fn warn(&mut self, warning: impl Display) {
+        self.warnings.push(warning.to_string());
     }
 
     pub(super) fn errors(&self) -> &[String] {
@@ -154,9 +158,9 @@ impl Sources {
     }
 }
 
-/// Returns a function that prefixes an error with `path`, for `map_err`.
-pub(crate) fn with_path<E: Display>(path: &Path) -> impl Fn(E) -> String {
-    move |err| format!("{}: {err}", path.display())
+/// Returns a function that attributes an error to the file at `path`, for `map_err`.
+pub(crate) fn with_path<E: Into<Cause>>(path: &Path) -> impl Fn(E) -> FileError {
+    move |err| FileError { path: path.to_owned(), source: err.into() }
 }
 
 fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {

@@ -17,7 +17,7 @@ impl WatchedFile {
         let path = dir.path().join("file");
         fs::write(&path, text).unwrap();
         let read = path.clone();
-        let (watcher, _) = FileWatcher::open(Box::new(move |s, _| s.text(&read))).unwrap();
+        let (watcher, _) = FileWatcher::open(move |s, _| s.text(&read)).unwrap();
         WatchedFile { dir, path, watcher }
     }
 
@@ -120,7 +120,7 @@ fn decodes_text_and_limits_its_size() {
     let file = WatchedFile::new("");
     let read = |bytes: &[u8]| {
         fs::write(&file.path, bytes).unwrap();
-        Sources::default().text(&file.path)
+        Sources::default().text(&file.path).map_err(|err| err.to_string())
     };
     for bytes in [&b"\xef\xbb\xbfa\r\n"[..], b"\xff\xfea\0\r\0\n\0", b"\xfe\xff\0a\0\n"] {
         assert_eq!(read(bytes).unwrap(), "a\n");

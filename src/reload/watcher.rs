@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::sources::Sources;
+use super::sources::{Cause, Sources};
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 
 /// Loads a value. On a reload it also gets the active value, to fall back on its parts.
-type Load<T> = Box<dyn Fn(&mut Sources, Option<&T>) -> Result<T, String> + Send + Sync>;
+type Load<T> = Box<dyn Fn(&mut Sources, Option<&T>) -> Result<T, Cause> + Send + Sync>;
 
 /// A new result of polling. The same result is not reported twice in a row.
 #[derive(Debug, PartialEq, Eq)]
@@ -31,9 +31,12 @@ pub(super) struct FileWatcher<T> {
 
 impl<T> FileWatcher<T> {
     /// Loads the initial value.
-    pub(super) fn open(load: Load<T>) -> Result<(Self, T), String> {
+    pub(super) fn open<E: Into<Cause>>(
+        load: impl Fn(&mut Sources, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
+    ) -> Result<(Self, T), E> {
         let mut active = Sources::default();
         let first = load(&mut active, None)?;
+        let load: Load<T> = Box::new(move |sources, active| load(sources, active).map_err(E::into));
         let watcher =
             FileWatcher { load, active, pending: None, last_error: None, reported_error: None };
         Ok((watcher, first))
@@ -53,7 +56,7 @@ impl<T> FileWatcher<T> {
             return None;
         }
         let mut sources = self.active.for_reload();
-        match (self.load)(&mut sources, Some(current)) {
+        match (self.load)(&mut sources, Some(current)).map_err(|error| error.to_string()) {
             Ok(value) => self.activate_if_due(sources).then_some(Event::Reloaded(value)),
             Err(error) => {
                 // A single failure may be a write in progress.

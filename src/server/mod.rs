@@ -157,7 +157,8 @@ impl Server {
         }
         let connections = &mut settings.limits.connections;
         *connections = cap_connections(raise_open_file_limit(), *connections);
-        let (settings, metrics) = (Arc::new(settings), Metrics::new());
+        let settings = Arc::new(settings);
+        let metrics = Metrics::new();
         let mut http = http_options(&settings, &metrics)?;
         let listeners = Listeners::open(&settings).await?;
         let peer_listener = match settings.cluster {
@@ -171,7 +172,8 @@ impl Server {
         );
         let name = settings.cluster_name.clone().unwrap_or_else(host_name);
         let tls = settings.cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
-        let security = grpc::PeerSecurity::for_replica(tls, &metrics).map_err(Error::PeerTls)?;
+        let security = grpc::PeerSecurity::for_replica(tls, &metrics)
+            .map_err(|err| Error::PeerTls(err.to_string()))?;
         import_pushgateway_file(&settings, &name)?;
         let peer_port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
         let mut options = replica_options(&settings, name, peer_port, &metrics, &security);
@@ -392,7 +394,8 @@ fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Opt
     Ok(http::Options {
         guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
         add: http::AddRules::new(settings),
-        ttl: http::TtlRules::open(settings, metrics).map_err(Error::TtlRules)?,
+        ttl: http::TtlRules::open(settings, metrics)
+            .map_err(|err| Error::TtlRules(err.to_string()))?,
         job_limits: http::JobLimitRules::open(settings, metrics).map_err(Error::Access)?,
         otlp: http::OtlpRules::new(settings).map_err(Error::Access)?,
         socket: None,

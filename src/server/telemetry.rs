@@ -12,6 +12,6 @@ pub fn start_telemetry(log: &LogConfig) {
             key_file: files.key.clone(),
             ..ClientFlags::default()
         };
-        ClientTls::load(&flags, None).map(ClientTls::into_config)
+        ClientTls::load(&flags, None).map(ClientTls::into_config).map_err(|err| err.to_string())
     });
 }

@@ -80,6 +80,19 @@ fn mask_userinfo(text: &str) -> String {
     masked.unwrap_or_else(|| text.to_owned())
 }
 
+/// Why a URL is invalid.
+#[derive(Debug, thiserror::Error)]
+enum UrlError {
+    #[error("{0}")]
+    Syntax(&'static str),
+    #[error("invalid port {0:?} after host")]
+    Port(String),
+    #[error("invalid character {0:?} in host name")]
+    HostCharacter(String),
+    #[error("invalid URL escape \"%{0}\"")]
+    Escape(String),
+}
+
 /// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`, which never
 /// quotes a password.
 pub(super) fn url_path(url: &str) -> Result<String, String> {
@@ -87,25 +100,24 @@ pub(super) fn url_path(url: &str) -> Result<String, String> {
         // In an invalid URL, a password may extend past a `/`, `?` or `#`.
         let (scheme, rest) = split_scheme(url);
         let masked = format!("{scheme}{}", mask_userinfo(rest));
-        let in_password = || format!("parse {masked:?}: the password must be percent-encoded");
-        parse_path(&masked).err().unwrap_or_else(in_password)
+        let in_password = UrlError::Syntax("the password must be percent-encoded");
+        format!("parse {masked:?}: {}", parse_path(&masked).err().unwrap_or(in_password))
     })
 }
 
-fn parse_path(url: &str) -> Result<String, String> {
-    let invalid = |why: &str| format!("parse {url:?}: {why}");
+fn parse_path(url: &str) -> Result<String, UrlError> {
     if url.contains(|c: char| c.is_ascii_control()) {
-        return Err(invalid("net/url: invalid control character in URL"));
+        return Err(UrlError::Syntax("net/url: invalid control character in URL"));
     }
     let without_fragment = url.split_once('#').map_or(url, |(before, _)| before);
-    let rest = strip_scheme(without_fragment).map_err(invalid)?;
+    let rest = strip_scheme(without_fragment).map_err(UrlError::Syntax)?;
     let mut path = rest.split_once('?').map_or(rest, |(before, _)| before);
     if let Some(with_host) = path.strip_prefix("//") {
         let (host, rest) = with_host.split_at(with_host.find('/').unwrap_or(with_host.len()));
-        check_host(host).map_err(|why| invalid(&why))?;
+        check_host(host)?;
         path = rest;
     }
-    percent_decode(path).map_err(|why| invalid(&why))
+    percent_decode(path)
 }
 
 /// Returns the URL without its scheme and colon, if it has them.
@@ -122,30 +134,30 @@ fn strip_scheme(url: &str) -> Result<&str, &'static str> {
     }
 }
 
-fn check_host(authority: &str) -> Result<(), String> {
+fn check_host(authority: &str) -> Result<(), UrlError> {
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     let port = match host.strip_prefix('[') {
-        Some(v6) => v6.split_once(']').ok_or("missing ']' in host")?.1,
+        Some(v6) => v6.split_once(']').ok_or(UrlError::Syntax("missing ']' in host"))?.1,
         None => host.find(':').and_then(|colon| host.get(colon..)).unwrap_or(""),
     };
     let digits = port.strip_prefix(':').unwrap_or(port);
     if !digits.bytes().all(|b| b.is_ascii_digit()) || (!port.is_empty() && !port.starts_with(':')) {
-        return Err(format!("invalid port {port:?} after host"));
+        return Err(UrlError::Port(port.to_owned()));
     }
     match host.chars().find(|c| " \"<>^`{|}\\".contains(*c)) {
-        Some(bad) => Err(format!("invalid character {:?} in host name", bad.to_string())),
+        Some(bad) => Err(UrlError::HostCharacter(bad.to_string())),
         None => Ok(()),
     }
 }
 
-fn percent_decode(path: &str) -> Result<String, String> {
+fn percent_decode(path: &str) -> Result<String, UrlError> {
     let mut after_percent = path.split('%').skip(1);
     let is_escape = |s: &str| s.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     if let Some(bad) = after_percent.find(|s| !is_escape(s)) {
-        return Err(format!("invalid URL escape \"%{}\"", bad.chars().take(2).collect::<String>()));
+        return Err(UrlError::Escape(bad.chars().take(2).collect()));
     }
     let decoded = percent_encoding::percent_decode_str(path).decode_utf8();
-    decoded.map(Into::into).map_err(|_| "path is not valid UTF-8".to_owned())
+    decoded.map(Into::into).map_err(|_| UrlError::Syntax("path is not valid UTF-8"))
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use super::error::Error;
 use super::suggest::did_you_mean;
 use super::table::{FLAGS, Flag};
 
@@ -29,17 +30,6 @@ enum Token {
     End,
 }
 
-impl Token {
-    fn show(&self) -> String {
-        match self {
-            Token::Long(name) => format!("--{name}"),
-            Token::Short(name) => format!("-{name}"),
-            Token::Arg(text) => text.clone(),
-            Token::End => "<EOL>".to_owned(),
-        }
-    }
-}
-
 /// Maximum number of `@file` expansions, so that a file that includes itself cannot loop.
 const FILES_MAX: usize = 16;
 
@@ -54,7 +44,7 @@ struct Tokens {
 }
 
 impl Tokens {
-    fn next(&mut self) -> Result<Token, String> {
+    fn next(&mut self) -> Result<Token, Error> {
         if let Some(value) = self.attached.take() {
             return Ok(Token::Arg(value));
         }
@@ -91,15 +81,13 @@ impl Tokens {
     }
 
     /// Prepends the lines of a file to the remaining arguments, skipping blank lines and comments.
-    fn expand(&mut self, path: &str) -> Result<(), String> {
+    fn expand(&mut self, path: &str) -> Result<(), Error> {
         self.files_expanded += 1;
         if self.files_expanded > FILES_MAX {
-            return Err(format!(
-                "more than {FILES_MAX} @file arguments; check whether a file includes itself"
-            ));
+            return Err(Error::TooManyFiles(FILES_MAX));
         }
-        let text = std::fs::read_to_string(path)
-            .map_err(|why| format!("failed to open arguments file {path:?}: {why}"))?;
+        let text =
+            std::fs::read_to_string(path).map_err(|why| Error::ArgumentsFile(path.into(), why))?;
         let is_argument = |line: &&str| !line.is_empty() && !line.starts_with('#');
         for line in text.lines().filter(is_argument).rev() {
             self.args.push_front(line.to_owned());
@@ -109,14 +97,13 @@ impl Tokens {
 }
 
 /// Splits the command line, without the program name, into flags.
-pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
+pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, Error> {
     let mut tokens = Tokens { args, attached: None, args_only: false, files_expanded: 0 };
     let mut parsed = Vec::new();
     loop {
-        let token = tokens.next()?;
-        match &token {
+        match tokens.next()? {
             Token::End => return Ok(parsed),
-            Token::Arg(text) => return Err(format!("unexpected {text}")),
+            Token::Arg(text) => return Err(Error::Unexpected(text)),
             Token::Short(name) if name == "h" => parsed.push(ParsedFlag::Help),
             Token::Short(letter) => {
                 // A long flag with one dash: the tokenizer has put back its other letters.
@@ -124,34 +111,33 @@ pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
                 let rest = rest.and_then(|rest| rest.split('=').next());
                 let rest = rest.filter(|rest| !rest.starts_with('-')).unwrap_or_default();
                 let hint = did_you_mean(&format!("{letter}{rest}"));
-                return Err(format!("unknown short flag '{}'{hint}", token.show()));
+                return Err(Error::UnknownShortFlag { letter, hint });
             }
             Token::Long(name) => parsed.push(match name.as_str() {
                 "help" | "help-long" => ParsedFlag::Help,
                 "help-man" => ParsedFlag::ManPage,
                 "version" => ParsedFlag::Version,
-                name => parse_flag(name, &token, &mut tokens)?,
+                name => parse_flag(name, &mut tokens)?,
             }),
         }
     }
 }
 
 /// Looks up a long flag by name and consumes its value, if it takes one.
-fn parse_flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<ParsedFlag, String> {
-    let unknown = || format!("unknown long flag '{}'{}", token.show(), did_you_mean(name));
+fn parse_flag(name: &str, tokens: &mut Tokens) -> Result<ParsedFlag, Error> {
+    let unknown = |hint| Error::UnknownLongFlag { name: name.to_owned(), hint };
     let find = |name: &str| FLAGS.iter().find(|flag| flag.name == name);
-    let (flag, negated) = match find(name) {
-        Some(flag) => (flag, false),
-        None => (name.strip_prefix("no-").and_then(find).ok_or_else(unknown)?, true),
-    };
+    let flag = find(name).or_else(|| find(name.strip_prefix("no-")?));
+    let flag = flag.ok_or_else(|| unknown(did_you_mean(name)))?;
+    let negated = flag.name != name;
     if flag.is_switch() {
         return Ok(ParsedFlag::Flag(flag, (!negated).to_string()));
     }
     if negated {
-        return Err(format!("unknown long flag '{}'", token.show()));
+        return Err(unknown(String::new()));
     }
     match tokens.next()? {
         Token::Arg(value) => Ok(ParsedFlag::Flag(flag, value)),
-        _ => Err(format!("expected argument for flag '{}'", token.show())),
+        _ => Err(Error::MissingValue(flag.name)),
     }
 }

@@ -38,16 +38,8 @@ impl Manual {
         page.control("nh", []).control("ad", ["l"]);
         page.control("nr", ["HY", "0"]).control("ds", ["AD", "l"]);
 
-        let sentence = self
-            .description
-            .lines()
-            .next()
-            .unwrap_or_default()
-            .split(". ")
-            .next()
-            .unwrap_or_default();
-        let summary = sentence.split([':', '(']).next().unwrap_or_default();
-        let summary = summary.trim_end_matches(['.', ' ']);
+        let clause = self.description.split(['\n', ':', '(']).next().unwrap_or_default();
+        let summary = clause.split(". ").next().unwrap_or(clause).trim_end_matches(['.', ' ']);
         page.control("SH", ["NAME"]).text([roman(format!("{name} - {summary}"))]);
         let command = format!("quorumgate {}", self.words);
         page.control("SH", ["SYNOPSIS"]);

@@ -7,6 +7,7 @@
 
 mod address;
 mod args;
+mod error;
 mod help;
 pub(crate) mod manual;
 mod suggest;
@@ -22,6 +23,7 @@ use std::ffi::OsString;
 
 pub use address::split_host_port;
 use args::ParsedFlag;
+use error::Error;
 pub(crate) use help::{markdown, server_manual};
 pub(crate) use table::Cluster;
 use table::FLAGS;
@@ -69,9 +71,10 @@ pub fn parse(
     args: impl Iterator<Item = OsString>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<(Command, VariableReport), UsageError> {
-    let not_utf8 = |arg: OsString| format!("argument \"{}\" is not valid UTF-8", arg.display());
-    let args: Result<_, _> = args.map(|arg| arg.into_string().map_err(not_utf8)).collect();
-    args.and_then(|args| parse_command(args, &Variables::new(environment))).map_err(UsageError)
+    let args: Result<_, _> =
+        args.map(|arg| arg.into_string().map_err(Error::ArgumentNotUtf8)).collect();
+    let parsed = args.and_then(|args| parse_command(args, &Variables::new(environment)));
+    parsed.map_err(|error| UsageError(error.to_string()))
 }
 
 /// The items of a repeatable flag whose values are comma-separated lists.
@@ -92,7 +95,7 @@ pub(crate) fn all_variables() -> impl Iterator<Item = String> {
 fn parse_command(
     args: VecDeque<String>,
     variables: &Variables,
-) -> Result<(Command, VariableReport), String> {
+) -> Result<(Command, VariableReport), Error> {
     let print = |text| Ok((Command::Print(text), VariableReport::default()));
     // The Pushgateway handles a leading --version before it parses anything else.
     if args.front().is_some_and(|first| first == "--version") {
@@ -109,7 +112,7 @@ fn parse_command(
             let first = given.insert(flag.name);
             let mut slot = (flag.slot)(&mut settings);
             if !first && !slot.is_repeatable() {
-                return Err(format!("flag '{}' cannot be repeated", flag.name));
+                return Err(Error::Repeated(flag.name));
             }
             slot.set(flag.name, value, first)?;
         }
@@ -129,11 +132,6 @@ fn parse_command(
 
 /// Escapes control characters, so that an error stays on one line whatever the user typed.
 fn one_line(text: &str) -> String {
-    text.chars()
-        .flat_map(|c| {
-            let escape = c.is_control().then(|| c.escape_default());
-            let plain = escape.is_none().then_some(c);
-            escape.into_iter().flatten().chain(plain)
-        })
-        .collect()
+    let escape = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.into() };
+    text.chars().map(escape).collect()
 }

@@ -87,7 +87,7 @@ macro_rules! settings {
         pub(super) static FLAGS: &[Flag] = &[$(Flag {
             name: $name,
             help: concat!($($help),+).trim_ascii_start(),
-            slot: |settings| Slot::$slot((&mut settings.$field $(.$part)?).into() $(, $valid)?),
+            slot: |settings| Slot::$slot(&mut settings.$field $(.$part)? $(, $valid)?),
         }),*];
     };
 }

@@ -3,26 +3,28 @@
 use std::time::Duration;
 
 use super::address::{check_path, route_prefix, split_host_port, url_path, without_userinfo};
+use super::error::Error;
 use super::list_items;
 use super::table::{Cluster, FLAGS, PERSISTENCE_INTERVAL, Settings};
 
 /// Validates the settings and brings them into the form that the server uses.
-pub(super) fn validate(settings: &mut Settings, storage_path_given: bool) -> Result<(), String> {
+pub(super) fn validate(settings: &mut Settings, storage_path_given: bool) -> Result<(), Error> {
     check_listen_addresses(settings)?;
     // This cannot fail: the URL was validated when the flag was parsed.
-    let external_path = url_path(settings.external_url.as_deref().unwrap_or(""))?;
+    let external_path =
+        url_path(settings.external_url.as_deref().unwrap_or("")).map_err(Error::Url)?;
     let prefix = route_prefix(&settings.route_prefix, &external_path);
     if !prefix.is_empty() {
-        check_path(&prefix).map_err(|why| format!("the route prefix {prefix:?} {why}"))?;
+        check_path(&prefix).map_err(|why| Error::RoutePrefix(prefix.clone(), why))?;
     }
     let telemetry_path = telemetry_path(&settings.telemetry_path)?;
     if settings.storage_path.as_os_str().is_empty() {
-        return Err("invalid value \"\" for --storage.path: must not be empty".to_owned());
+        return Err(Error::invalid("storage.path", "", "must not be empty"));
     }
     let join: Vec<String> = list_items(&settings.cluster_join).map(str::to_owned).collect();
     settings.cluster = cluster(settings, &join)?;
     if settings.audit.required && settings.audit.log.is_empty() {
-        return Err("--audit.required needs --audit.log".to_owned());
+        return Err(Error::Conflict("--audit.required needs --audit.log"));
     }
 
     // Like the Pushgateway, show the computed prefix, not the flag's value.
@@ -45,31 +47,28 @@ pub(super) fn validate(settings: &mut Settings, storage_path_given: bool) -> Res
     Ok(())
 }
 
-fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
+fn check_listen_addresses(settings: &Settings) -> Result<(), Error> {
     if let Some(address) = settings.listen_addresses.iter().find(|a| a.starts_with("vsock:")) {
-        return Err(format!(
-            "this version does not support vsock, as in --web.listen-address={address}; use host:port"
-        ));
+        return Err(Error::Vsock(address.clone()));
     }
-    let clients = settings.listen_addresses.iter().map(|address| ("listen-address", address));
+    let clients = settings.listen_addresses.iter().map(|address| ("web.listen-address", address));
     let internal =
-        settings.internal_address.iter().map(|address| ("internal-listen-address", address));
+        settings.internal_address.iter().map(|address| ("web.internal-listen-address", address));
     for (flag, address) in clients.chain(internal) {
-        split_host_port(address)
-            .map_err(|why| format!("invalid value {address:?} for --web.{flag}: {why}"))?;
+        split_host_port(address).map_err(|why| Error::invalid(flag, address, &why))?;
     }
     Ok(())
 }
 
 /// Validates the `--cluster.*` flags. Returns `None` for a standalone replica.
-fn cluster(settings: &Settings, join: &[String]) -> Result<Option<Cluster>, String> {
+fn cluster(settings: &Settings, join: &[String]) -> Result<Option<Cluster>, Error> {
     let addresses = [
         ("cluster.listen-address", &settings.cluster_listen_address),
         ("cluster.advertise-address", &settings.cluster_advertise_address),
     ];
     let addresses = addresses.into_iter().filter(|(_, address)| !address.is_empty());
     for (flag, address) in addresses.chain(join.iter().map(|target| ("cluster.join", target))) {
-        let invalid = |why: &str| format!("invalid value {address:?} for --{flag}: {why}");
+        let invalid = |why: &str| Error::invalid(flag, address, why);
         let (host, port) = split_host_port(address).map_err(|why| invalid(&why))?;
         if flag != "cluster.listen-address" && (host.is_empty() || port == 0) {
             return Err(invalid(
@@ -77,33 +76,35 @@ fn cluster(settings: &Settings, join: &[String]) -> Result<Option<Cluster>, Stri
             ));
         }
     }
-    let (heartbeat, election) =
-        (settings.cluster_heartbeat_interval, settings.cluster_election_timeout);
-    if election < 3 * heartbeat || heartbeat < Duration::from_millis(5) {
-        return Err("--cluster.heartbeat-interval must be at least 5ms, and \
-                    --cluster.election-timeout at least three times as long"
-            .to_owned());
+    let heartbeat = settings.cluster_heartbeat_interval;
+    if settings.cluster_election_timeout < 3 * heartbeat || heartbeat < Duration::from_millis(5) {
+        return Err(Error::Conflict(
+            "--cluster.heartbeat-interval must be at least 5ms, and \
+             --cluster.election-timeout at least three times as long",
+        ));
     }
     let tls = settings.cluster_tls.validate()?;
     if settings.cluster_listen_address.is_empty() {
         if tls.is_some() {
-            return Err("TLS between replicas needs --cluster.listen-address".to_owned());
+            return Err(Error::Conflict("TLS between replicas needs --cluster.listen-address"));
         }
         if join.is_empty() && settings.cluster_bootstrap_expect < 2 {
             return Ok(None);
         }
-        return Err("--cluster.join and --cluster.bootstrap-expect need \
-                    --cluster.listen-address, where the other replicas reach this one"
-            .to_owned());
+        return Err(Error::Conflict(
+            "--cluster.join and --cluster.bootstrap-expect need \
+             --cluster.listen-address, where the other replicas reach this one",
+        ));
     }
     let bootstrap_expect = match settings.cluster_bootstrap_expect {
         0 if join.is_empty() => 1,
         expect => expect,
     };
     if bootstrap_expect > 1 && join.is_empty() {
-        return Err("--cluster.bootstrap-expect needs --cluster.join, with the addresses of the \
-                    other replicas"
-            .to_owned());
+        return Err(Error::Conflict(
+            "--cluster.bootstrap-expect needs --cluster.join, with the addresses of the \
+             other replicas",
+        ));
     }
     Ok(Some(Cluster { bootstrap_expect, tls }))
 }
@@ -115,8 +116,8 @@ const FIXED_ROUTES: [&str; 6] =
 const FIXED_PREFIXES: [&str; 2] = ["/api/v1/", "/static/"];
 
 /// Validates the telemetry path and, like the Pushgateway, drops its trailing slash.
-fn telemetry_path(value: &str) -> Result<String, String> {
-    let invalid = |why: &str| format!("invalid value {value:?} for --web.telemetry-path: {why}");
+fn telemetry_path(value: &str) -> Result<String, Error> {
+    let invalid = |why: &str| Error::invalid("web.telemetry-path", value, why);
     let path = value.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(value);
     check_path(path).map_err(invalid)?;
     let is_reserved = FIXED_ROUTES.contains(&path)

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::address::{mask_password, url_path};
+use super::error::Error;
 use crate::telemetry::{LogFormat, LogLevel};
 use crate::time::go_duration::{
     GoDuration, format_duration, parse_duration, parse_duration_with_days,
@@ -35,48 +36,26 @@ pub(super) enum Slot<'a> {
     Period(&'a mut Duration),
     /// A Prometheus duration such as `7d`, or `never`.
     Ttl(&'a mut Duration),
-    Count(Number<'a>, RangeInclusive<u64>),
-    Bytes(Number<'a>, RangeInclusive<u64>),
+    Count(&'a mut dyn Number, RangeInclusive<u64>),
+    Bytes(&'a mut dyn Number, RangeInclusive<u64>),
     Level(&'a mut LogLevel),
     Format(&'a mut LogFormat),
 }
 
-/// A mutable reference to a `usize` or `u64` setting.
-pub(super) enum Number<'a> {
-    Usize(&'a mut usize),
-    U64(&'a mut u64),
+/// A `usize` or `u64` setting.
+pub(super) trait Number {
+    fn get(&self) -> u64;
+    /// Returns false if the value does not fit.
+    fn set(&mut self, value: u64) -> bool;
 }
 
-impl<'a> From<&'a mut usize> for Number<'a> {
-    fn from(target: &'a mut usize) -> Self {
-        Number::Usize(target)
-    }
-}
-
-impl<'a> From<&'a mut u64> for Number<'a> {
-    fn from(target: &'a mut u64) -> Self {
-        Number::U64(target)
-    }
-}
-
-impl Number<'_> {
+impl<T: Copy + TryFrom<u64> + TryInto<u64>> Number for T {
     fn get(&self) -> u64 {
-        match self {
-            Number::Usize(target) => **target as u64,
-            Number::U64(target) => **target,
-        }
+        (*self).try_into().unwrap_or(u64::MAX)
     }
 
-    fn set(&mut self, value: u64, range: &RangeInclusive<u64>) -> Result<(), String> {
-        let out_of_range = || format!("must be from {} to {}", range.start(), range.end());
-        if !range.contains(&value) {
-            return Err(out_of_range());
-        }
-        match self {
-            Number::Usize(target) => **target = value.try_into().map_err(|_| out_of_range())?,
-            Number::U64(target) => **target = value,
-        }
-        Ok(())
+    fn set(&mut self, value: u64) -> bool {
+        T::try_from(value).map(|value| *self = value).is_ok()
     }
 }
 
@@ -93,8 +72,14 @@ impl Slot<'_> {
     }
 
     /// Parses `value` into the setting. `first` is false if the flag has occurred before.
-    pub(super) fn set(&mut self, flag: &str, value: &str, first: bool) -> Result<(), String> {
-        let invalid = |why: String| format!("invalid value {value:?} for --{flag}: {why}");
+    pub(super) fn set(&mut self, flag: &str, value: &str, first: bool) -> Result<(), Error> {
+        let invalid = |why: String| Error::invalid(flag, value, &why);
+        let set_number = |target: &mut dyn Number, number, range: &RangeInclusive<u64>| {
+            if range.contains(&number) && target.set(number) {
+                return Ok(());
+            }
+            Err(invalid(format!("must be from {} to {}", range.start(), range.end())))
+        };
         let optional = Some(value).filter(|value| !value.is_empty());
         match self {
             Slot::Bool(target) => **target = value == "true",
@@ -109,7 +94,7 @@ impl Slot<'_> {
                 target.push(value.to_owned());
             }
             Slot::Url(target) => {
-                url_path(value).map_err(|why| format!("invalid URL: {why}"))?;
+                url_path(value).map_err(Error::Url)?;
                 **target = optional.map(str::to_owned);
             }
             Slot::Either(target, [no, yes]) => {
@@ -119,7 +104,7 @@ impl Slot<'_> {
                 **target = value == *yes;
             }
             Slot::GoDuration(target) => {
-                **target = parse_duration(value).map_err(|err| err.to_string())?
+                **target = parse_duration(value).map_err(Error::GoDuration)?
             }
             Slot::Delay(target) | Slot::Period(target)
                 if parse_duration_with_days(value) == Ok(GoDuration(0)) =>
@@ -135,19 +120,19 @@ impl Slot<'_> {
             }
             Slot::Count(target, range) => {
                 let number = value.parse().map_err(|_| invalid("expected a number".to_owned()))?;
-                target.set(number, range).map_err(invalid)?;
+                set_number(*target, number, range)?;
             }
             Slot::Bytes(target, range) => {
-                let bytes = parse_bytes(value).map_err(invalid)?;
-                target.set(bytes, range).map_err(invalid)?;
+                let bytes = parse_bytes(value).map_err(|why| Error::invalid(flag, value, why))?;
+                set_number(*target, bytes, range)?;
             }
             Slot::Level(target) => {
                 **target = LogLevel::from_name(&value.to_ascii_lowercase())
-                    .ok_or_else(|| format!("unrecognized log level {value}"))?;
+                    .ok_or_else(|| Error::Log("level", value.to_owned()))?;
             }
             Slot::Format(target) => {
                 **target = LogFormat::from_name(value)
-                    .ok_or_else(|| format!("unrecognized log format {value}"))?;
+                    .ok_or_else(|| Error::Log("format", value.to_owned()))?;
             }
         }
         Ok(())
@@ -195,15 +180,15 @@ fn parse_up_to(value: &str, max: Duration) -> Result<Duration, String> {
 
 const BYTE_UNITS: [(&str, u64); 3] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
 
-fn parse_bytes(value: &str) -> Result<u64, String> {
+fn parse_bytes(value: &str) -> Result<u64, &'static str> {
     let (digits, unit) = BYTE_UNITS
         .iter()
         .find_map(|(name, unit)| value.strip_suffix(name).map(|digits| (digits, *unit)))
         .unwrap_or((value, 1));
     let number: u64 = digits
         .parse()
-        .map_err(|_| "expected bytes: a number, or one followed by KiB, MiB or GiB".to_owned())?;
-    number.checked_mul(unit).ok_or_else(|| "is too large".to_owned())
+        .map_err(|_| "expected bytes: a number, or one followed by KiB, MiB or GiB")?;
+    number.checked_mul(unit).ok_or("is too large")
 }
 
 fn format_bytes(bytes: u64) -> String {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 
+use super::error::Error;
 use super::suggest;
 use super::table::{FLAGS, Flag, Settings};
 use super::value::Slot;
@@ -66,7 +67,7 @@ impl Variables {
         &self,
         settings: &mut Settings,
         given: &mut BTreeSet<&'static str>,
-    ) -> Result<VariableReport, String> {
+    ) -> Result<VariableReport, Error> {
         let mut report = VariableReport { unknown: self.unknown(), ..VariableReport::default() };
         let (credentials, others): (Vec<_>, Vec<_>) =
             FLAGS.iter().partition(|flag| PEER_CREDENTIALS.contains(&flag.name));
@@ -82,7 +83,9 @@ impl Variables {
                     report.tools_only.push(name);
                     continue;
                 }
-                set(flag, settings, value).map_err(|why| format!("{name}: {why}"))?;
+                if let Err(why) = set(flag, settings, value) {
+                    return Err(Error::InVariable { name, source: Box::new(why) });
+                }
                 given.insert(flag.name);
                 report.applied.push(name);
             }
@@ -109,8 +112,9 @@ impl Variables {
 
 impl VariableReport {
     /// Adds the variables behind the flags that `error` names or, if there are none, all in use.
-    pub(super) fn annotate(&self, error: String) -> String {
-        let words = error.split([' ', ',', ':', ';', '=']);
+    pub(super) fn annotate(&self, error: Error) -> Error {
+        let text = error.to_string();
+        let words = text.split([' ', ',', ':', ';', '=']);
         let named: Vec<_> =
             words.filter_map(|word| word.strip_prefix("--").map(name_for)).collect();
         let mut causes = self.applied.clone();
@@ -120,7 +124,7 @@ impl VariableReport {
         if causes.is_empty() {
             return error;
         }
-        format!("{error} (set in the environment: {})", causes.join(", "))
+        Error::WithVariables { names: causes, source: Box::new(error) }
     }
 }
 
@@ -142,14 +146,14 @@ fn takes_peer_credentials(settings: &Settings) -> bool {
     }
 }
 
-fn set(flag: &Flag, settings: &mut Settings, value: &OsStr) -> Result<(), String> {
-    let value = value.to_str().ok_or("the value is not valid UTF-8")?;
+fn set(flag: &Flag, settings: &mut Settings, value: &OsStr) -> Result<(), Error> {
+    let value = value.to_str().ok_or(Error::VariableNotUtf8)?;
     let mut slot = (flag.slot)(settings);
     let values = match slot {
         Slot::Bool(_) => match value.to_ascii_lowercase().as_str() {
             "true" | "1" => vec!["true"],
             "false" | "0" => vec!["false"],
-            _ => return Err(format!("invalid value {value:?}: expected true or false")),
+            _ => return Err(Error::NotBoolean(value.to_owned())),
         },
         Slot::Texts(_) => {
             value.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty()).collect()

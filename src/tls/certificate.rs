@@ -9,13 +9,11 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 use x509_parser::time::ASN1Time;
 
-use super::explain;
+use super::describe;
 
 /// The subject alternative names: DNS, e-mail, IP and URI. The common name is not included.
 pub(crate) fn subject_alt_names(certificate: &CertificateDer<'_>) -> Vec<String> {
-    let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return Vec::new() };
-    let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
-    let text = |name: &GeneralName<'_>| match *name {
+    alt_names(certificate, |name| match *name {
         GeneralName::DNSName(text) | GeneralName::RFC822Name(text) | GeneralName::URI(text) => {
             Some(text.to_owned())
         }
@@ -25,7 +23,23 @@ pub(crate) fn subject_alt_names(certificate: &CertificateDer<'_>) -> Vec<String>
             Some(address.ok()?.to_canonical().to_string())
         }
         _ => None,
-    };
+    })
+}
+
+/// The DNS names of a certificate.
+pub(super) fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
+    alt_names(certificate, |name| match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        _ => None,
+    })
+}
+
+fn alt_names(
+    der: &CertificateDer<'_>,
+    text: fn(&GeneralName<'_>) -> Option<String>,
+) -> Vec<String> {
+    let Ok((_, parsed)) = parse_x509_certificate(der) else { return Vec::new() };
+    let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
     names.value.general_names.iter().filter_map(text).collect()
 }
 
@@ -37,7 +51,7 @@ pub(crate) fn earliest_expiry(certificates: &[CertificateDer<'_>]) -> Option<i64
 
 /// Describes the leaf of `chain` if it has expired or is not valid yet.
 pub(super) fn date_problem(chain: &[CertificateDer<'_>]) -> Option<String> {
-    explain(&check_validity_period(chain.first()?, UnixTime::now()).err()?)
+    Some(describe(&check_validity_period(chain.first()?, UnixTime::now()).err()?))
 }
 
 pub(super) fn check_validity_period(

@@ -18,8 +18,8 @@ use super::certificate::{check_validity_period, date_problem};
 use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
 use super::signatures::verify_signatures;
-use super::{explain, files, provider, subject_alt_names};
-use crate::reload::Sources;
+use super::{LoadError, explain, files, provider, subject_alt_names};
+use crate::reload::{Sources, with_path};
 
 /// The `--tls.*` flags. An empty string means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl ClientTls {
     pub(crate) fn load(
         flags: &ClientFlags,
         pinned: Option<CertificateDer<'static>>,
-    ) -> Result<ClientTls, String> {
+    ) -> Result<ClientTls, LoadError> {
         let mut sources = Sources::default();
         let trusted = match flags.ca_file.as_str() {
             "" => rustls_native_certs::load_native_certs().certs,
@@ -52,20 +52,21 @@ impl ClientTls {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.iter().cloned());
         let config = ClientConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .map_err(|err| err.to_string())?
+            .with_safe_default_protocol_versions()?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(ServerVerifier { roots, trusted, pinned }));
         let config = match (flags.cert_file.as_str(), flags.key_file.as_str()) {
             ("", "") => config.with_no_client_auth(),
             ("", _) | (_, "") => {
-                return Err("--tls.cert-file and --tls.key-file must be set together".to_owned());
+                return Err(LoadError::Setting(
+                    "--tls.cert-file and --tls.key-file must be set together",
+                ));
             }
             (cert, key) => {
                 let identity = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
                 // Check locally, because the server's alert would not include the date.
                 if let Some(why) = date_problem(&identity.cert) {
-                    return Err(format!("{cert}: {why}"));
+                    return Err(with_path(Path::new(cert))(why).into());
                 }
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
             }
@@ -144,9 +145,14 @@ impl ServerCertVerifier for ServerVerifier {
         } else if is_self_signed_ca(leaf) {
             return Err(UnknownIssuer.into());
         } else {
-            let (roots, algorithms) =
-                (&self.roots, provider().signature_verification_algorithms.all);
-            verify_server_cert_signed_by_trust_anchor(&parsed, roots, chain, now, algorithms)?;
+            let algorithms = provider().signature_verification_algorithms.all;
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &self.roots,
+                chain,
+                now,
+                algorithms,
+            )?;
         }
         let wrong_name = |_| NotValidForNameContext {
             expected: name.to_owned(),

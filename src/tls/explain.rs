@@ -34,7 +34,8 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static)) -> Option<Strin
     }
 }
 
-fn describe(error: &Error) -> String {
+/// Describes an error in terms of this side and the other side.
+pub(crate) fn describe(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(error) => format!("its certificate {}", problem(error)),
         Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),

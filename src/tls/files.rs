@@ -5,11 +5,12 @@ use std::path::Path;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 
+use super::LoadError;
 use super::key::certified_key;
 use super::pem::Pem;
-use crate::reload::{Sources, with_path};
+use crate::reload::{FileError, Sources, with_path};
 
-pub(super) fn pem(files: &mut Sources, path: &Path) -> Result<Pem, String> {
+pub(super) fn pem(files: &mut Sources, path: &Path) -> Result<Pem, FileError> {
     Pem::new(&files.bytes(path)?).map_err(with_path(path))
 }
 
@@ -17,7 +18,7 @@ pub(super) fn pem(files: &mut Sources, path: &Path) -> Result<Pem, String> {
 pub(crate) fn certificates(
     files: &mut Sources,
     path: &Path,
-) -> Result<Vec<CertificateDer<'static>>, String> {
+) -> Result<Vec<CertificateDer<'static>>, FileError> {
     pem(files, path)?.certificates().map_err(with_path(path))
 }
 
@@ -25,7 +26,7 @@ pub(crate) fn certificates(
 pub(super) fn authorities(
     files: &mut Sources,
     path: &Path,
-) -> Result<Vec<CertificateDer<'static>>, String> {
+) -> Result<Vec<CertificateDer<'static>>, FileError> {
     let (authorities, warning) = pem(files, path)?.authorities().map_err(with_path(path))?;
     if let Some(warning) = warning {
         files.warn(with_path(path)(warning));
@@ -38,9 +39,12 @@ pub(super) fn identity(
     files: &mut Sources,
     cert: &Path,
     key: &Path,
-) -> Result<CertifiedKey, String> {
+) -> Result<CertifiedKey, LoadError> {
     let chain = certificates(files, cert)?;
     let private_key = pem(files, key)?.private_key().map_err(with_path(key))?;
-    certified_key(chain, &private_key)
-        .map_err(|why| format!("{} and {}: {why}", cert.display(), key.display()))
+    certified_key(chain, &private_key).map_err(|source| LoadError::KeyFiles {
+        cert: cert.into(),
+        key: key.into(),
+        source,
+    })
 }

@@ -8,7 +8,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 use rustls::pki_types::UnixTime;
 
 use super::key::pkcs8;
-use super::{earliest_expiry, files};
+use super::{LoadError, earliest_expiry, files};
 use crate::reload::{Sources, with_path};
 
 /// The DNS name in generated member certificates, whose CA serves one cluster. No host can have it.
@@ -62,20 +62,20 @@ pub(crate) fn new_certificate(
     ca_key: &Path,
     role: &CertificateRole,
     days: u32,
-) -> Result<Issued, String> {
+) -> Result<Issued, LoadError> {
     let mut sources = Sources::default();
     let chain = files::identity(&mut sources, ca, ca_key)?.cert;
-    let ca_cert = chain.first().ok_or("the CA has no certificate")?;
+    let ca_cert = chain.first().expect("a chain has the certificate of its key");
     let ca_expiry = chain.get(..1).and_then(earliest_expiry).and_then(|end| end.try_into().ok());
     let ca_expiry = ca_expiry.map(Duration::from_secs).filter(|end| *end > now());
     let ca_expiry = ca_expiry.ok_or_else(|| {
-        format!("{}: the CA has expired; create a new one in an empty directory", ca.display())
+        with_path(ca)("the CA has expired; create a new one in an empty directory")
     })?;
     let key = files::pem(&mut sources, ca_key)?.private_key().map_err(with_path(ca_key))?;
     let key = KeyPair::try_from(&pkcs8(&key, ca_cert)).map_err(with_path(ca_key))?;
     let issuer = Issuer::from_ca_cert_der(ca_cert, key);
     let signed = issuer.and_then(|issuer| sign(&issuer, role, ca_expiry.min(now() + DAY * days)));
-    signed.map_err(with_path(ca))
+    Ok(signed.map_err(with_path(ca))?)
 }
 
 /// Generates a key and its certificate, which expires at `end` (time since the Unix epoch).
@@ -96,7 +96,8 @@ fn sign(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = purposes;
     params.use_authority_key_identifier_extension = true;
-    let (expires_at, key) = (set_validity(&mut params, end), new_key()?);
+    let expires_at = set_validity(&mut params, end);
+    let key = new_key()?;
     Ok(Issued { cert: params.signed_by(&key, issuer)?.pem(), key: key.serialize_pem(), expires_at })
 }
 

@@ -13,27 +13,38 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 
 const SUPPORTED: &str = "RSA (2048, 3072 or 4096 bits), ECDSA (P-256 or P-384) or Ed25519";
 
+/// Why a private key cannot be used with a certificate chain.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum KeyError {
+    #[error(
+        "the certificates are in the wrong order: the private key belongs to certificate {0}; put \
+         that one first, followed by its CAs"
+    )]
+    Order(usize),
+    #[error(
+        "the certificate has {0}, which is not supported; create a new key and certificate with \
+         {SUPPORTED}"
+    )]
+    Unsupported(String),
+    #[error(
+        "the private key does not belong to the certificate; use the key for which it was issued"
+    )]
+    Mismatch,
+}
+
 /// Pairs a chain (leaf first) with its private key, and checks that they match.
 pub(super) fn certified_key(
     chain: Vec<CertificateDer<'static>>,
     key: &PrivateKeyDer<'_>,
-) -> Result<CertifiedKey, String> {
+) -> Result<CertifiedKey, KeyError> {
     let found = (1..).zip(&chain).find_map(|(number, leaf)| Some((number, load(key, leaf)?)));
     match found {
         Some((1, key)) => Ok(CertifiedKey::new(chain, key)),
-        Some((number, _)) => Err(format!(
-            "the certificates are in the wrong order: the private key belongs to certificate \
-             {number}; put that one first, followed by its CAs"
-        )),
-        None => Err(match chain.first().and_then(unsupported_key) {
-            Some(kind) => format!(
-                "the certificate has {kind}, which is not supported; create a new key and \
-                 certificate with {SUPPORTED}"
-            ),
-            None => "the private key does not belong to the certificate; use the key for which \
-                     it was issued"
-                .to_owned(),
-        }),
+        Some((number, _)) => Err(KeyError::Order(number)),
+        None => Err(chain
+            .first()
+            .and_then(unsupported_key)
+            .map_or(KeyError::Mismatch, KeyError::Unsupported)),
     }
 }
 

@@ -5,6 +5,7 @@
 mod certificate;
 pub(crate) mod client;
 mod duplex;
+mod error;
 mod explain;
 pub(crate) mod files;
 pub(crate) mod issue;
@@ -18,7 +19,8 @@ use std::sync::{Arc, LazyLock};
 
 pub(crate) use certificate::{earliest_expiry, subject_alt_names};
 pub(crate) use duplex::BoxedIo;
-pub(crate) use explain::explain;
+pub(crate) use error::LoadError;
+pub(crate) use explain::{describe, explain};
 use rustls::crypto::CryptoProvider;
 
 /// The crypto provider of all connections.

@@ -4,6 +4,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use super::LoadError;
 use crate::reload::decode_text;
 
 const CORRUPT: &str = "holds PEM that is corrupt or truncated; copy it again from its source";
@@ -29,7 +30,7 @@ pub(crate) struct Pem(String);
 
 impl Pem {
     /// Accepts any text encoding, and blocks that were concatenated, indented or joined into one line.
-    pub(crate) fn new(bytes: &[u8]) -> Result<Pem, String> {
+    pub(crate) fn new(bytes: &[u8]) -> Result<Pem, &'static str> {
         let decoded = decode_text(bytes).ok();
         let bytes =
             decoded.as_ref().map_or_else(|| reject_binary(bytes), |text| Ok(text.as_bytes()))?;
@@ -56,7 +57,7 @@ impl Pem {
     }
 
     /// Parses all certificates, in order. Fails if there is none.
-    pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, String> {
+    pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, &'static str> {
         let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(self.0.as_bytes()).collect();
         let problem = match found {
             Ok(found) if !found.is_empty() => {
@@ -75,11 +76,11 @@ impl Pem {
                 None => "holds no certificate in PEM (-----BEGIN CERTIFICATE-----)",
             },
         };
-        Err(problem.to_owned())
+        Err(problem)
     }
 
     /// Parses the first private key: PKCS #8, PKCS #1 or SEC 1.
-    pub(crate) fn private_key(&self) -> Result<PrivateKeyDer<'static>, String> {
+    pub(crate) fn private_key(&self) -> Result<PrivateKeyDer<'static>, &'static str> {
         let problem = match PrivateKeyDer::pem_slice_iter(self.0.as_bytes()).next() {
             Some(Ok(key)) => return Ok(key),
             _ if self.has("ENCRYPTED PRIVATE KEY") || self.is_legacy_encrypted() => ENCRYPTED,
@@ -92,13 +93,13 @@ impl Pem {
                 None => "holds no private key in PEM (-----BEGIN PRIVATE KEY-----)",
             },
         };
-        Err(problem.to_owned())
+        Err(problem)
     }
 
     /// Parses CA certificates, with a warning about a part that looks effective but is ignored.
     pub(super) fn authorities(
         &self,
-    ) -> Result<(Vec<CertificateDer<'static>>, Option<&'static str>), String> {
+    ) -> Result<(Vec<CertificateDer<'static>>, Option<&'static str>), &'static str> {
         let warning = if self.has("X509 CRL") {
             Some("the CRL is ignored, so revoked certificates are still accepted")
         } else if self.has("PKCS7") || self.has("TRUSTED CERTIFICATE") {
@@ -153,11 +154,10 @@ fn reject_binary(bytes: &[u8]) -> Result<&[u8], &'static str> {
 }
 
 /// Builds a trust store from CA certificates.
-pub(crate) fn roots(authorities: &[CertificateDer<'static>]) -> Result<RootCertStore, String> {
+pub(crate) fn roots(authorities: &[CertificateDer<'static>]) -> Result<RootCertStore, LoadError> {
     let mut roots = RootCertStore::empty();
     for authority in authorities {
-        let added = roots.add(authority.clone());
-        added.map_err(|error| format!("holds a certificate that cannot be a CA: {error}"))?;
+        roots.add(authority.clone()).map_err(LoadError::NotCa)?;
     }
     Ok(roots)
 }

@@ -31,7 +31,7 @@ pub(crate) fn attach_credentials(
         {
             None
         }
-        settings => settings?.map(|settings| settings.credentials),
+        settings => settings.map_err(|err| err.to_string())?.map(|settings| settings.credentials),
     };
     let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
@@ -51,7 +51,10 @@ pub(crate) fn attach_credentials(
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
-    let tls = needs_tls.then(|| ClientTls::load(&merged.tls(), server_cert)).transpose()?;
+    let tls = needs_tls
+        .then(|| ClientTls::load(&merged.tls(), server_cert))
+        .transpose()
+        .map_err(|err| err.to_string())?;
     let access = Access { tls, authorization, peer_credentials };
     for endpoint in endpoints {
         endpoint.access = access.clone();

@@ -76,11 +76,16 @@ impl ContainerServer {
     pub(in crate::ctl) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, String> {
         let Some(path) = &self.web_file else { return Ok(None) };
         let mut sources = Sources::default();
-        let tls_config = sources.first_yaml::<WebFile>(path)?.tls_server_config.unwrap_or_default();
+        let tls_config = sources
+            .first_yaml::<WebFile>(path)
+            .map_err(|err| err.to_string())?
+            .tls_server_config
+            .unwrap_or_default();
         let settings = [tls_config.cert_file, tls_config.cert];
         let chain = match settings.map(|text| text.filter(|text| !text.is_empty())) {
             [Some(file), _] => {
-                files::certificates(&mut sources, &path.with_file_name("").join(file))?
+                files::certificates(&mut sources, &path.with_file_name("").join(file))
+                    .map_err(|err| err.to_string())?
             }
             [_, Some(text)] => Pem::new(text.as_bytes())
                 .and_then(|pem| pem.certificates())

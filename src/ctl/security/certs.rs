@@ -47,7 +47,8 @@ pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, String> {
             cert.display()
         ));
     }
-    let issue = || issue::new_certificate(&ca, &ca_key, holder, args.days);
+    let issue =
+        || issue::new_certificate(&ca, &ca_key, holder, args.days).map_err(|err| err.to_string());
     let expiry = if args.dry_run {
         // Checks that the existing CA can sign.
         (!new_ca).then(issue).transpose()?;

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use super::principal::{ANONYMOUS, Caller, Principal, Rejection};
 use super::rights::{Grant, Verb};
 use crate::http::jobs::pattern::JobPattern;
-use crate::reload::{Sources, list, with_path};
+use crate::reload::{FileError, Sources, list, with_path};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -76,7 +76,7 @@ pub(super) struct AuthFile {
 }
 
 impl AuthFile {
-    pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<AuthFile, String> {
+    pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<AuthFile, FileError> {
         let file = sources.yaml(path)?;
         AuthFile::from_raw(file, |why| sources.recover(Err(with_path(path)(why)), Some(())))
     }
@@ -84,8 +84,8 @@ impl AuthFile {
     /// Calls `reject` for each invalid entry, and leaves the entry out unless that fails.
     fn from_raw(
         RawAuthFile { principals, rules }: RawAuthFile,
-        mut reject: impl FnMut(String) -> Result<(), String>,
-    ) -> Result<AuthFile, String> {
+        mut reject: impl FnMut(String) -> Result<(), FileError>,
+    ) -> Result<AuthFile, FileError> {
         if rules.is_empty() {
             reject("there are no rules, so nothing is allowed".to_owned())?;
         }

@@ -57,13 +57,12 @@ impl AccessGuard {
         if let Some(settings) = web.tls.as_ref().filter(|tls| !Arc::ptr_eq(tls, &accepted.0)) {
             settings.check_client(&client.chain).inspect_err(|error| {
                 metrics.count_denials(HANDSHAKE, 1);
-                let why = tls::explain(error).unwrap_or_else(|| error.to_string());
                 warn_about_client!(
                     peer,
                     "",
                     "closing the connection of a client that is no longer allowed",
                     source = %peer,
-                    err = why
+                    err = tls::describe(error)
                 );
             })?;
             *accepted = (Arc::clone(settings), TlsInfo::new(settings, &client.chain));

@@ -30,7 +30,7 @@ pub(crate) use self::principal::{Caller, Principal};
 pub(crate) use self::rights::{RequiredAccess, Verb};
 use self::web_file::WebFile;
 use crate::http::response::denial;
-use crate::reload::{Reloaded, Sources};
+use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 
 /// Enforces `--web.config.file` and `--auth.config.file`.
@@ -60,18 +60,21 @@ impl AccessGuard {
         }
         let has_rules = auth.is_some();
         let web = web.map(|path| {
-            open("web", move |sources, active| WebFile::load(sources, &path, has_rules, active))
+            Reloaded::open("web", move |sources, active| {
+                WebFile::load(sources, &path, has_rules, active)
+            })
         });
-        let web = web.transpose()?;
-        let auth = auth.map(|path| open("auth", move |sources, _| AuthFile::load(sources, &path)));
-        let auth = auth.transpose()?;
+        let web = web.transpose().map_err(|err| format!("{err} (--web.config.file)"))?;
+        let auth = auth
+            .map(|path| Reloaded::open("auth", move |sources, _| AuthFile::load(sources, &path)));
+        let auth = auth.transpose().map_err(|err| format!("{err} (--auth.config.file)"))?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
-            web.watch_with(metrics, move |file, metrics| report_web_config(file, rate, metrics));
+            web.watch(metrics, move |file, metrics| report_web_config(file, rate, metrics));
         }
         if let Some(auth) = &auth {
             let web = web.clone();
-            auth.watch_with(metrics, move |file, _| {
+            auth.watch(metrics, move |file, _| {
                 warn_of_unusable_credentials(file, &current(web.as_ref()));
                 for (rule, grant) in &file.grants {
                     grant.warn_if_misleading(*rule);
@@ -99,14 +102,6 @@ impl AccessGuard {
 
 fn current(web: Option<&Reloaded<WebFile>>) -> Arc<WebFile> {
     web.map(Reloaded::current).unwrap_or_default()
-}
-
-/// Loads `--{name}.config.file`.
-fn open<T: Send + Sync + 'static>(
-    name: &'static str,
-    load: impl Fn(&mut Sources, Option<&T>) -> Result<T, String> + Send + Sync + 'static,
-) -> Result<Reloaded<T>, String> {
-    Reloaded::open(name, load).map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
 /// Logs a newly loaded web configuration, and exports its certificates' expiry times as metrics.

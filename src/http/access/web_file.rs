@@ -1,6 +1,7 @@
 //! `--web.config.file`, in the format of Prometheus and its exporters.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use serde::Deserialize;
 
 use super::bucket::Rate;
 use super::hash::BcryptHash;
-use crate::reload::Sources;
+use crate::reload::{FileError, Sources, with_path};
 use crate::time::go_duration::parse_duration;
 use crate::tls::web::{TlsServerConfig, WebTls};
 
@@ -66,25 +67,26 @@ impl WebFile {
         path: &Path,
         has_rules: bool,
         active: Option<&WebFile>,
-    ) -> Result<WebFile, String> {
+    ) -> Result<WebFile, FileError> {
         let raw: RawWebFile = sources.first_yaml(path)?;
-        let in_section = |section| move |why| format!("{}: {section}: {why}", path.display());
         let HttpSection { http2, headers } = raw.http_server_config.unwrap_or_default();
         let headers: Result<_, _> = headers.into_iter().flatten().map(parse_header).collect();
-        let headers = headers.map_err(in_section("http_server_config"));
+        let headers = headers.map_err(in_section(path, "http_server_config"));
         let headers = sources.recover(headers, active.map(|file| file.headers.clone()))?;
         let mut users = BTreeMap::new();
         for (name, hash) in raw.basic_auth_users.into_iter().flatten() {
             if hash.as_deref().is_some_and(BcryptHash::has_suffix) {
-                sources.warn(in_section("basic_auth_users")(format!(
+                sources.warn(in_section(path, "basic_auth_users")(format!(
                     "the text after the hash of {name:?} is ignored, so the password still works; \
                      to disable the user, remove the line"
                 )));
             }
-            let user = parse_user((name, hash)).map_err(in_section("basic_auth_users"));
-            users.extend(sources.skip_invalid(user)?);
+            let user = parse_user((name, hash)).map_err(in_section(path, "basic_auth_users"));
+            // A reload leaves an invalid user out.
+            users.extend(sources.recover(user.map(Some), Some(None))?);
         }
-        let rate = parse_rate(raw.rate_limit.unwrap_or_default()).map_err(in_section("rate_limit"));
+        let rate =
+            parse_rate(raw.rate_limit.unwrap_or_default()).map_err(in_section(path, "rate_limit"));
         let rate = sources.recover(rate, active.map(|file| file.rate))?;
 
         let mut tls = raw.tls_server_config.unwrap_or_default();
@@ -100,7 +102,7 @@ impl WebFile {
             None => tls.load(sources, dir, alpn),
             Some(active) => active.map(|active| tls.reload(sources, dir, alpn, active)).transpose(),
         };
-        let tls = tls.map_err(in_section("tls_server_config"))?.map(Arc::new);
+        let tls = tls.map_err(in_section(path, "tls_server_config"))?.map(Arc::new);
 
         let mut file = WebFile { tls, headers, users, rate };
         if file.users.is_empty() {
@@ -140,6 +142,11 @@ impl WebFile {
     }
 }
 
+/// Returns a function that attributes an error to a section of the file, for `map_err`.
+fn in_section<E: Display>(path: &Path, section: &str) -> impl Fn(E) -> FileError {
+    move |why| with_path(path)(format!("{section}: {why}"))
+}
+
 fn parse_header(
     (name, value): (String, Option<String>),
 ) -> Result<(HeaderName, HeaderValue), String> {
@@ -168,13 +175,13 @@ fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, BcryptH
     }
 }
 
-fn parse_rate(section: RateLimitSection) -> Result<Option<Rate>, String> {
+fn parse_rate(section: RateLimitSection) -> Result<Option<Rate>, &'static str> {
     let Some(interval) = section.interval else { return Ok(None) };
     let nanos = interval.parse().or_else(|_| parse_duration(&interval).map(|parsed| parsed.0));
     let nanos = nanos.map_err(|_| "interval must be a duration such as 10ms, 1s or 1h")?;
     let Ok(nanos @ 1..) = u64::try_from(nanos) else { return Ok(None) };
     let Some(burst @ 1..) = section.burst else {
-        return Err("burst must be at least 1, or no request would ever pass".to_owned());
+        return Err("burst must be at least 1, or no request would ever pass");
     };
     let burst = u32::try_from(burst).unwrap_or(u32::MAX);
     Ok(Some(Rate { interval: Duration::from_nanos(nanos), burst }))

@@ -8,9 +8,10 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use super::pattern::JobPattern;
-use super::rules::{JobRule, Rules, RulesFile};
+use super::rules::{JobRule, Rules};
 use crate::group::{JobLimit, JobQuota, JobUsage};
 use crate::raft::QuotaLookup;
+use crate::reload::Reloaded;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
 
@@ -76,13 +77,13 @@ fn count<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
 pub(crate) struct JobLimitRules {
     groups: u64,
     series: u64,
-    file: RulesFile<Rule>,
+    file: Option<Reloaded<Rules<Rule>>>,
 }
 
 impl JobLimitRules {
     /// Loads the file, if there is one, and watches it for changes.
     pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<JobLimitRules, String> {
-        let file = RulesFile::open("limits", settings.limits_config_file.as_deref(), metrics);
+        let file = Rules::open("limits", settings.limits_config_file.as_deref(), metrics);
         Ok(JobLimitRules {
             groups: settings.groups_per_job,
             series: settings.series_per_job,
@@ -92,12 +93,10 @@ impl JobLimitRules {
 
     /// The limits as they are now; `None` if no flag sets one and there is no file.
     pub(in crate::http) fn current(&self) -> Option<CurrentLimits> {
-        let (groups, series, rules) = (self.groups, self.series, self.file.current());
-        (groups > 0 || series > 0 || rules.is_some()).then_some(CurrentLimits {
-            groups,
-            series,
-            rules,
-        })
+        let JobLimitRules { groups, series, .. } = *self;
+        let rules = self.file.as_ref().map(Reloaded::current);
+        let has_limits = groups > 0 || series > 0 || rules.is_some();
+        has_limits.then_some(CurrentLimits { groups, series, rules })
     }
 
     /// The function with which a leader resolves limits; `None` if there can be none.

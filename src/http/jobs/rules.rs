@@ -1,13 +1,12 @@
 //! A reloaded YAML file with a list of rules by job pattern: the TTL rules and the limits per job.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::pattern::JobPattern;
-use crate::reload::{Reloaded, list, with_path};
+use crate::reload::{FileError, Reloaded, list, with_path};
 use crate::telemetry::Metrics;
 
 /// One rule of a file.
@@ -36,32 +35,14 @@ impl<R: JobRule> Rules<R> {
     pub(in crate::http) fn matching<'a>(&'a self, job: &str) -> impl Iterator<Item = &'a R> {
         self.rules.iter().filter(move |rule| rule.job().matches(job))
     }
-}
 
-/// A file of rules, if one is configured. Clones share it.
-#[derive(Debug)]
-pub(in crate::http) struct RulesFile<R>(Option<Reloaded<Rules<R>>>);
-
-impl<R> Clone for RulesFile<R> {
-    fn clone(&self) -> Self {
-        RulesFile(self.0.clone())
-    }
-}
-
-impl<R> Default for RulesFile<R> {
-    fn default() -> Self {
-        RulesFile(None)
-    }
-}
-
-impl<R: JobRule> RulesFile<R> {
     /// Loads the file and watches it for changes. `name` is the `config` label in logs and metrics.
     pub(in crate::http) fn open(
         name: &'static str,
         path: Option<&Path>,
         metrics: &Metrics,
-    ) -> Result<Self, String> {
-        let Some(path) = path.map(Path::to_owned) else { return Ok(RulesFile(None)) };
+    ) -> Result<Option<Reloaded<Self>>, FileError> {
+        let Some(path) = path.map(Path::to_owned) else { return Ok(None) };
         let file = Reloaded::open(name, move |sources, _| {
             let file: Rules<R> = sources.yaml(&path)?;
             if sources.previous_text(&path).trim().is_empty() {
@@ -81,12 +62,7 @@ impl<R: JobRule> RulesFile<R> {
             }
             Ok(file)
         })?;
-        file.watch(metrics);
-        Ok(RulesFile(Some(file)))
-    }
-
-    /// The last valid version; `None` if no file is configured.
-    pub(in crate::http) fn current(&self) -> Option<Arc<Rules<R>>> {
-        self.0.as_ref().map(Reloaded::current)
+        file.watch(metrics, |_, _| {});
+        Ok(Some(file))
     }
 }

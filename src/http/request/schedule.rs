@@ -8,8 +8,9 @@ use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
 use crate::http::jobs::pattern::JobPattern;
-use crate::http::jobs::rules::{JobRule, RulesFile};
+use crate::http::jobs::rules::{JobRule, Rules};
 use crate::http::response::error::{ApiError, ApiResult};
+use crate::reload::{FileError, Reloaded};
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
 use crate::time::period;
@@ -38,7 +39,7 @@ fn period_header(headers: &HeaderMap, name: &str) -> ApiResult<Option<Duration>>
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TtlRules {
     default: Duration,
-    file: RulesFile<Rule>,
+    file: Option<Reloaded<Rules<Rule>>>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -62,8 +63,8 @@ fn ttl<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
 
 impl TtlRules {
     /// Loads the rules file, if there is one, and watches it for changes.
-    pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<TtlRules, String> {
-        let file = RulesFile::open("ttl", settings.ttl_config_file.as_deref(), metrics)?;
+    pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<TtlRules, FileError> {
+        let file = Rules::open("ttl", settings.ttl_config_file.as_deref(), metrics)?;
         Ok(TtlRules { default: settings.ttl_default, file })
     }
 
@@ -78,6 +79,6 @@ impl TtlRules {
     }
 
     fn by_rule(&self, job: &str) -> Option<Duration> {
-        self.file.current()?.matching(job).next().map(|rule| rule.ttl)
+        self.file.as_ref()?.current().matching(job).next().map(|rule| rule.ttl)
     }
 }

@@ -22,8 +22,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::reverify::ReverifyingStream;
 pub(crate) use self::secret::lacks_final_newline;
-pub(crate) use self::settings::{Mode, PeerCredentials, PeerFlags, PeerSettings};
+pub(crate) use self::settings::{Mode, PeerCredentials, PeerFlags, PeerFlagsError, PeerSettings};
 use self::trust::Trust;
+use super::LoadError;
 use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
 use crate::reload::Reloaded;
@@ -34,13 +35,13 @@ use crate::telemetry::Metrics;
 pub(crate) struct PeerTls(Reloaded<Trust>);
 
 impl PeerTls {
-    fn open(credentials: PeerCredentials) -> Result<PeerTls, String> {
+    fn open(credentials: PeerCredentials) -> Result<PeerTls, LoadError> {
         Reloaded::open("cluster", move |sources, active| Trust::load(&credentials, sources, active))
             .map(PeerTls)
     }
 
     /// Loads a command-line tool's credentials. Fails if its own certificate is not currently valid.
-    pub(crate) fn load_once(credentials: PeerCredentials) -> Result<PeerTls, String> {
+    pub(crate) fn load_once(credentials: PeerCredentials) -> Result<PeerTls, LoadError> {
         let tls = PeerTls::open(credentials)?;
         tls.0.current().own_certificate_error().map_or(Ok(tls), Err)
     }
@@ -49,12 +50,12 @@ impl PeerTls {
     pub(crate) fn load_and_watch(
         credentials: PeerCredentials,
         metrics: &Metrics,
-    ) -> Result<PeerTls, String> {
+    ) -> Result<PeerTls, LoadError> {
         let tls = PeerTls::open(credentials)?;
         if let Some(err) = tls.0.current().own_certificate_error() {
-            tracing::error!(err, "peers will reject this replica until its certificate is valid");
+            tracing::error!(%err, "peers will reject this replica until its certificate is valid");
         }
-        tls.0.watch_with(metrics, Trust::publish_expiry);
+        tls.0.watch(metrics, Trust::publish_expiry);
         Ok(tls)
     }
 

@@ -14,7 +14,7 @@ use super::trust::Trust;
 use crate::limits::PEER_TRUSTED_FOR;
 use crate::reload::Reloaded;
 use crate::tls::duplex::Duplex;
-use crate::tls::{earliest_expiry, explain};
+use crate::tls::{describe, earliest_expiry};
 
 /// A TLS stream whose reads fail once the peer's certificate has expired or is no longer trusted.
 /// It needs no timer: a peer that sends nothing fails the keep-alive pings.
@@ -41,7 +41,7 @@ impl<S> ReverifyingStream<S> {
         let is_unchanged = Arc::ptr_eq(&self.verified_with, &trust)
             && earliest_expiry(chain).is_some_and(|end| now.as_secs().cast_signed() < end);
         if !is_unchanged && let Err(err) = trust.verifier.check(chain, now) {
-            let reason = explain(&err).unwrap_or_default();
+            let reason = describe(&err);
             tracing::info!(reason, "closing a connection whose certificate is no longer trusted");
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         }

@@ -13,7 +13,7 @@ use rustls::sign::CertifiedKey;
 
 use super::MEMBER_NAME;
 use crate::tls::issue;
-use crate::tls::key::certified_key;
+use crate::tls::key::{KeyError, certified_key};
 
 const CHARACTERS_MIN: usize = 32;
 /// Minimum number of distinct characters. Any random secret passes; a repeated letter does not.
@@ -26,6 +26,26 @@ const SALT: &[u8] = b"quorumgate cluster CA 1";
 const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
+
+/// Why a secret file is rejected. The numbers are those of lines.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SecretError {
+    #[error("line {0} joins two secrets; put each on its own line")]
+    Joined(usize),
+    #[error(
+        "line {0}: a secret must have at least {CHARACTERS_MIN} random characters without a space; \
+         generate one with `quorumgate ctl secret`"
+    )]
+    Weak(usize),
+    #[error("holds more than {SECRETS_MAX} secrets; remove the unused ones")]
+    TooMany,
+    #[error("holds no secret; generate one with `quorumgate ctl secret`")]
+    Missing,
+    #[error(transparent)]
+    Certificate(#[from] rcgen::Error),
+    #[error(transparent)]
+    Key(#[from] KeyError),
+}
 
 /// The secrets in `text`, with their line numbers.
 fn secrets(text: &str) -> impl Iterator<Item = (usize, &str)> {
@@ -46,13 +66,13 @@ pub(crate) fn lacks_final_newline(text: &str) -> bool {
 
 /// Checks `text` for mistakes that would cut the replica off, and returns the warnings.
 /// `previous` is the active version of the file; empty at start-up.
-pub(super) fn check(text: &str, previous: &str) -> Result<Vec<String>, String> {
+pub(super) fn check(text: &str, previous: &str) -> Result<Vec<String>, SecretError> {
     let active: Vec<_> = secrets(previous).map(|(_, secret)| secret).collect();
     let mut warnings = Vec::new();
     for (number, line) in secrets(text).filter(|(_, line)| !active.contains(line)) {
         let joins = |old: &&str| line.contains(*old) && line.len() >= old.len() + CHARACTERS_MIN;
         if active.iter().any(joins) {
-            return Err(format!("line {number} joins two secrets; put each on its own line"));
+            return Err(SecretError::Joined(number));
         }
         if line.len() == 2 * GENERATED_LEN && line.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             warnings.push(format!(
@@ -77,24 +97,24 @@ pub(super) fn check(text: &str, previous: &str) -> Result<Vec<String>, String> {
 }
 
 /// Derives a CA from each secret (one per line), and issues a new certificate from the first CA.
-pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, CertifiedKey), String> {
+pub(super) fn derive(
+    text: &str,
+) -> Result<(Vec<CertificateDer<'static>>, CertifiedKey), SecretError> {
     let mut authorities = Vec::new();
     for (number, line) in secrets(text) {
         if !is_strong(line) {
-            return Err(format!(
-                "line {number}: a secret must have at least {CHARACTERS_MIN} random characters without a \
-                 space; generate one with `quorumgate ctl secret`"
-            ));
+            return Err(SecretError::Weak(number));
         }
         if authorities.len() == SECRETS_MAX {
-            return Err(format!("holds more than {SECRETS_MAX} secrets; remove the unused ones"));
+            return Err(SecretError::TooMany);
         }
-        authorities.push(authority(line).map_err(|err| err.to_string())?);
+        authorities.push(authority(line)?);
     }
-    let first =
-        authorities.first().ok_or("holds no secret; generate one with `quorumgate ctl secret`")?;
-    let (certificate, key) = issue_member_certificate(first).map_err(|err| err.to_string())?;
-    let identity = certified_key(vec![certificate], &key)?;
+    let first = authorities.first().ok_or(SecretError::Missing)?;
+    let key = issue::new_key()?;
+    let certificate = CertificateParams::new([MEMBER_NAME.to_owned()])?.signed_by(&key, first)?;
+    let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+    let identity = certified_key(vec![certificate.into()], &key)?;
     Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), identity))
 }
 
@@ -105,13 +125,4 @@ fn authority(secret: &str) -> Result<Authority, rcgen::Error> {
     let key = KeyPair::try_from([ED25519_PREFIX, seed.as_ref()].concat())?;
     let name = URL_SAFE_NO_PAD.encode(key.public_key_raw());
     CertifiedIssuer::self_signed(issue::ca_params(&name), key)
-}
-
-fn issue_member_certificate(
-    authority: &Authority,
-) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), rcgen::Error> {
-    let key = issue::new_key()?;
-    let certificate =
-        CertificateParams::new([MEMBER_NAME.to_owned()])?.signed_by(&key, authority)?;
-    Ok((certificate.into(), PrivateKeyDer::Pkcs8(key.serialize_der().into())))
 }

@@ -52,11 +52,23 @@ pub(crate) struct PeerFlags {
     pub(crate) mode: String,
 }
 
-const FILES: &str = "--cluster.tls.cert-file, --cluster.tls.key-file and --cluster.tls.ca-file";
+/// Why the flags describe no valid settings.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum PeerFlagsError {
+    #[error("invalid value {0:?} for --cluster.tls.mode: expected accept, prefer or require")]
+    Mode(String),
+    #[error(
+        "TLS between replicas needs --cluster.secret-file, or all of --cluster.tls.cert-file, \
+         --cluster.tls.key-file and --cluster.tls.ca-file"
+    )]
+    Incomplete,
+    #[error("set either --cluster.secret-file or the files and names of --cluster.tls.*, not both")]
+    Both,
+}
 
 impl PeerFlags {
     /// Validates the flags. Returns `None` only if none is set: incomplete flags never mean plaintext.
-    pub(crate) fn validate(&self) -> Result<Option<PeerSettings>, String> {
+    pub(crate) fn validate(&self) -> Result<Option<PeerSettings>, PeerFlagsError> {
         let PeerFlags { secret_file, cert_file, key_file, ca_file, allowed_names, mode } = self;
         let mut all =
             [secret_file, cert_file, key_file, ca_file, mode].into_iter().chain(allowed_names);
@@ -67,16 +79,12 @@ impl PeerFlags {
             "accept" => Mode::Accept,
             "prefer" => Mode::Prefer,
             "require" | "" => Mode::Require,
-            other => {
-                return Err(format!(
-                    "invalid value {other:?} for --cluster.tls.mode: expected accept, prefer or require"
-                ));
-            }
+            other => return Err(PeerFlagsError::Mode(other.to_owned())),
         };
         Ok(Some(PeerSettings { mode, credentials: self.credentials()? }))
     }
 
-    fn credentials(&self) -> Result<PeerCredentials, String> {
+    fn credentials(&self) -> Result<PeerCredentials, PeerFlagsError> {
         let names = self.allowed_names.iter().flat_map(|names| names.split(',')).map(str::trim);
         let names: Vec<_> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
         let files = [&self.cert_file, &self.key_file, &self.ca_file];
@@ -85,15 +93,11 @@ impl PeerFlags {
                 let [cert, key, ca] = files.map(PathBuf::from);
                 Ok(PeerCredentials::Certificate { cert, key, ca, names })
             }
-            ("", _) => {
-                Err(format!("TLS between replicas needs --cluster.secret-file, or all of {FILES}"))
-            }
+            ("", _) => Err(PeerFlagsError::Incomplete),
             (secret, [false, false, false]) if names.is_empty() => {
                 Ok(PeerCredentials::Secret(secret.into()))
             }
-            _ => Err("set either --cluster.secret-file or the files and names of \
-                      --cluster.tls.*, not both"
-                .to_owned()),
+            _ => Err(PeerFlagsError::Both),
         }
     }
 }

@@ -46,7 +46,7 @@ fn weak_secrets_are_rejected_and_not_printed() {
         ("-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(), "line 1"),
         (format!("{SECRET}\n").repeat(9), "more than 8"),
     ] {
-        let err = secret::derive(&text).unwrap_err();
+        let err = secret::derive(&text).unwrap_err().to_string();
         assert!(err.contains(part) && text.lines().all(|line| !err.contains(line)), "{err}");
     }
 }

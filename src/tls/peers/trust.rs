@@ -11,13 +11,14 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
-use rustls::{AlertDescription as Alert, ClientConfig, Error, ServerConfig};
+use rustls::{AlertDescription as Alert, ClientConfig, ServerConfig};
 
-use super::verifier::{MemberVerifier, dns_names};
+use super::verifier::MemberVerifier;
 use super::{MEMBER_NAME, PeerCredentials, secret};
-use crate::reload::{Sources, with_path};
+use crate::reload::{FileError, Sources, with_path};
 use crate::telemetry::Metrics;
-use crate::tls::{earliest_expiry, explain, files, provider};
+use crate::tls::certificate::dns_names;
+use crate::tls::{LoadError, describe, earliest_expiry, explain, files, provider};
 
 /// One loaded version of the peer credentials: this end's certificate, and the peers that it trusts.
 pub(super) struct Trust {
@@ -41,8 +42,8 @@ impl Trust {
         credentials: &PeerCredentials,
         sources: &mut Sources,
         active: Option<&Trust>,
-    ) -> Result<Trust, String> {
-        let trust = match credentials {
+    ) -> Result<Trust, LoadError> {
+        match credentials {
             PeerCredentials::Secret(path) => {
                 let previous = sources.previous_text(path);
                 let text = sources.text(path)?;
@@ -57,7 +58,8 @@ impl Trust {
                 let identity = files::identity(sources, cert, key);
                 let authorities = files::authorities(sources, ca)?;
                 let pair_with = |identity| verifier_for(identity, &authorities, names, [cert, ca]);
-                let loaded = identity.and_then(pair_with).and_then(|(verifier, identity)| {
+                let loaded = identity.and_then(|identity| {
+                    let (verifier, identity) = pair_with(identity)?;
                     active.map_or(Ok(()), |active| active.check_successor(&verifier, &identity))?;
                     Ok((verifier, identity))
                 });
@@ -66,28 +68,32 @@ impl Trust {
                 let ca_expiry = earliest_expiry(&authorities);
                 Trust::new(verifier, identity, Origin::Files { ca_expiry })
             }
-        };
-        trust.map_err(|err| err.to_string())
+        }
     }
 
     /// A reloaded certificate must be valid now, and have the same allowed names.
-    fn check_successor(&self, verifier: &MemberVerifier, new: &CertifiedKey) -> Result<(), String> {
+    fn check_successor(
+        &self,
+        verifier: &MemberVerifier,
+        new: &CertifiedKey,
+    ) -> Result<(), LoadError> {
         let problem = if verifier.check(&new.cert, UnixTime::now()).is_err() {
-            "is expired, or not valid yet"
+            "--cluster.tls.cert-file is expired, or not valid yet"
         } else if verifier.names != self.verifier.names {
             // Otherwise a misplaced file would make the replica leave its cluster.
-            "has a different name than before; allow both with --cluster.tls.allowed-name"
+            "--cluster.tls.cert-file has a different name than before; allow both with \
+             --cluster.tls.allowed-name"
         } else {
             return Ok(());
         };
-        Err(format!("--cluster.tls.cert-file {problem}"))
+        Err(LoadError::Setting(problem))
     }
 
     fn new(
         verifier: MemberVerifier,
         identity: CertifiedKey,
         origin: Origin,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, LoadError> {
         let verifier = Arc::new(verifier);
         let resolver = Arc::new(SingleCertAndKey::from(identity.clone()));
         let mut client = ClientConfig::builder_with_provider(provider())
@@ -109,9 +115,9 @@ impl Trust {
     }
 
     /// Why peers would reject this end's certificate now. After loading, only its dates can be wrong.
-    pub(super) fn own_certificate_error(&self) -> Option<String> {
-        let why = explain(&self.verifier.check(&self.identity.cert, UnixTime::now()).err()?)?;
-        Some(format!("--cluster.tls.cert-file: {why}"))
+    pub(super) fn own_certificate_error(&self) -> Option<LoadError> {
+        let checked = self.verifier.check(&self.identity.cert, UnixTime::now());
+        checked.err().map(LoadError::OwnCertificate)
     }
 
     /// Publishes the certificates' expiry times as self-metrics.
@@ -138,10 +144,10 @@ impl Trust {
                     "{why}; perhaps this end is not a cluster member (--cluster.tls.allowed-name)"
                 )
             }
-            Some(AlertReceived(Alert::CertificateExpired)) => {
-                let hint = self.own_certificate_error();
-                format!("{why} ({})", hint.as_deref().unwrap_or("do the clocks differ?"))
-            }
+            Some(AlertReceived(Alert::CertificateExpired)) => match self.own_certificate_error() {
+                Some(hint) => format!("{why} ({hint})"),
+                None => format!("{why} (do the clocks differ?)"),
+            },
             _ => why,
         }
     }
@@ -153,33 +159,28 @@ fn verifier_for(
     authorities: &[CertificateDer<'static>],
     names: &[String],
     [cert, ca]: [&Path; 2],
-) -> Result<(MemberVerifier, CertifiedKey), String> {
-    let names = if names.is_empty() {
-        only_name(&identity).map_err(with_path(cert))?
-    } else {
-        names.to_vec()
-    };
+) -> Result<(MemberVerifier, CertifiedKey), FileError> {
+    let names = if names.is_empty() { only_name(&identity, cert)? } else { names.to_vec() };
     let verifier = MemberVerifier::new(authorities, names).map_err(with_path(ca))?;
     if let Err(err) = verifier.check(&identity.cert, UnixTime::now())
         && !matches!(err, InvalidCertificate(ExpiredContext { .. } | NotValidYetContext { .. }))
     {
-        return Err(with_path(cert)(explain(&err).unwrap_or_default()));
+        return Err(with_path(cert)(describe(&err)));
     }
     Ok((verifier, identity))
 }
 
 /// Returns the certificate's only DNS name. Guessing among several could silently admit other clusters.
-fn only_name(identity: &CertifiedKey) -> Result<Vec<String>, String> {
-    let names = identity.cert.first().map(dns_names).unwrap_or_default();
+fn only_name(identity: &CertifiedKey, cert: &Path) -> Result<Vec<String>, FileError> {
+    let names: Vec<_> = identity.cert.iter().take(1).flat_map(dns_names).collect();
     match names.as_slice() {
-        [] => {
-            Err("has no DNS subject alternative name, which members need to recognise each other"
-                .to_owned())
-        }
+        [] => Err(with_path(cert)(
+            "has no DNS subject alternative name, which members need to recognise each other",
+        )),
         [only] if !only.contains('*') && only != "localhost" => Ok(names),
-        _ => Err(format!(
+        _ => Err(with_path(cert)(format!(
             "is for [{}]: set --cluster.tls.allowed-name to the name that is unique to this cluster",
             names.join(", ")
-        )),
+        ))),
     }
 }

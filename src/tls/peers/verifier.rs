@@ -8,10 +8,10 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, OtherError, RootCertStore};
-use x509_parser::extensions::GeneralName;
 
+use crate::tls::certificate::dns_names;
 use crate::tls::signatures::verify_signatures;
-use crate::tls::{pem, provider};
+use crate::tls::{LoadError, pem, provider};
 
 /// Accepts certificates from a trusted CA that allow server and client use and have an allowed name.
 #[derive(Debug)]
@@ -34,10 +34,10 @@ impl MemberVerifier {
     pub(super) fn new(
         authorities: &[CertificateDer<'static>],
         names: Vec<String>,
-    ) -> Result<MemberVerifier, String> {
+    ) -> Result<MemberVerifier, LoadError> {
         let roots = Arc::new(pem::roots(authorities)?);
         let webpki = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
-        Ok(MemberVerifier { roots, webpki: webpki.build().map_err(|err| err.to_string())?, names })
+        Ok(MemberVerifier { roots, webpki: webpki.build()?, names })
     }
 
     pub(super) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
@@ -55,6 +55,7 @@ impl MemberVerifier {
         let parsed = ParsedCertificate::try_from(leaf)?;
         let algorithms = provider().signature_verification_algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, algorithms)?;
+        // Only DNS names count: a CA may issue other types unchecked.
         // Compare literally, or a company's wildcard certificate would be a member of all its clusters.
         let found = dns_names(leaf);
         if found.iter().any(|name| self.names.iter().any(|ours| ours.eq_ignore_ascii_case(name))) {
@@ -63,17 +64,6 @@ impl MemberVerifier {
         let error = NameNotAllowed { found: found.join(", "), allowed: self.names.join(", ") };
         Err(CertificateError::Other(OtherError(Arc::new(error))).into())
     }
-}
-
-/// The DNS names of a certificate. Other name types do not count: a CA may issue them unchecked.
-pub(super) fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
-    let parsed = x509_parser::parse_x509_certificate(certificate).ok();
-    let all = parsed.as_ref().and_then(|(_, parsed)| parsed.subject_alternative_name().ok()?);
-    let dns = |name: &GeneralName<'_>| match *name {
-        GeneralName::DNSName(name) => Some(name.to_owned()),
-        _ => None,
-    };
-    all.iter().flat_map(|all| &all.value.general_names).filter_map(dns).collect()
 }
 
 impl ServerCertVerifier for MemberVerifier {

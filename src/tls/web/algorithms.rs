@@ -7,6 +7,7 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ConfigBuilder, NamedGroup, ServerConfig, SupportedCipherSuite, WantsVerifier};
 
 use super::TlsServerConfig;
+use crate::tls::LoadError::{self, Setting};
 
 /// Suites that the Pushgateway supports and rustls does not.
 const CBC_SUITES: [&str; 4] = [
@@ -52,11 +53,11 @@ impl Curve {
 pub(super) fn config_builder(
     section: &TlsServerConfig,
     warnings: &mut Vec<&'static str>,
-) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
+) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, LoadError> {
     let min = section.min_version.unwrap_or(Version::Tls12);
     let max = section.max_version.unwrap_or(Version::Tls13);
     if max < Version::Tls12 || max < min {
-        return Err("max_version must be TLS12 or TLS13, and not below min_version".to_owned());
+        return Err(Setting("max_version must be TLS12 or TLS13, and not below min_version"));
     }
     if min < Version::Tls12 {
         warnings.push("min_version: versions before TLS 1.2 are not supported");
@@ -73,9 +74,9 @@ pub(super) fn config_builder(
     if let Some(curves @ [_, ..]) = section.curve_preferences.as_deref() {
         provider.kx_groups.retain(|group| curves.iter().any(|curve| curve.matches(*group)));
         if provider.kx_groups.is_empty() {
-            return Err(
-                "curve_preferences: CurveP521 is not supported; add another curve".to_owned()
-            );
+            return Err(Setting(
+                "curve_preferences: CurveP521 is not supported; add another curve",
+            ));
         }
         if curves.contains(&Curve::P521) {
             warnings.push("curve_preferences: CurveP521 is not supported");
@@ -83,7 +84,7 @@ pub(super) fn config_builder(
     }
     ServerConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&versions)
-        .map_err(|_| "cipher_suites has no suite for the versions up to max_version".to_owned())
+        .map_err(|_| Setting("cipher_suites has no suite for the versions up to max_version"))
 }
 
 /// Keeps only the named suites. TLS 1.3 suites may be named, but are always kept.
@@ -91,22 +92,19 @@ fn keep_suites(
     suites: &mut Vec<SupportedCipherSuite>,
     names: &[String],
     warnings: &mut Vec<&'static str>,
-) -> Result<(), String> {
+) -> Result<(), LoadError> {
     let name_of = |suite: &SupportedCipherSuite| {
         suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_")
     };
     let known: Vec<_> = suites.iter().map(name_of).collect();
     let is_cbc = |name: &String| CBC_SUITES.contains(&name.as_str());
     if let Some(name) = names.iter().find(|name| !known.contains(name) && !is_cbc(name)) {
-        return Err(format!(
-            "cipher_suites: unknown cipher {name:?}; expected one of {}",
-            known.join(", ")
-        ));
+        return Err(LoadError::UnknownCipher { name: name.clone(), known: known.join(", ") });
     }
     if names.iter().all(is_cbc) {
-        return Err(
-            "cipher_suites: CBC is not supported; add a suite with GCM or CHACHA20".to_owned()
-        );
+        return Err(Setting(
+            "cipher_suites: CBC is not supported; add a suite with GCM or CHACHA20",
+        ));
     }
     if names.iter().any(is_cbc) {
         warnings.push("cipher_suites: CBC is not supported");

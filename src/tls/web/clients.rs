@@ -7,6 +7,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DistinguishedName, Error};
 
+use crate::tls::LoadError::{self, Setting};
 use crate::tls::signatures::verify_signatures;
 use crate::tls::{pem, provider, subject_alt_names};
 
@@ -28,12 +29,12 @@ const POLICIES: [(&str, Policy); 6] = [
 ];
 
 impl Policy {
-    pub(super) fn from_name(value: Option<&str>) -> Result<Policy, String> {
+    pub(super) fn from_name(value: Option<&str>) -> Result<Policy, LoadError> {
         let value = value.unwrap_or("NoClientCert");
         let found = POLICIES.iter().find(|(name, _)| *name == value);
         found.map(|(_, policy)| *policy).ok_or_else(|| {
             let known = POLICIES.map(|(name, _)| name).join(", ");
-            format!("client_auth_type: unknown value {value:?}; expected one of {known}")
+            LoadError::UnknownAuthType { name: value.to_owned(), known }
         })
     }
 }
@@ -53,20 +54,20 @@ impl ClientVerifier {
         policy: Policy,
         authorities: &[CertificateDer<'static>],
         allowed_names: Option<Vec<String>>,
-    ) -> Result<ClientVerifier, String> {
+    ) -> Result<ClientVerifier, LoadError> {
         if !policy.requests && !authorities.is_empty() {
-            return Err(
+            return Err(Setting(
                 "client_ca needs a client_auth_type other than NoClientCert; set one, such as \
-                 RequireAndVerifyClientCert, or remove client_ca and client_ca_file"
-                    .to_owned(),
-            );
+                 RequireAndVerifyClientCert, or remove client_ca and client_ca_file",
+            ));
         }
-        let roots = Arc::new(pem::roots(authorities).map_err(|why| format!("client_ca {why}"))?);
+        let roots =
+            Arc::new(pem::roots(authorities).map_err(|why| LoadError::pem("client_ca", why))?);
         let authorities = roots.subjects();
         let build = || WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
         let chain_verifier = policy.verifies.then(build).transpose();
         let chain_verifier = chain_verifier
-            .map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
+            .map_err(|_| Setting("this client_auth_type needs client_ca or client_ca_file"))?;
         Ok(ClientVerifier { policy, chain_verifier, authorities, allowed_names })
     }
 }

@@ -16,6 +16,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use self::algorithms::{Curve, Version};
 use self::clients::{ClientVerifier, Policy};
+use super::LoadError::{self, Setting};
 use super::certificate::{date_problem, earliest_expiry};
 use super::key::certified_key;
 use super::pem::Pem;
@@ -111,7 +112,7 @@ impl TlsServerConfig {
         sources: &mut Sources,
         dir: &Path,
         alpn: bool,
-    ) -> Result<Option<WebTls>, String> {
+    ) -> Result<Option<WebTls>, LoadError> {
         if self.is_empty() { Ok(None) } else { self.build(sources, dir, alpn, None).map(Some) }
     }
 
@@ -120,17 +121,16 @@ impl TlsServerConfig {
         &self,
         files: &mut PemLoader<'_>,
         active: Option<&WebTls>,
-    ) -> Result<CertifiedKey, String> {
+    ) -> Result<CertifiedKey, LoadError> {
         let chain = files.read("cert", [&self.cert_file, &self.cert], Pem::certificates)?;
-        let chain = chain.ok_or("missing one of cert or cert_file")?;
+        let chain = chain.ok_or(Setting("missing one of cert or cert_file"))?;
         let key = files.read("key", [&self.key_file, &self.key], Pem::private_key)?;
-        let identity = certified_key(chain, &key.ok_or("missing one of key or key_file")?)?;
+        let identity =
+            certified_key(chain, &key.ok_or(Setting("missing one of key or key_file"))?)?;
         if let Some(why) = date_problem(&identity.cert) {
             let name = self.cert_file.as_deref().unwrap_or("cert");
             if active.is_some_and(|active| date_problem(&active.identity.cert).is_none()) {
-                return Err(format!(
-                    "{name}: {why}, so the previous one stays active; replace it, or correct the clock"
-                ));
+                return Err(LoadError::Dates { cert: name.to_owned(), why });
             }
             files.sources.warn(format!(
                 "{name}: {why}, so clients reject it; replace it, or correct the clock"
@@ -145,7 +145,7 @@ impl TlsServerConfig {
         dir: &Path,
         alpn: bool,
         active: Option<&WebTls>,
-    ) -> Result<WebTls, String> {
+    ) -> Result<WebTls, LoadError> {
         let mut files = PemLoader { sources, dir };
         let key = self.load_identity(&mut files, active);
         let key = files.sources.recover(key, active.map(|tls| tls.identity.clone()))?;
@@ -182,7 +182,7 @@ impl TlsServerConfig {
         config.session_storage = Arc::new(NoServerSessionStorage {});
         // Tickets can be renewed indefinitely, so a session could outlive the client's certificate.
         if !policy.verifies {
-            config.ticketer = Ticketer::new().map_err(|error| error.to_string())?;
+            config.ticketer = Ticketer::new()?;
         }
         Ok(WebTls {
             config: Arc::new(config),
@@ -215,19 +215,22 @@ impl PemLoader<'_> {
         &mut self,
         key: &str,
         [file, inline]: [&Option<String>; 2],
-        parse: fn(&Pem) -> Result<T, String>,
-    ) -> Result<Option<T>, String> {
+        parse: fn(&Pem) -> Result<T, &'static str>,
+    ) -> Result<Option<T>, LoadError> {
         let parse = |bytes: &[u8]| parse(&Pem::new(bytes)?);
         let Some(file) = file else {
             let parsed = inline.as_deref().map(str::as_bytes).map(parse);
-            return parsed.transpose().map_err(|why| format!("{key} {why}"));
+            return parsed.transpose().map_err(|why| LoadError::pem(key, why));
         };
+        let setting = format!("{key}_file");
         // Otherwise the "file not found" error would write a private key to the log.
         if file.contains("-----BEGIN") {
-            return Err(format!("{key}_file must be a path; put inline PEM under `{key}`"));
+            let why = format!("must be a path; put inline PEM under `{key}`");
+            return Err(LoadError::pem(&setting, why));
         }
         let path = self.dir.join(file);
-        let bytes = self.sources.bytes(&path).map_err(|why| format!("{key}_file {why}"))?;
-        parse(&bytes).map(Some).map_err(|why| format!("{key}_file {} {why}", path.display()))
+        let bytes = self.sources.bytes(&path).map_err(|why| LoadError::pem(&setting, why))?;
+        let setting = format!("{setting} {}", path.display());
+        parse(&bytes).map(Some).map_err(|why| LoadError::pem(&setting, why))
     }
 }

@@ -7,6 +7,7 @@ use rustls::server::danger::ClientCertVerifier as _;
 
 use super::{AllowedNames, Policy, TlsServerConfig, WebTls, algorithms};
 use crate::reload::Sources;
+use crate::tls::LoadError;
 
 impl TlsServerConfig {
     /// Loads the successor of `active`. Invalid parts are reported, and keep their active values.
@@ -16,7 +17,7 @@ impl TlsServerConfig {
         dir: &Path,
         alpn: bool,
         active: &WebTls,
-    ) -> Result<WebTls, String> {
+    ) -> Result<WebTls, LoadError> {
         if self.is_empty() {
             self = active.settings.clone();
         } else {
