@@ -30,6 +30,7 @@ mod raft;
 pub mod settings;
 
 mod api;
+mod client;
 mod grpc;
 mod http;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use clap::{Parser, Subcommand};
 
 use super::args;
-use super::remote::credentials::VARIABLES_HELP;
 use super::remote::flags::Remote;
 use super::usage::{self, non_empty};
+use crate::client::credentials::VARIABLES_HELP;
 
 /// The exit codes of every subcommand.
 const EXIT_CODES: [(u8, &str); 3] = [

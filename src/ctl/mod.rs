@@ -15,7 +15,7 @@ mod local_path;
 pub(crate) mod membership;
 mod parse;
 mod progress;
-pub(crate) mod remote;
+mod remote;
 mod security;
 pub(crate) mod status;
 pub(crate) mod table;
@@ -24,7 +24,9 @@ mod tests;
 pub(crate) mod usage;
 
 use std::ffi::{OsStr, OsString};
+use std::fmt::Display;
 use std::io::{self, Write};
+use std::path::PathBuf;
 
 use clap::CommandFactory as _;
 
@@ -34,10 +36,11 @@ use self::backup::{recover, save, snapshot};
 use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
 use self::groups::{import, job_usage, manage};
 use self::membership::{change, keep, members, migration, rollout, unfence, upgrade};
-use self::remote::container;
-pub use self::remote::credentials::Environment;
 use self::security::{certs, secrets};
 use self::status::{cluster, digest, probes};
+use crate::client::container::ContainerServer;
+pub use crate::client::credentials::Environment;
+use crate::client::{NoResponse, Rejection, SetupError};
 use crate::os::escape;
 use crate::raft::offline;
 
@@ -81,7 +84,7 @@ pub fn run(
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    let server = container::ContainerServer::from_cmdline(pid1_cmdline, environment);
+    let server = ContainerServer::from_cmdline(pid1_cmdline, environment);
     let mut args = args.peekable();
     let result = if args.peek().is_some_and(|first| first == "recover") {
         usage::parse(args).map(|Recover { args }| recover::recover(&args))
@@ -114,14 +117,14 @@ fn execute(
     if let Ctl::Rollout(Rollout::Check(args)) = &ctl
         && let Err(why) = migration::check(environment, args.remote.timeout)
     {
-        return Ok(Output::with_notice(String::new(), 1, &why));
+        return Ok(Output::with_notice(String::new(), 1, &why.to_string()));
     }
     let loaded = ctl.remote().map_or(Ok(()), |remote| remote.load_credentials(environment));
-    let result = loaded.map_err(Failure::Local).and_then(|()| {
+    let result = loaded.map_err(Failure::Setup).and_then(|()| {
         // Connections run on a worker thread, because this thread may block on a disk or a pipe.
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        runtime.map_err(|err| Failure::Local(err.to_string()))?.block_on(dispatch(&ctl, out))
+        runtime.map_err(Failure::local)?.block_on(dispatch(&ctl, out))
     });
     match (result, ctl) {
         (Err(failure), Ctl::Rollout(Rollout::Check(args))) if args.hook_advice.is_some() => {
@@ -163,10 +166,10 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
         Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
         Ctl::Snapshot(Snapshot::Restore(args)) => snapshot::restore(args),
         Ctl::Digest(args) => digest::digest(args).await,
-        Ctl::Certs(args) => certs::create(args).map_err(Failure::Local),
-        Ctl::Secret => secrets::secret().map_err(Failure::Local),
-        Ctl::Token(output) => secrets::token(*output).map_err(Failure::Local),
-        Ctl::Password(args) => secrets::password(args).map_err(Failure::Local),
+        Ctl::Certs(args) => certs::create(args),
+        Ctl::Secret => secrets::secret(),
+        Ctl::Token(output) => secrets::token(*output),
+        Ctl::Password(args) => secrets::password(args),
     }
 }
 
@@ -202,17 +205,38 @@ pub(crate) enum Failure {
     )]
     UnknownOutcome(String),
     /// A replica or a safety check rejected the request.
-    #[error("{endpoint}: {text}")]
-    Rejected { endpoint: String, text: String },
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
+    /// An endpoint or a credential is invalid.
+    #[error(transparent)]
+    Setup(#[from] SetupError),
     /// A client-side error.
     #[error("{0}")]
     Local(String),
+    #[error("{}: {}", .0.display(), .1)]
+    File(PathBuf, io::Error),
     /// Writing to standard output failed.
     #[error("standard output: {0}")]
     Stdout(io::Error),
     /// A snapshot file or data directory could not be used.
     #[error(transparent)]
     Offline(#[from] offline::Error),
+}
+
+impl Failure {
+    fn local(why: impl Display) -> Failure {
+        Failure::Local(why.to_string())
+    }
+
+    fn rejected(endpoint: &str, text: impl Into<String>) -> Failure {
+        Failure::Rejected(Rejection { endpoint: endpoint.to_owned(), text: text.into() })
+    }
+}
+
+impl From<NoResponse> for Failure {
+    fn from(err: NoResponse) -> Failure {
+        Failure::NoResponse(err.to_string())
+    }
 }
 
 /// Joins the lines of `text` with spaces.

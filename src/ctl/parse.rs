@@ -8,9 +8,10 @@ use super::Answer;
 use super::args::Metrics;
 use super::commands::{Ctl, Rollout};
 use super::membership::rollout::HOOK_VARIABLE;
-use super::remote::container::ContainerServer;
-use super::remote::credentials::Environment;
 use super::usage::{self, CommandLine};
+use crate::client::SetupError;
+use crate::client::container::ContainerServer;
+use crate::client::credentials::Environment;
 
 /// Parses `args`, which start with `ctl`. The error is the help or a usage error.
 ///
@@ -22,7 +23,7 @@ pub(super) fn parse(
 ) -> Result<Ctl, Answer> {
     let mut line = CommandLine::new(Ctl::command(), args);
     let words = line.words();
-    let invalid = |text: String| usage::error(&words, &text);
+    let invalid = |err: SetupError| usage::error(&words, &err.to_string());
     let hook_advice = match words.as_str() {
         "ctl rollout check" => environment.get(HOOK_VARIABLE).map_err(invalid)?,
         _ => None,
@@ -34,7 +35,7 @@ pub(super) fn parse(
         Ctl::Certs(args) if args.client.len() + usize::from(!args.server.is_empty()) > 1 => {
             let why =
                 "only one certificate can be created at a time: use --server, or one --client";
-            return Err(invalid(why.to_owned()));
+            return Err(usage::error(&words, why));
         }
         _ => {}
     }
@@ -45,9 +46,8 @@ pub(super) fn parse(
         // The default endpoint may belong to another cluster, so nothing destructive uses it by accident.
         if remote.is_blank() && line.command.get_arguments().any(|flag| flag.get_id() == "dry_run")
         {
-            return Err(invalid(format!(
-                "--endpoint contains no URL, and `{words}` does not guess one"
-            )));
+            let why = format!("--endpoint contains no URL, and `{words}` does not guess one");
+            return Err(usage::error(&words, &why));
         }
         remote.select(server, environment).map_err(invalid)?;
     }

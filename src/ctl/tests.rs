@@ -3,10 +3,11 @@
 use serde_json::json;
 
 use super::parse::parse;
-use super::remote::endpoint::Endpoint;
 use super::status::digest::{Samples, Verdict};
 use super::*;
 use crate::api::cluster::{ClusterInfo, Member, StateDigest};
+use crate::client::Endpoint;
+use crate::client::credentials::Credentials;
 
 fn parsed(line: &str) -> Ctl {
     parse(line.split_whitespace().map(OsString::from), None, &Environment::default()).expect(line)
@@ -19,8 +20,7 @@ fn run_line(line: &str) -> Answer {
 #[test]
 fn a_peer_variable_may_end_in_a_newline() {
     let variables = [("QUORUMGATE_CLUSTER_SECRET_FILE".into(), "secret\n".into())];
-    let flags =
-        remote::credentials::Credentials::default().peer_flags(&variables.into_iter().collect());
+    let flags = Credentials::default().peer_flags(&variables.into_iter().collect());
     assert_eq!(flags.unwrap().secret_file, "secret");
 }
 
@@ -49,7 +49,7 @@ fn flags_are_accepted_in_any_position() {
 fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
     let endpoints = |line: &str, variable: &str| {
         let environment = [("QUORUMGATE_ENDPOINT".into(), variable.into())].into_iter().collect();
-        let server = container::ContainerServer::from_cmdline(
+        let server = ContainerServer::from_cmdline(
             b"quorumgate\0--web.listen-address=:80\0",
             &Environment::default(),
         );

@@ -12,6 +12,7 @@ use clap::{Arg, Command, FromArgMatches, Parser, ValueHint};
 
 use super::{Answer, hints, one_line};
 use crate::os::escape;
+pub(crate) use crate::settings::non_empty;
 
 /// The width of the help, in columns.
 const WIDTH: usize = 80;
@@ -49,11 +50,6 @@ pub(crate) fn footer(examples: &[&str], exit_codes: &[(u8, &str)]) -> String {
         write!(text, "\n  {code}  {meaning}").unwrap_or_default();
     }
     text
-}
-
-/// A value parser that rejects the empty string, which is usually an unset shell variable.
-pub(crate) fn non_empty<T: From<String>>(value: &str) -> Result<T, &'static str> {
-    if value.is_empty() { Err("must not be empty") } else { Ok(value.to_owned().into()) }
 }
 
 /// Applies the shared conventions to a command and its subcommands.

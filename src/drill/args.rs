@@ -8,8 +8,8 @@ use clap::{CommandFactory as _, ValueEnum as _};
 use super::fault::Fault;
 use super::record::GROUPS_MAX;
 use super::settings::Settings;
-use crate::ctl::remote::credentials::Credentials;
-use crate::ctl::remote::endpoint::{DEFAULT_ENDPOINT, Endpoint};
+use crate::client::credentials::Credentials;
+use crate::client::endpoint::{DEFAULT_ENDPOINT, Endpoint};
 use crate::ctl::{Answer, Environment, usage};
 
 /// The declaration of `drill`, for help, man pages and shell completion.

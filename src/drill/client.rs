@@ -9,9 +9,7 @@ use tokio::time::Instant;
 use super::error::Error;
 use super::record::{GroupValues, Outcome};
 use crate::api::error::{Effect, ErrorHeader};
-use crate::ctl::remote::client::{self, RequestError};
-pub(super) use crate::ctl::remote::client::{Client, Response};
-pub(super) use crate::ctl::remote::endpoint::Endpoint;
+use crate::client::{self, Client, Endpoint, RequestError, Response};
 
 /// The `job` label of every group that a drill pushes.
 pub(super) const JOB: &str = "quorumgate_drill";

@@ -5,10 +5,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::client::{Client, Endpoint, LINEARIZABLE_SCRAPE, Response, fetch, fetch_data, scrape};
+use super::client::{LINEARIZABLE_SCRAPE, fetch, fetch_data, scrape};
 use super::error::Error;
 use crate::api::ServerStatus;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::client::{Client, Endpoint, Response};
 use crate::ctl::status::digest::{Samples, Verdict};
 use crate::ctl::table::or_dash;
 use crate::time::go_duration::parse_duration;

@@ -9,9 +9,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
-use super::client::{self, Client, Endpoint, group_path, parse_group_values};
+use super::client::{self, group_path, parse_group_values};
 use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
+use crate::client::{Client, Endpoint};
 
 /// A running load generator.
 pub(super) struct Load {

@@ -40,7 +40,7 @@ use self::progress::Progress;
 use self::report::Report;
 use self::rounds::DrillRecord;
 use self::settings::Settings;
-use crate::ctl::remote::access;
+use crate::client::access;
 use crate::ctl::{Answer, Environment, is_stdout, one_line};
 use crate::os::signals;
 use crate::time::clock::{Clock, UnixNanos};

@@ -18,6 +18,7 @@ use super::local::LocalCluster;
 use super::monitor::HealthMonitor;
 use super::progress::Progress;
 use super::settings::Settings;
+use crate::client::{Client, Endpoint};
 use crate::ctl::membership::members;
 
 /// Runs the rounds of a drill against one cluster.

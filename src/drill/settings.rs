@@ -7,9 +7,9 @@ use clap::builder::{PossibleValuesParser, RangedU64ValueParser, TypedValueParser
 use clap::{Args, Parser, ValueEnum as _, value_parser};
 
 use super::fault::{Fault, Target};
-use crate::ctl::remote::credentials::{Credentials, VARIABLES_HELP};
-use crate::ctl::remote::endpoint::Endpoint;
-use crate::ctl::remote::flags::EndpointList;
+use crate::client::Endpoint;
+use crate::client::credentials::{Credentials, VARIABLES_HELP};
+use crate::client::endpoint::EndpointList;
 use crate::ctl::usage;
 use crate::settings::parse_timeout;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
 
+use crate::client::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::Answer;
-use crate::ctl::remote::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::usage::{self, non_empty};
 use crate::settings;
 use crate::time::period;

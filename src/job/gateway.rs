@@ -12,15 +12,12 @@ use tokio::time::Instant;
 
 use super::args::{GatewayArgs, Mode};
 use super::retry::{self, Request};
-use crate::ctl::remote::client::Response;
-use crate::ctl::remote::endpoint::Endpoint;
-use crate::ctl::remote::selection::Selection;
+use crate::client::selection::Selection;
+use crate::client::{AGENT, EXPECT_EVERY, Endpoint, Response, TTL};
 use crate::ctl::{Environment, one_line};
 use crate::exposition::name::path_label_name;
 use crate::time::period;
 
-const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
-const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
 const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";
 /// How much of an error response is shown.
@@ -36,6 +33,7 @@ pub(super) struct Context {
 impl Context {
     pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, String> {
         Selection::new(&args.endpoints, &self.pid1_cmdline, &self.environment)
+            .map_err(|err| err.to_string())
     }
 }
 
@@ -70,7 +68,9 @@ impl Gateway {
         selection: Selection,
         context: &Context,
     ) -> Result<Gateway, String> {
-        let endpoints = selection.with_credentials(&args.credentials, &context.environment)?;
+        let endpoints = selection
+            .with_credentials(&args.credentials, &context.environment)
+            .map_err(|err| err.to_string())?;
         let schedule =
             [("--ttl", TTL, args.ttl), ("--expect-every", EXPECT_EVERY, args.expect_every)];
         let schedule =
@@ -165,7 +165,7 @@ impl Gateway {
     ) -> Result<Response, PushError> {
         let mut headers = vec![
             (CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8".to_owned()),
-            (USER_AGENT, concat!("quorumgate/", env!("CARGO_PKG_VERSION")).to_owned()),
+            (USER_AGENT, AGENT.to_owned()),
         ];
         headers.extend(
             self.schedule.iter().map(|(_, name, value)| (name.clone(), period::format(*value))),

@@ -13,11 +13,8 @@ use http::{HeaderMap, Method, StatusCode};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::ctl::remote::client::{Client, Response};
-use crate::ctl::remote::endpoint::Endpoint;
+use crate::client::{Client, Endpoint, IDEMPOTENCY_KEY, Response};
 use crate::time::clock::{self, Clock, UnixNanos};
-
-const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// How long an endpoint may be silent before the next one joins.
 const HEAD_START: Duration = Duration::from_secs(2);

@@ -28,7 +28,7 @@ pub(crate) use help::{markdown, server_manual};
 pub(crate) use table::Cluster;
 use table::FLAGS;
 pub use table::Settings;
-pub(crate) use value::parse_timeout;
+pub(crate) use value::{non_empty, parse_timeout};
 pub use variables::VariableReport;
 use variables::Variables;
 

@@ -164,6 +164,11 @@ impl Slot<'_> {
     }
 }
 
+/// A value parser that rejects the empty string, which is usually an unset shell variable.
+pub(crate) fn non_empty<T: From<String>>(value: &str) -> Result<T, &'static str> {
+    if value.is_empty() { Err("must not be empty") } else { Ok(value.to_owned().into()) }
+}
+
 /// Parses the value of a timeout flag: a duration above zero and up to 24 hours.
 pub(crate) fn parse_timeout(value: &str) -> Result<Duration, String> {
     parse_up_to(value, TIMEOUT_MAX)

@@ -11,11 +11,9 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
-use tokio_rustls::TlsConnector;
 use x509_parser::parse_x509_certificate;
 
 use super::certificate::{check_validity_period, date_problem};
-use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
 use super::signatures::verify_signatures;
 use super::{LoadError, explain, files, provider, subject_alt_names};
@@ -33,8 +31,8 @@ pub(crate) struct ClientFlags {
 /// A TLS client configuration: trusted CAs, client certificate and server name override.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientTls {
-    config: Arc<ClientConfig>,
-    server_name: String,
+    pub(crate) config: Arc<ClientConfig>,
+    pub(crate) server_name: String,
 }
 
 impl ClientTls {
@@ -72,23 +70,6 @@ impl ClientTls {
             }
         };
         Ok(ClientTls { config: Arc::new(config), server_name: flags.server_name.clone() })
-    }
-
-    /// Returns the rustls configuration, for callers that run the handshake themselves.
-    pub(crate) fn into_config(self) -> ClientConfig {
-        Arc::unwrap_or_clone(self.config)
-    }
-
-    /// Runs the TLS handshake with `host`.
-    pub(crate) async fn connect(&self, stream: impl Duplex, host: &str) -> Result<BoxedIo, String> {
-        let name = if self.server_name.is_empty() { host } else { &self.server_name };
-        let name = ServerName::try_from(name.to_owned())
-            .map_err(|_| format!("{name:?} is not a valid TLS server name (--tls.server-name)"))?;
-        let stream = TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await;
-        let stream = stream.map_err(|err| {
-            explain_with_hint(&err).unwrap_or_else(|| format!("TLS handshake failed: {err}"))
-        })?;
-        Ok(Box::new(stream))
     }
 }
 

@@ -5,10 +5,10 @@ use serde_json::json;
 
 use super::snapshot::{member_table, render_new_replica, summary_json, summary_rows};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::client;
 use crate::ctl::args::{Recover, RecoverRunning};
 use crate::ctl::membership::members::{CONNECTING, submit};
 use crate::ctl::progress::Progress;
-use crate::ctl::remote::client;
 use crate::ctl::remote::peers::{Cluster, PeerError};
 use crate::ctl::table::pairs;
 use crate::ctl::{DRY_RUN, Failure, Output, table};

@@ -14,10 +14,10 @@ use tokio::time::timeout;
 use super::overwrite::Overwrite;
 use super::target::{PartialFile, Target};
 use super::timestamped;
+use crate::client::{AGENT, ResponseStream};
 use crate::ctl::args::Save;
 use crate::ctl::progress::Progress;
-use crate::ctl::remote::client;
-use crate::ctl::remote::client::ResponseStream;
+use crate::ctl::remote::failover::admin_failure;
 use crate::ctl::remote::peers::{Cluster, PeerError};
 use crate::ctl::{Failure, Output, local_path};
 use crate::group::BatchFormat;
@@ -32,7 +32,7 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Out
     }
     let requested =
         dir.map_or_else(|| PathBuf::from(&args.file), |dir| dir.join(timestamped::name()));
-    let path_error = |err: io::Error| Failure::Local(format!("{}: {err}", requested.display()));
+    let path_error = |err| Failure::File(requested.clone(), err);
     let target = match Target::from_path(&requested).map_err(path_error)? {
         Target::File(path) => path,
         _ if args.dry_run => return Ok(Overwrite::default().dry_run(args, &requested)),
@@ -138,13 +138,12 @@ async fn request(args: &Save) -> Result<Source, Failure> {
         Err(PeerError::Failed(failure)) => return Err(failure),
     };
     let query = if args.stale { "?consistency=stale" } else { "" };
-    let agent = [(USER_AGENT, concat!("quorumgate/", env!("CARGO_PKG_VERSION")))];
-    let stream =
-        client::get(&args.remote, &format!("/api/v1/admin/snapshot{query}"), &agent).await?;
-    if stream.response.status().is_success() {
+    let path = format!("/api/v1/admin/snapshot{query}");
+    let stream = args.remote.get(&path, &[(USER_AGENT, AGENT)]).await?;
+    if stream.status().is_success() {
         return Ok(Source::Api(Box::new(stream)));
     }
-    Err(stream.read().await.map_err(Failure::NoResponse)?.to_admin_failure(&why))
+    Err(admin_failure(&stream.read().await?, &why))
 }
 
 impl Source {
@@ -162,7 +161,7 @@ impl Source {
                 }
                 Ok(Some(Ok(chunk))) => Ok(Some(chunk.data)),
             },
-            Source::Api(stream) => stream.next().await,
+            Source::Api(stream) => stream.next().await.map_err(|err| err.cause.to_string()),
             Source::Disk(blocks) => Ok(blocks.recv().await),
         };
         next.map_err(|text| Failure::Local(format!("the snapshot is truncated: {text}")))

@@ -1,5 +1,6 @@
 //! `ctl snapshot inspect` and `ctl snapshot restore`.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -136,11 +137,10 @@ fn source_file(args: &Restore) -> Result<PathBuf, Failure> {
     if !path.is_dir() {
         return Ok(path);
     }
-    let failure = |why: &str| Failure::Local(format!("{}: {why}", path.display()));
-    let newest = timestamped::newest(&path).map_err(|err| failure(&err.to_string()))?;
-    newest.ok_or_else(|| {
-        failure("the directory has no timestamped snapshot from `ctl snapshot save`")
-    })
+    let none =
+        || io::Error::other("the directory has no timestamped snapshot from `ctl snapshot save`");
+    let newest = timestamped::newest(&path).and_then(|newest| newest.ok_or_else(none));
+    newest.map_err(|err| Failure::File(path, err))
 }
 
 /// Formats the result of a restore or recovery. `file` is the restored snapshot, if any.

@@ -3,7 +3,6 @@
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::api::usage::{JobEntry, Usage};
-use crate::ctl::remote::client;
 use crate::ctl::{Failure, Output, args, table};
 
 const NOT_ENFORCED: &str =
@@ -14,8 +13,7 @@ pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Output, Failure> 
         args.job.as_ref().map(|job| format!("&job={}", utf8_percent_encode(job, NON_ALPHANUMERIC)));
     let (sort, limit, job) = (&args.sort, args.limit, job.unwrap_or_default());
     let path = format!("/api/v1/usage?sort={sort}&limit={limit}{job}");
-    let stream = client::get(&args.remote, &path, &[]).await?;
-    let response = stream.read().await.map_err(Failure::NoResponse)?;
+    let response = args.remote.read(&path).await?;
     if args.output.json {
         return Ok(Output::ok(table::json(&response.data()?)));
     }

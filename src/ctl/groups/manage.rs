@@ -5,8 +5,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::api::ErrorBody;
 use crate::api::groups::{GroupEntry, GroupList};
+use crate::client::{Response, ResponseStream};
 use crate::ctl::args::Groups;
-use crate::ctl::remote::client::{self, Response, ResponseStream};
+use crate::ctl::remote::failover::send_once;
 use crate::ctl::{Failure, Output, table};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
@@ -16,8 +17,7 @@ const LIST_BYTES_MAX: usize = 1 << 30;
 
 pub(in crate::ctl) async fn list(args: &Groups) -> Result<Output, Failure> {
     let response =
-        read(client::get(&args.remote, &path(args, false), &[]).await?, Failure::NoResponse)
-            .await?;
+        read(args.remote.get(&path(args, false), &[]).await?, Failure::NoResponse).await?;
     if args.output.json {
         return Ok(Output::ok(table::json(&response.data()?)));
     }
@@ -44,8 +44,7 @@ pub(in crate::ctl) async fn list(args: &Groups) -> Result<Output, Failure> {
 pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Output, Failure> {
     let path = path(args, dry_run);
     let stream =
-        client::send_once(&args.remote.endpoints, Method::DELETE, &path, args.remote.timeout)
-            .await?;
+        send_once(&args.remote.endpoints, Method::DELETE, &path, args.remote.timeout).await?;
     let response = read(stream, Failure::UnknownOutcome).await?;
     if args.output.json {
         return Ok(Output::ok(table::json(&response.data()?)));
@@ -103,11 +102,11 @@ fn path(args: &Groups, dry_run: bool) -> String {
 
 /// Reads the response and reports API errors. `incomplete` builds the failure for a truncated body.
 async fn read(
-    mut stream: ResponseStream,
+    stream: ResponseStream,
     incomplete: fn(String) -> Failure,
 ) -> Result<Response, Failure> {
     let response = stream.read_up_to(LIST_BYTES_MAX).await;
-    let response = response.map_err(|why| incomplete(format!("{}: {why}", stream.url)))?;
+    let response = response.map_err(|err| incomplete(err.to_string()))?;
     let error = match response.status {
         StatusCode::OK => None,
         StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(
@@ -116,7 +115,7 @@ async fn read(
         ),
         _ => serde_json::from_slice(&response.body).ok().map(|ErrorBody { error }| error),
     };
-    error.map(|text| response.failure(text)).map_or(Ok(response), Err)
+    error.map(|text| response.rejection(text).into()).map_or(Ok(response), Err)
 }
 
 /// Formats a grouping key as a selector that can be pasted into a command, with `job` first.

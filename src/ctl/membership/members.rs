@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep};
 
 use super::change::{ChangeKind, ClusterChange, REMOVE, TRANSFER_LEADER};
 use super::removal::RemovalPlan;
+use crate::client::Endpoint;
 use crate::ctl::args::{Online, Remove};
 use crate::ctl::progress::Progress;
-use crate::ctl::remote::client;
-use crate::ctl::remote::endpoint::Endpoint;
+use crate::ctl::remote::failover::{admin_failure, send_once};
 use crate::ctl::remote::peers::{Cluster, PeerError};
 use crate::ctl::{Failure, Output, table};
 use crate::pb::v1;
@@ -129,12 +129,13 @@ pub(in crate::ctl) async fn execute(
         // The peer port is unreachable: fall back to the admin API.
         Err(PeerError::Unreachable(why)) => {
             let path = path(change, operand);
-            let stream = client::send_once(endpoints, Method::PUT, &path, timeout).await?;
-            let response = stream.read().await.map_err(Failure::UnknownOutcome)?;
+            let stream = send_once(endpoints, Method::PUT, &path, timeout).await?;
+            let response =
+                stream.read().await.map_err(|err| Failure::UnknownOutcome(err.to_string()))?;
             if response.status.is_success() {
                 return Ok(response.endpoint);
             }
-            Err(response.to_admin_failure(&why))
+            Err(admin_failure(&response, &why))
         }
     }
 }
@@ -212,8 +213,7 @@ pub(super) async fn submit_request(
             return Ok(());
         }
         if !response.retry || Instant::now() + RETRY_PAUSE >= deadline {
-            let (endpoint, text) = (cluster.endpoint.clone(), response.refused);
-            return Err(PeerError::Failed(Failure::Rejected { endpoint, text }));
+            return Err(PeerError::Failed(Failure::rejected(&cluster.endpoint, response.refused)));
         }
         sleep(RETRY_PAUSE).await;
     }

@@ -9,7 +9,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::ctl::remote::credentials::Environment;
+use crate::ctl::{Environment, Failure};
 
 /// The DNS names that the Service of a replaced gateway can have, separated by commas.
 const SERVICES_VARIABLE: &str = "QUORUMGATE_MIGRATION_SERVICES";
@@ -27,7 +27,7 @@ type Addresses = BTreeSet<SocketAddr>;
 
 /// Fails if the first sync of a release replaces another gateway, or if it needs DNS and that is down
 /// for `timeout`.
-pub(in crate::ctl) fn check(environment: &Environment, timeout: Duration) -> Result<(), String> {
+pub(in crate::ctl) fn check(environment: &Environment, timeout: Duration) -> Result<(), Failure> {
     check_with(environment, timeout, |name| {
         (name, 0).to_socket_addrs().into_iter().flatten().collect()
     })
@@ -37,7 +37,7 @@ fn check_with(
     environment: &Environment,
     timeout: Duration,
     resolve: impl Fn(&str) -> Addresses,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let (Some(services), None) =
         (environment.get(SERVICES_VARIABLE)?, environment.get(INSTALLED_VARIABLE)?)
     else {
@@ -50,16 +50,17 @@ fn check_with(
             return Ok(());
         }
         if start.elapsed() >= timeout {
-            return Err(format!(
+            return Err(Failure::Local(format!(
                 "cannot resolve {KNOWN_SERVICE}, so network policies may restrict this namespace.\n{advice}"
-            ));
+            )));
         }
         sleep(RETRY_PAUSE);
     }
     // A wildcard record in a search domain resolves every name.
     let exists = |name: &&str| !resolve(name).is_subset(&resolve(&format!("absent.{name}")));
     services.split(',').find(exists).map_or(Ok(()), |name| {
-        Err(format!("this release replaces another gateway, the Service {name}.\n{advice}"))
+        let why = format!("this release replaces another gateway, the Service {name}.\n{advice}");
+        Err(Failure::Local(why))
     })
 }
 
@@ -70,7 +71,7 @@ mod tests {
     #[test]
     fn values_that_open_nothing_pass_without_dns() {
         let environment = [(SERVICES_VARIABLE.into(), "old".into())].into_iter().collect();
-        assert_eq!(check_with(&environment, Duration::ZERO, |_| Addresses::new()), Ok(()));
+        check_with(&environment, Duration::ZERO, |_| Addresses::new()).unwrap();
     }
 
     #[test]
@@ -97,7 +98,8 @@ mod tests {
                 let found = records.iter().zip(1..).find(|(it, _)| [name, "*"].contains(it));
                 found.map(|(_, host)| SocketAddr::from(([10, 0, 0, host], 0))).into_iter().collect()
             };
-            match (check_with(&environment, Duration::ZERO, resolve), wanted) {
+            let result = check_with(&environment, Duration::ZERO, resolve);
+            match (result.map_err(|failure| failure.to_string()), wanted) {
                 (Err(why), Some(start)) => assert!(why.starts_with(start), "{records:?}: {why}"),
                 (result, _) => assert_eq!(result.err().as_deref(), wanted, "{records:?}"),
             }

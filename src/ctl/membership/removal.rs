@@ -67,7 +67,7 @@ impl RemovalPlan {
     }
 
     fn reject(&self, text: String) -> Result<(), Failure> {
-        Err(Failure::Rejected { endpoint: self.endpoint.clone(), text })
+        Err(Failure::rejected(&self.endpoint, text))
     }
 
     /// Rejects a removal that would leave the cluster without a quorum.

@@ -7,9 +7,9 @@ use serde_json::json;
 use super::change::UNFENCE;
 use super::members::{CONNECTING, execute, step};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::client;
 use crate::ctl::args::Unfence;
 use crate::ctl::progress::Progress;
-use crate::ctl::remote::client;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::{self, cell};
 use crate::ctl::{DRY_RUN, Failure, Output};
@@ -50,5 +50,5 @@ pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
         return Err(Failure::NoResponse(errors.join("; ")));
     }
     let text = "no fence to lift; `quorumgate ctl status` shows what a replica waits for";
-    Err(Failure::Rejected { endpoint: unfenced.join(", "), text: text.to_owned() })
+    Err(Failure::rejected(&unfenced.join(", "), text))
 }

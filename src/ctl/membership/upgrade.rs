@@ -15,7 +15,7 @@ use crate::ctl::{DRY_RUN, Failure, Output};
 pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Output, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
     let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
-    let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };
+    let rejected = |text: String| Failure::rejected(&cluster.endpoint, text);
     let upgrade = cluster.info.upgrade.clone();
     let upgrade = upgrade
         .ok_or_else(|| rejected("the replica runs an older version: upgrade it first".into()))?;

@@ -4,15 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::access::attach_credentials;
-use super::container::ContainerServer;
-use super::credentials::{Credentials, Environment};
-use super::endpoint::Endpoint;
-use super::selection::Selection;
+use crate::client::container::ContainerServer;
+use crate::client::credentials::{Credentials, Environment};
+use crate::client::endpoint::EndpointList;
+use crate::client::selection::Selection;
+use crate::client::{Endpoint, SetupError, access};
 use crate::settings::parse_timeout;
-
-/// The value of one `--endpoint`. The alias keeps clap from treating the list as repeated flags.
-pub(crate) type EndpointList = Vec<Endpoint>;
 
 /// The replicas that a subcommand calls.
 #[derive(Debug, Args)]
@@ -46,7 +43,7 @@ impl Remote {
         &mut self,
         server: Option<ContainerServer>,
         environment: &Environment,
-    ) -> Result<(), String> {
+    ) -> Result<(), SetupError> {
         let selection = Selection::or_default(self.endpoint.concat(), || server, environment)?;
         (self.endpoints, self.container_server) = (selection.endpoints, selection.server);
         Ok(())
@@ -56,11 +53,8 @@ impl Remote {
     pub(in crate::ctl) fn load_credentials(
         &mut self,
         environment: &Environment,
-    ) -> Result<(), String> {
+    ) -> Result<(), SetupError> {
         let server = self.container_server.as_ref();
-        if server.is_some_and(|server| server.is_internal) {
-            return Ok(());
-        }
-        attach_credentials(&mut self.endpoints, &self.credentials, environment, server)
+        access::attach(&mut self.endpoints, &self.credentials, environment, server)
     }
 }

@@ -1,10 +1,5 @@
-//! Calling replicas: endpoints, credentials, and the clients of the client port and the peer port.
+//! Calling replicas: the flags that select them, failover between endpoints, and the peer port.
 
-pub(crate) mod access;
-pub(crate) mod client;
-pub(super) mod container;
-pub(crate) mod credentials;
-pub(crate) mod endpoint;
-pub(crate) mod flags;
+pub(super) mod failover;
+pub(super) mod flags;
 pub(super) mod peers;
-pub(crate) mod selection;

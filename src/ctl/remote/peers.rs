@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use http::StatusCode;
 
-use super::client;
-use super::endpoint::Endpoint;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member};
+use crate::client::{self, Endpoint};
 use crate::ctl::Failure;
 use crate::ctl::table::cell;
 use crate::grpc::Connection;
@@ -98,7 +97,7 @@ impl Cluster {
 
     /// Finds a member by name or id. Fails unless exactly one matches.
     pub(in crate::ctl) fn member(&self, name_or_id: &str) -> Result<&Member, Failure> {
-        let rejected = |text| Failure::Rejected { endpoint: self.endpoint.clone(), text };
+        let rejected = |text: String| Failure::rejected(&self.endpoint, text);
         let members = self.info.members.iter();
         let names: Vec<_> = members.clone().map(|member| member.name.as_str()).collect();
         let is_match = |member: &&Member| {
@@ -149,9 +148,7 @@ impl Cluster {
                 Err(err @ (CallError::Lost(_) | CallError::Timeout)) => {
                     Failure::UnknownOutcome(format!("{address}: {err}"))
                 }
-                Err(CallError::Failed(text)) => {
-                    Failure::Rejected { endpoint: address.clone(), text }
-                }
+                Err(CallError::Failed(text)) => Failure::rejected(address, text),
             };
             return Err(PeerError::Failed(failure));
         }

@@ -10,18 +10,18 @@ use tempfile::NamedTempFile;
 
 use crate::ctl::args::Certs;
 use crate::ctl::backup::target::{copy_owner_and_mode, parent_dir, resolve_symlinks};
-use crate::ctl::{DRY_RUN, Output, table};
+use crate::ctl::{DRY_RUN, Failure, Output, table};
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CertificateRole, Issued};
 
-pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, String> {
+pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, Failure> {
     let dir = Path::new(&args.dir);
     let holder = &match args.client.first() {
         Some(name) => CertificateRole::Client(name.clone()),
         None if args.server.is_empty() => CertificateRole::Cluster,
         None => CertificateRole::Server(args.server.clone()),
     };
-    let dir_error = |err: io::Error| format!("{}: {err}", dir.display());
+    let dir_error = |err| Failure::File(dir.to_owned(), err);
     let files =
         |name: &str| ["crt", "key"].map(|extension| dir.join(format!("{name}.{extension}")));
     let [ca, ca_key] = files("ca");
@@ -35,27 +35,26 @@ pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, String> {
     let existing = [&cert, &key].into_iter().filter(|file| file.exists());
     let replace: Vec<_> = existing.map(|file| file.display().to_string()).collect();
     if let Some(path) = replace.first().filter(|_| !args.force) {
-        return Err(format!("{path} already exists; use --force to renew it"));
+        return Err(Failure::Local(format!("{path} already exists; use --force to renew it")));
     }
     // A dangling symlink may point to a CA on an unmounted volume, so it counts as existing.
     let new_ca = [&ca, &ca_key].iter().all(|file| file.symlink_metadata().is_err());
     if new_ca && !replace.is_empty() {
-        return Err(format!(
+        return Err(Failure::Local(format!(
             "{} and its key are missing, and a new CA would not be trusted: restore them to \
              renew {}, or use another directory",
             ca.display(),
             cert.display()
-        ));
+        )));
     }
-    let issue =
-        || issue::new_certificate(&ca, &ca_key, holder, args.days).map_err(|err| err.to_string());
+    let issue = || issue::new_certificate(&ca, &ca_key, holder, args.days).map_err(Failure::local);
     let expiry = if args.dry_run {
         // Checks that the existing CA can sign.
         (!new_ca).then(issue).transpose()?;
         None
     } else {
         if new_ca {
-            let authority = issue::new_ca().map_err(|err| err.to_string())?;
+            let authority = issue::new_ca().map_err(Failure::local)?;
             write_pair(&authority, &ca, &ca_key).map_err(dir_error)?;
         }
         let issued = issue()?;

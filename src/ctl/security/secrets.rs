@@ -7,9 +7,9 @@ use ring::digest::{SHA256, digest};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
+use crate::client::access;
 use crate::ctl::args::{Format, Password};
-use crate::ctl::remote::access;
-use crate::ctl::{Output, table};
+use crate::ctl::{Failure, Output, table};
 use crate::reload::Sources;
 use crate::tls::peers::lacks_final_newline;
 
@@ -24,13 +24,14 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns 32 random bytes in hex.
-fn random() -> Result<String, String> {
+fn random() -> Result<String, Failure> {
     let bytes = generate::<[u8; 32]>(&SystemRandom::new());
-    Ok(hex(&bytes.map_err(|_| "the system's random number generator failed")?.expose()))
+    let bytes = bytes.map_err(|_| Failure::local("the system's random number generator failed"))?;
+    Ok(hex(&bytes.expose()))
 }
 
 /// Prints a secret. If it is appended to a secret file, it starts on a new line.
-pub(in crate::ctl) fn secret() -> Result<Output, String> {
+pub(in crate::ctl) fn secret() -> Result<Output, Failure> {
     // Standard output is write-only, but Linux reopens the file behind this path.
     let stdout = Path::new("/dev/stdout");
     let needs_newline = stdout.is_file()
@@ -38,7 +39,7 @@ pub(in crate::ctl) fn secret() -> Result<Output, String> {
     Ok(Output::ok(format!("{}{}\n", if needs_newline { "\n" } else { "" }, random()?)))
 }
 
-pub(in crate::ctl) fn token(output: Format) -> Result<Output, String> {
+pub(in crate::ctl) fn token(output: Format) -> Result<Output, Failure> {
     let token = random()?;
     let hash = hex(digest(&SHA256, token.as_bytes()).as_ref());
     Ok(Output::ok(if output.json {
@@ -49,19 +50,19 @@ pub(in crate::ctl) fn token(output: Format) -> Result<Output, String> {
 }
 
 /// Hashes a password. Ignores `QUORUMGATE_PASSWORD`, which holds the operator's own password.
-pub(in crate::ctl) fn password(args: &Password) -> Result<Output, String> {
+pub(in crate::ctl) fn password(args: &Password) -> Result<Output, Failure> {
     let password = match args.password_file.as_deref() {
         None if stdin().is_terminal() => {
             let why = "a terminal would show the password: use --password-file, or a pipe";
-            return Err(why.to_owned());
+            return Err(Failure::local(why));
         }
         None => access::read_line(stdin(), "standard input")?,
         Some(file) => access::read_line_from_file(file)?,
     };
     if password.len() > PASSWORD_BYTES_MAX {
-        return Err(format!(
+        return Err(Failure::Local(format!(
             "the password is too long: bcrypt allows at most {PASSWORD_BYTES_MAX} bytes"
-        ));
+        )));
     }
-    Ok(Output::ok(bcrypt::hash(password, BCRYPT_COST).map_err(|err| err.to_string())? + "\n"))
+    Ok(Output::ok(bcrypt::hash(password, BCRYPT_COST).map_err(Failure::local)? + "\n"))
 }

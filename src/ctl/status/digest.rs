@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, StateDigest};
+use crate::client;
 use crate::ctl::args::Online;
 use crate::ctl::progress::Progress;
-use crate::ctl::remote::client;
 use crate::ctl::table::{columns, or_dash};
 use crate::ctl::{Failure, Output, table};
 

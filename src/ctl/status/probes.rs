@@ -8,9 +8,9 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use crate::api::ServerStatus;
+use crate::client::{self, Endpoint};
 use crate::ctl::args::{Metrics, Online};
-use crate::ctl::remote::client;
-use crate::ctl::remote::endpoint::Endpoint;
+use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::ctl::table::{columns, or_dash};
 use crate::ctl::{Failure, Output, host_name, table};
@@ -18,12 +18,12 @@ use crate::time::clock::Clock;
 
 /// Queries a health endpoint. On failure, the response body is the error message.
 pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Output, Failure> {
-    let response = client::read(remote, path).await?;
+    let response = remote.read(path).await?;
     let text = String::from_utf8_lossy(&response.body);
     if response.status.is_success() {
         return Ok(Output::ok(format!("{}\n", text.trim_end())));
     }
-    Err(response.failure(text.into_owned()))
+    Err(response.rejection(text.into_owned()).into())
 }
 
 /// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.
@@ -36,17 +36,15 @@ pub(in crate::ctl) async fn metrics(
     } else {
         server_status(&args.remote).await?.telemetry_path().to_owned()
     };
-    let mut stream = client::get(&args.remote, &path, &[]).await?.error_for_status().await?;
-    let url = stream.url.clone();
-    let read_error = |why| Failure::NoResponse(format!("{url}: {why}"));
-    while let Some(text) = stream.next().await.map_err(read_error)? {
+    let mut stream = check_status(args.remote.get(&path, &[]).await?).await?;
+    while let Some(text) = stream.next().await? {
         out.write_all(&text).map_err(Failure::Stdout)?;
     }
     Ok(Output::ok(String::new()))
 }
 
 pub(in crate::ctl) async fn server_status(remote: &Remote) -> Result<ServerStatus, Failure> {
-    client::read(remote, "/api/v1/status").await?.data()
+    Ok(remote.read("/api/v1/status").await?.data()?)
 }
 
 /// The job of the temporary group that `ctl check` pushes.
@@ -81,11 +79,9 @@ async fn send_change(
     body: String,
     args: &Online,
 ) -> Result<(), Failure> {
-    let stream =
-        client::open(endpoint, &method, group, &[], body.into(), args.remote.timeout).await;
-    let stream = stream.map_err(|err| Failure::NoResponse(err.to_string()))?;
-    let response = stream.read().await.map_err(Failure::NoResponse)?;
-    if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
+    let stream = client::open(endpoint, &method, group, &[], body.into(), args.remote.timeout);
+    check_status(stream.await?).await?.read().await?;
+    Ok(())
 }
 
 /// The result of reading the test push back from one endpoint.
@@ -103,14 +99,14 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Online)
         Ok(stream) => stream,
         Err(err) => return result(String::new(), Some(err.to_string())),
     };
-    let (replica, status) = (stream.replica(), stream.response.status());
+    let (replica, status) = (stream.replica(), stream.status());
     if !status.is_success() {
         return result(replica, Some(format!("returned {status}")));
     }
     let error = match stream.has_line(|line| line == sample.as_bytes()).await {
         Ok(true) => None,
         Ok(false) => Some("the push is not there".to_owned()),
-        Err(why) => Some(why),
+        Err(err) => Some(err.cause.to_string()),
     };
     result(replica, error)
 }

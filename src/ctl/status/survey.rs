@@ -6,9 +6,8 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::timeout;
 
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::client::{self, Endpoint, Response};
 use crate::ctl::Failure;
-use crate::ctl::remote::client::{self, Response};
-use crate::ctl::remote::endpoint::Endpoint;
 use crate::ctl::remote::flags::Remote;
 
 /// How long the other endpoints may take once one has reported its view.

@@ -15,10 +15,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use self::net::Net;
 use self::volume::Volume;
-use super::client::Endpoint;
 use super::error::{Error, cannot};
 use super::fault::Fault;
 use super::settings::Settings;
+use crate::client::Endpoint;
 use crate::settings;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.

@@ -146,13 +146,13 @@ pub fn init(config: &LogConfig) {
 
 /// Initializes logging, with the version as the first line, and trace export if `OTEL_*` variables
 /// enable it. Invalid variables do not prevent startup, because platforms set them for every workload.
-pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
+pub(crate) fn init_with_traces(config: &LogConfig, new_transport: trace::NewTransport) {
     let mut variables = trace::Variables::from_environment();
     let log_version = || {
         let BuildInfo { version, revision, .. } = BuildInfo::current();
         tracing::info!(version, revision, "starting quorumgate");
     };
-    match trace::start(&mut variables, read_tls) {
+    match trace::start(&mut variables, new_transport) {
         Ok(None) => {
             init(config);
             log_version();

@@ -16,8 +16,7 @@ use flate2::write::GzEncoder;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER, TE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
-use hyper_util::client::legacy;
-use hyper_util::rt::TokioExecutor;
+use hyper_util::client::legacy::ResponseFuture;
 use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTracePartialSuccess, ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
@@ -26,13 +25,18 @@ use prost::Message as _;
 use tonic::Code;
 use tonic_types::RpcStatusExt as _;
 
-use super::connector::Connector;
-use super::settings::{Protocol, Settings};
+use super::settings::{Protocol, Settings, TlsFiles};
 use crate::limits::COLLECTOR_RESPONSE_BYTES_MAX;
 use crate::time::clock::{self, Clock};
 
 const AGENT: &str = concat!(env!("CARGO_PKG_NAME"), "/", env!("CARGO_PKG_VERSION"));
 const GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+/// Sends an HTTP request to the collector.
+pub(crate) type Transport = Box<dyn Fn(Request<Full<Bytes>>) -> ResponseFuture + Send>;
+
+/// Creates the transport. Injected, because the `client` module depends on this one.
+pub(crate) type NewTransport = fn(files: TlsFiles, is_http2: bool) -> Transport;
 
 /// A failed export request.
 #[derive(Debug)]
@@ -56,7 +60,7 @@ impl Failure {
 }
 
 pub(super) struct Client {
-    http: legacy::Client<Connector, Full<Bytes>>,
+    transport: Transport,
     endpoint: Uri,
     headers: HeaderMap,
     grpc: bool,
@@ -64,7 +68,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn new(settings: &Settings, connector: Connector) -> Client {
+    pub(super) fn new(settings: &Settings, new_transport: NewTransport) -> Client {
         let (grpc, gzip) = (settings.protocol == Protocol::Grpc, settings.gzip);
         let mut headers = settings.headers.clone();
         headers.entry(USER_AGENT).or_insert_with(|| HeaderValue::from_static(AGENT));
@@ -77,8 +81,8 @@ impl Client {
         if gzip {
             set(if grpc { GRPC_ENCODING } else { CONTENT_ENCODING }, "gzip");
         }
-        let http = legacy::Client::builder(TokioExecutor::new()).http2_only(grpc).build(connector);
-        Client { http, endpoint: settings.endpoint.clone(), headers, grpc, gzip }
+        let transport = new_transport(settings.tls.clone().unwrap_or_default(), grpc);
+        Client { transport, endpoint: settings.endpoint.clone(), headers, grpc, gzip }
     }
 
     /// The body for [`Client::send`].
@@ -102,7 +106,7 @@ impl Client {
         *request.method_mut() = Method::POST;
         *request.uri_mut() = self.endpoint.clone();
         *request.headers_mut() = self.headers.clone();
-        let response = self.http.request(request).await.map_err(|err| Failure::transport(&err))?;
+        let response = (self.transport)(request).await.map_err(|err| Failure::transport(&err))?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, COLLECTOR_RESPONSE_BYTES_MAX).collect().await;
         let body = body.map_err(|err| Failure::transport(&*err))?;

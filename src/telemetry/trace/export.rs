@@ -15,8 +15,7 @@ use opentelemetry_sdk::resource::TelemetryResourceDetector;
 use opentelemetry_sdk::trace::SpanData;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::client::{Client, Failure};
-use super::connector::Connector;
+use super::client::{Client, Failure, NewTransport};
 use super::queue::Queue;
 use super::settings::{Settings, SpanLimits};
 use super::span::format_truncated;
@@ -33,11 +32,11 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 
 pub(super) fn start(
     settings: &Settings,
-    connector: Connector,
+    new_transport: NewTransport,
     queue: Arc<Queue>,
 ) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let client = Client::new(settings, connector);
+    let client = Client::new(settings, new_transport);
     let exporter = Exporter { client, settings: settings.clone(), throttled_until: Instant::now() };
     let thread = std::thread::Builder::new().name("traces".to_owned());
     thread.spawn(move || runtime.block_on(exporter.run(&queue))).map(drop)

@@ -5,7 +5,6 @@
 //! affects behaviour. While tracing is off, no clock or random number is read.
 
 mod client;
-mod connector;
 mod context;
 mod export;
 pub(crate) mod key;
@@ -25,12 +24,13 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::registry::LookupSpan;
 
-use connector::Connector;
-pub(super) use connector::ReadTls;
+pub(super) use client::NewTransport;
+pub(crate) use client::Transport;
 pub(crate) use context::Context;
 pub(super) use queue::SpanCounts;
 use queue::{Queue, QueueProcessor};
 use sampling::{Ids, Sampling};
+pub(crate) use settings::TlsFiles;
 use settings::{Settings, StartError};
 pub(crate) use span::{CancelGuard, Span};
 pub(super) use variables::{Ignored, Variables};
@@ -49,14 +49,14 @@ struct Traces {
 /// Starts the exporter if the variables enable it. Returns its layer and the endpoint to log.
 pub(super) fn start<S>(
     variables: &mut Variables,
-    read_tls: ReadTls,
+    new_transport: NewTransport,
 ) -> Result<Option<(impl Layer<S> + use<S>, String)>, StartError>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {
     let Some(settings) = Settings::read(variables)? else { return Ok(None) };
     let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len, settings.delay));
-    export::start(&settings, Connector::new(&settings, read_tls), Arc::clone(&queue))?;
+    export::start(&settings, new_transport, Arc::clone(&queue))?;
     let provider = SdkTracerProvider::builder()
         // The configured sampler runs earlier, to avoid the cost of creating unsampled spans.
         .with_sampler(Sampler::AlwaysOn)

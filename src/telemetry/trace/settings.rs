@@ -76,7 +76,7 @@ pub(super) struct Settings {
 }
 
 /// Paths of the CA, client certificate and key for the collector connection; empty if unset.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct TlsFiles {
     pub(crate) ca: String,
     pub(crate) cert: String,

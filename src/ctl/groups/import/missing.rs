@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::pusher::RETRY_PAUSE;
 use crate::api::ServerStatus;
 use crate::ctl::Failure;
-use crate::ctl::remote::client;
+use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -69,9 +69,8 @@ impl MissingGroups {
 
     async fn scrape(&mut self, remote: &Remote, server: &ServerStatus) -> Result<(), Failure> {
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
-        let stream = client::get(remote, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
-        let mut stream = stream.error_for_status().await?;
-        let url = stream.url.clone();
+        let stream = remote.get(&path, &[(ACCEPT, &TEXT.content_type())]).await?;
+        let mut stream = check_status(stream).await?;
         let mut in_family = false;
         // A family's samples are contiguous, so stop at the first line after the push times.
         let end = stream.has_line(|line| {
@@ -83,7 +82,7 @@ impl MissingGroups {
             }
             false
         });
-        end.await.map_err(|why| Failure::NoResponse(format!("{url}: {why}")))?;
+        end.await?;
         Ok(())
     }
 }

@@ -83,13 +83,13 @@ async fn import_groups(
     pushers: &mut [Pusher],
     items: &mut [Item<'_>],
     progress: &Progress,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let mut missing = MissingGroups::new(items.iter().map(|item| Arc::clone(&item.series)));
     let utf8_names = server.allows_utf8_names();
     let mut can_scrape = true;
     for block in items.chunks_mut(BLOCK_SIZE) {
         if !args.replace {
-            missing.refresh(&args.remote, server).await.map_err(|failure| failure.to_string())?;
+            missing.refresh(&args.remote, server).await?;
         } else if args.dry_run && can_scrape {
             // `--replace` needs no read permission, so its dry run must work without one.
             can_scrape = missing.refresh(&args.remote, server).await.is_ok();
@@ -109,7 +109,7 @@ async fn import_groups(
                 item.outcome = Some(pusher.push(item.group, utf8_names).await?);
                 progress.advance(1);
             }
-            Ok::<_, String>(())
+            Ok::<_, Failure>(())
         }))
         .await?;
     }
@@ -134,7 +134,7 @@ fn outcome_without_push(group: &Group, exists: bool, utf8_names: bool) -> Option
 fn report(
     args: &Import,
     items: &[Item<'_>],
-    abort_reason: Option<String>,
+    abort_reason: Option<Failure>,
     used_older_replica: bool,
 ) -> Output {
     let count = |is: fn(&Outcome) -> bool| {
@@ -167,7 +167,7 @@ fn report(
         Some(Outcome::Postponed(why)) => Some(why.clone()),
         _ => None,
     });
-    if let Some(why) = abort_reason.or(postponed) {
+    if let Some(why) = abort_reason.map(|failure| failure.to_string()).or(postponed) {
         let all = items.len();
         let why =
             format!("{why}; {remaining} of {all} groups were not imported: run the command again");

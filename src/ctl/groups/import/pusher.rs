@@ -8,9 +8,9 @@ use http::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
 use super::Outcome;
+use crate::client::{Client, EXPECT_EVERY, IDEMPOTENCY_KEY, Response, TTL};
+use crate::ctl::Failure;
 use crate::ctl::args::Import;
-use crate::ctl::remote::client::{Client, Response};
-use crate::ctl::remote::endpoint::Endpoint;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -22,18 +22,15 @@ use crate::time::period;
 
 /// The delay between two attempts.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
-const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
-const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
-const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
 /// The only format that preserves all stored data: the text format has no native histograms.
 const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
 
 /// One import worker. Pushes to the first endpoint until that fails, then to the next.
 pub(super) struct Pusher {
-    /// Endpoint URLs and their clients. The first is the one in use.
-    clients: Vec<(String, Client)>,
+    /// The first is the one in use.
+    clients: Vec<Client>,
     /// The time limit for one group, including retries.
     timeout: Duration,
     /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
@@ -49,9 +46,8 @@ pub(super) struct Pusher {
 
 impl Pusher {
     pub(super) fn new(args: &Import) -> Pusher {
-        let client = |endpoint: &Endpoint| (endpoint.url.clone(), Client::new(endpoint.clone()));
         Pusher {
-            clients: args.remote.endpoints.iter().map(client).collect(),
+            clients: args.remote.endpoints.iter().cloned().map(Client::new).collect(),
             timeout: args.remote.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
             mode: if args.replace { "replace" } else { "if-absent" },
@@ -65,7 +61,7 @@ impl Pusher {
         &mut self,
         group: &Group,
         utf8_names: bool,
-    ) -> Result<Outcome, String> {
+    ) -> Result<Outcome, Failure> {
         let path = format!("/{}", group.key().push_path(utf8_names));
         let (body, content_type) = (Bytes::from(encode_body(group)), PROTOBUF.content_type());
         let mode = [self.mode, if group.is_aggregated() { ";aggregated" } else { "" }].concat();
@@ -81,11 +77,10 @@ impl Pusher {
         let attempt_timeout =
             self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
         loop {
-            let Some((endpoint, client)) = self.clients.first_mut() else {
-                return Err("no endpoint".to_owned());
-            };
+            let client = self.clients.first_mut().ok_or_else(|| Failure::local("no endpoint"))?;
             let until = deadline.min(Instant::now() + attempt_timeout);
             let response = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
+            let endpoint = &client.endpoint.url;
             let is_late = Instant::now() + RETRY_PAUSE >= deadline;
             let why = match response {
                 Ok(response) if response.status.is_success() => {
@@ -110,7 +105,7 @@ impl Pusher {
                 Err(err) => err.to_string(),
             };
             if is_late {
-                return Err(format!("{endpoint}: {why}"));
+                return Err(Failure::rejected(endpoint, why));
             }
             self.clients.rotate_left(1);
             sleep(RETRY_PAUSE).await;

@@ -5,7 +5,8 @@ use std::ffi::OsString;
 
 use clap::Args;
 
-use crate::ctl::usage::non_empty;
+use super::error::SetupError;
+use crate::settings::non_empty;
 use crate::tls::client::ClientFlags;
 use crate::tls::peers::PeerFlags;
 
@@ -29,9 +30,10 @@ impl FromIterator<(OsString, OsString)> for Environment {
 
 impl Environment {
     /// Returns a variable. Empty counts as unset, since templates render missing values that way.
-    pub(in crate::ctl) fn get(&self, name: &str) -> Result<Option<&str>, String> {
+    pub(crate) fn get(&self, name: &str) -> Result<Option<&str>, SetupError> {
         let value = self.0.get(&OsString::from(name)).filter(|value| !value.is_empty());
-        value.map(|value| value.to_str().ok_or_else(|| format!("{name} is not UTF-8"))).transpose()
+        let not_utf8 = || SetupError::VariableNotUtf8(name.to_owned());
+        value.map(|value| value.to_str().ok_or_else(not_utf8)).transpose()
     }
 }
 
@@ -55,17 +57,17 @@ pub(crate) struct ClientCredentials {
     tls_server_name: Option<String>,
     /// User name for basic authentication
     #[arg(long, value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
-    pub(in crate::ctl) user: Option<String>,
+    pub(super) user: Option<String>,
     /// File that contains the password of --user
     #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
-    pub(in crate::ctl) password_file: Option<String>,
+    pub(super) password_file: Option<String>,
     /// File that contains a bearer token, instead of a user and password
     #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
     pub(super) token_file: Option<String>,
 }
 
 impl ClientCredentials {
-    pub(in crate::ctl) fn tls(&self) -> ClientFlags {
+    pub(super) fn tls(&self) -> ClientFlags {
         ClientFlags {
             ca_file: self.tls_ca_file.clone().unwrap_or_default(),
             cert_file: self.tls_cert_file.clone().unwrap_or_default(),
@@ -75,7 +77,10 @@ impl ClientCredentials {
     }
 
     /// Returns a copy in which environment variables fill in the unset flags.
-    pub(super) fn with_environment(&self, env: &Environment) -> Result<ClientCredentials, String> {
+    pub(super) fn with_environment(
+        &self,
+        env: &Environment,
+    ) -> Result<ClientCredentials, SetupError> {
         let or_variable = |flag: &Option<String>, name| {
             env.get(name).map(|variable| flag.as_deref().or(variable).map(str::to_owned))
         };
@@ -95,7 +100,7 @@ impl ClientCredentials {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct Credentials {
     #[command(flatten)]
-    pub(in crate::ctl) client: ClientCredentials,
+    pub(super) client: ClientCredentials,
     /// File that contains the shared secret of the peer port
     #[arg(long = "cluster.secret-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
     secret_file: Option<String>,
@@ -122,7 +127,7 @@ impl From<ClientCredentials> for Credentials {
 impl Credentials {
     /// The `--cluster.*` flags or, if there are none, their variables. They are never mixed, so that
     /// a secret from a flag cannot conflict with a certificate from variables.
-    pub(in crate::ctl) fn peer_flags(&self, env: &Environment) -> Result<PeerFlags, String> {
+    pub(crate) fn peer_flags(&self, env: &Environment) -> Result<PeerFlags, SetupError> {
         let flags = PeerFlags {
             secret_file: self.secret_file.clone().unwrap_or_default(),
             ca_file: self.ca_file.clone().unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! Loads credentials and attaches them to the endpoints that the user named. Redirects and member
 //! addresses never become endpoints, so a server cannot divert a password or token to another host.
 
+use std::fs::File;
 use std::io::Read;
 
 use base64::Engine as _;
@@ -10,28 +11,43 @@ use http::HeaderValue;
 use super::container::ContainerServer;
 use super::credentials::{ClientCredentials, Credentials, Environment, PASSWORD, TOKEN};
 use super::endpoint::{Access, Endpoint, Scheme};
+use super::error::SetupError::{self, Unreadable};
 use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::decode_text;
 use crate::tls::client::{ClientFlags, ClientTls};
 
-/// Attaches the credentials to `endpoints`. `server` is set if they are the container's server.
+/// Like [`attach`], for `drill`, which reports its errors as text.
 pub(crate) fn attach_credentials(
     endpoints: &mut [Endpoint],
     flags: &Credentials,
     environment: &Environment,
     server: Option<&ContainerServer>,
 ) -> Result<(), String> {
+    attach(endpoints, flags, environment, server).map_err(|err| err.to_string())
+}
+
+/// Attaches the credentials to `endpoints`. `server` is set if they are the container's server, whose
+/// internal listener needs none.
+pub(crate) fn attach(
+    endpoints: &mut [Endpoint],
+    flags: &Credentials,
+    environment: &Environment,
+    server: Option<&ContainerServer>,
+) -> Result<(), SetupError> {
+    if server.is_some_and(|server| server.is_internal) {
+        return Ok(());
+    }
     let merged = flags.client.with_environment(environment)?;
     let authorization = authorization(&flags.client, &merged, environment)?;
     let peer_credentials = match flags.peer_flags(environment)?.validate() {
         // Beside the server, the variables may be only the part that its flags lack.
         Err(_)
             if server.is_some()
-                && flags.peer_flags(&Environment::default())?.validate() == Ok(None) =>
+                && matches!(flags.peer_flags(&Environment::default())?.validate(), Ok(None)) =>
         {
             None
         }
-        settings => settings.map_err(|err| err.to_string())?.map(|settings| settings.credentials),
+        settings => settings.map_err(SetupError::tls)?.map(|settings| settings.credentials),
     };
     let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
@@ -42,20 +58,15 @@ pub(crate) fn attach_credentials(
     };
     for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unspecified) {
         if wants_tls {
-            *endpoint = Endpoint::parse(&endpoint.url.replacen("http", "https", 1))?;
+            let url = endpoint.url.replacen("http", "https", 1);
+            *endpoint = Endpoint::parse(&url).map_err(SetupError::InvalidUrl)?;
         } else if authorization.is_some() && server.is_none() && !endpoint.is_loopback() {
-            return Err(format!(
-                "{}: the URL has no scheme; use https://, or http:// to send the password or token unencrypted",
-                endpoint.authority
-            ));
+            return Err(SetupError::NoScheme(endpoint.authority.clone()));
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
-    let tls = needs_tls
-        .then(|| ClientTls::load(&merged.tls(), server_cert))
-        .transpose()
-        .map_err(|err| err.to_string())?;
-    let access = Access { tls, authorization, peer_credentials };
+    let tls = needs_tls.then(|| ClientTls::load(&merged.tls(), server_cert)).transpose();
+    let access = Access { tls: tls.map_err(SetupError::tls)?, authorization, peer_credentials };
     for endpoint in endpoints {
         endpoint.access = access.clone();
     }
@@ -68,7 +79,7 @@ fn authorization(
     flags: &ClientCredentials,
     merged: &ClientCredentials,
     environment: &Environment,
-) -> Result<Option<HeaderValue>, String> {
+) -> Result<Option<HeaderValue>, SetupError> {
     let methods = |from: &ClientCredentials| {
         (from.user.is_some() || from.password_file.is_some(), from.token_file.is_some())
     };
@@ -82,31 +93,20 @@ fn authorization(
     let user = merged.user.as_deref().unwrap_or_default();
     let value = match (basic, bearer) {
         (false, false) => return Ok(None),
-        (true, true) => {
-            return Err("use either a user with a password or a token, not both \
-                (check the flags and the QUORUMGATE_* environment variables)"
-                .to_owned());
-        }
+        (true, true) => return Err(SetupError::PasswordAndToken),
         (false, true) => format!(
             "Bearer {}",
             secret(merged.token_file.as_deref(), TOKEN, environment)?.unwrap_or_default().trim()
         ),
-        _ if user.is_empty() => {
-            return Err("a password needs --user or QUORUMGATE_USER".to_owned());
-        }
-        _ if user.contains(':') => {
-            return Err(format!(
-                "--user must not contain a colon: pass the password with --password-file or {PASSWORD}"
-            ));
-        }
+        _ if user.is_empty() => return Err(SetupError::NoUser),
+        _ if user.contains(':') => return Err(SetupError::ColonInUser),
         (true, false) => {
             let password = secret(merged.password_file.as_deref(), PASSWORD, environment)?;
-            let password =
-                password.ok_or_else(|| format!("--user needs --password-file or {PASSWORD}"))?;
+            let password = password.ok_or(SetupError::NoPassword)?;
             format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
         }
     };
-    let mut value = HeaderValue::try_from(value).map_err(|_| "the token has control characters")?;
+    let mut value = HeaderValue::try_from(value).map_err(|_| SetupError::InvalidToken)?;
     value.set_sensitive(true);
     Ok(Some(value))
 }
@@ -116,7 +116,7 @@ fn secret(
     file: Option<&str>,
     variable: &str,
     environment: &Environment,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, SetupError> {
     let Some(file) = file else {
         let value = environment.get(variable)?;
         return value.map(|value| read_line(value.as_bytes(), variable)).transpose();
@@ -124,26 +124,22 @@ fn secret(
     read_line_from_file(file).map(Some)
 }
 
-pub(in crate::ctl) fn read_line_from_file(file: &str) -> Result<String, String> {
-    read_line(std::fs::File::open(file).map_err(|err| format!("{file}: {err}"))?, file)
+pub(crate) fn read_line_from_file(file: &str) -> Result<String, SetupError> {
+    read_line(File::open(file).map_err(|err| Unreadable(file.to_owned(), err.into()))?, file)
 }
 
 /// Reads a single line from a file or pipe, without its byte order mark and line ending.
-pub(in crate::ctl) fn read_line(source: impl Read, name: &str) -> Result<String, String> {
+pub(crate) fn read_line(source: impl Read, name: &str) -> Result<String, SetupError> {
     let mut bytes = Vec::new();
     let mut source = source.take(SECRET_BYTES_MAX + 1);
-    source.read_to_end(&mut bytes).map_err(|err| format!("{name}: {err}"))?;
+    source.read_to_end(&mut bytes).map_err(|err| Unreadable(name.to_owned(), err.into()))?;
     if source.limit() == 0 {
-        return Err(format!(
-            "{name} has more than {SECRET_BYTES_MAX} bytes; it must hold only the secret"
-        ));
+        return Err(SetupError::LongSecret(name.to_owned()));
     }
-    let text = decode_text(&bytes).map_err(|why| format!("{name}: {why}"))?;
+    let text = decode_text(&bytes).map_err(|err| Unreadable(name.to_owned(), err.into()))?;
     match text.trim_end_matches(['\r', '\n']) {
-        "" => Err(format!("{name} is empty")),
-        lines if lines.contains('\n') => {
-            Err(format!("{name} has more than one line; it must hold only the secret"))
-        }
+        "" => Err(SetupError::EmptySecret(name.to_owned())),
+        lines if lines.contains('\n') => Err(SetupError::MultilineSecret(name.to_owned())),
         line => Ok(line.to_owned()),
     }
 }
@@ -155,7 +151,7 @@ mod tests {
     #[test]
     fn secret_files_may_have_a_bom_crlf_or_utf16() {
         for saved in [&b"ab\n"[..], b"\xef\xbb\xbfab\r\n", b"\xff\xfea\0b\0\r\0\n\0"] {
-            assert_eq!(read_line(saved, "file").as_deref(), Ok("ab"));
+            assert_eq!(read_line(saved, "file").unwrap(), "ab");
         }
     }
 
@@ -170,8 +166,7 @@ mod tests {
             ("[::1]:1", true),
         ] {
             let mut endpoints = [Endpoint::parse(url).unwrap()];
-            let granted =
-                attach_credentials(&mut endpoints, &Credentials::default(), &environment, None);
+            let granted = attach(&mut endpoints, &Credentials::default(), &environment, None);
             assert_eq!(endpoints[0].access.authorization.is_some(), is_granted, "{url}");
             assert_eq!(granted.is_ok(), is_granted, "{url}");
             assert!(!format!("{endpoints:?}").contains("hunter2"));

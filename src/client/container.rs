@@ -8,6 +8,7 @@ use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 
 use super::credentials::Environment;
+use super::error::SetupError;
 use crate::reload::Sources;
 use crate::settings::{self, Command, Settings, split_host_port};
 use crate::tls::files;
@@ -24,7 +25,7 @@ const PID1_CWD: &str = "/proc/1/cwd";
 #[derive(Debug)]
 pub(crate) struct ContainerServer {
     /// Its address and route prefix. The scheme is omitted: it depends on the web configuration.
-    pub(in crate::ctl) url: String,
+    pub(super) url: String,
     /// Whether `url` is the internal listener, which requires no credentials.
     pub(super) is_internal: bool,
     /// The credentials that the server uses on the peer port.
@@ -39,7 +40,7 @@ struct WebFile {
     tls_server_config: Option<WebCertificate>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Deserialize)]
 struct WebCertificate {
     cert: Option<String>,
     cert_file: Option<String>,
@@ -47,10 +48,7 @@ struct WebCertificate {
 
 impl ContainerServer {
     /// Parses the contents of `/proc/1/cmdline`, skipping an init wrapper. `None` if it is no server.
-    pub(in crate::ctl) fn from_cmdline(
-        command_line: &[u8],
-        own: &Environment,
-    ) -> Option<ContainerServer> {
+    pub(crate) fn from_cmdline(command_line: &[u8], own: &Environment) -> Option<ContainerServer> {
         let server = parse_settings(command_line, own)?;
         let tls = server.cluster.and_then(|cluster| cluster.tls);
         Some(ContainerServer {
@@ -65,7 +63,7 @@ impl ContainerServer {
     }
 
     /// Switches to the internal listener, if the server has one.
-    pub(in crate::ctl) fn for_probes(mut self) -> ContainerServer {
+    pub(crate) fn for_probes(mut self) -> ContainerServer {
         if let Some(internal) = self.internal_url.take() {
             (self.url, self.is_internal) = (internal, true);
         }
@@ -73,23 +71,20 @@ impl ContainerServer {
     }
 
     /// The server's TLS certificate, if any. `ctl` pins it, as it rarely lists `localhost` as a name.
-    pub(in crate::ctl) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, String> {
+    pub(super) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, SetupError> {
         let Some(path) = &self.web_file else { return Ok(None) };
         let mut sources = Sources::default();
-        let tls_config = sources
-            .first_yaml::<WebFile>(path)
-            .map_err(|err| err.to_string())?
-            .tls_server_config
-            .unwrap_or_default();
+        let web: WebFile = sources.first_yaml(path).map_err(SetupError::tls)?;
+        let Some(tls_config) = web.tls_server_config else { return Ok(None) };
         let settings = [tls_config.cert_file, tls_config.cert];
         let chain = match settings.map(|text| text.filter(|text| !text.is_empty())) {
             [Some(file), _] => {
                 files::certificates(&mut sources, &path.with_file_name("").join(file))
-                    .map_err(|err| err.to_string())?
+                    .map_err(SetupError::tls)?
             }
             [_, Some(text)] => Pem::new(text.as_bytes())
                 .and_then(|pem| pem.certificates())
-                .map_err(|why| format!("{}: cert {why}", path.display()))?,
+                .map_err(|why| SetupError::tls(format!("{}: cert {why}", path.display())))?,
             [None, None] => Vec::new(),
         };
         Ok(chain.into_iter().next())

@@ -1,0 +1,29 @@
+//! The HTTP client of the tools and of the trace exporter: endpoints, credentials and requests.
+//!
+//! Guarantees: a request is never sent twice, and its error reports whether it may have been applied.
+//! No proxy is used, no redirect is followed, and no body is decompressed.
+
+pub(crate) mod access;
+pub(crate) mod container;
+pub(crate) mod credentials;
+pub(crate) mod endpoint;
+mod error;
+mod request;
+mod response;
+pub(crate) mod selection;
+#[cfg(test)]
+mod tests;
+pub(crate) mod transport;
+
+use http::HeaderName;
+
+pub(crate) use self::endpoint::Endpoint;
+pub(crate) use self::error::{NoResponse, Rejection, RequestError, SetupError};
+pub(crate) use self::request::{Client, Headers, fetch, open};
+pub(crate) use self::response::{Response, ResponseStream};
+
+/// The `User-Agent` of the requests that have one.
+pub(crate) const AGENT: &str = concat!("quorumgate/", env!("CARGO_PKG_VERSION"));
+pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+pub(crate) const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
+pub(crate) const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
