@@ -35,7 +35,8 @@ pub(crate) use self::backup::target::is_stdout;
 use self::backup::{recover, save, snapshot};
 use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
 use self::groups::{import, job_usage, manage};
-use self::membership::{change, keep, members, migration, rollout, unfence, upgrade};
+use self::membership::change::Change;
+use self::membership::{keep, members, migration, rollout, unfence, upgrade};
 use self::security::{certs, secrets};
 use self::status::{cluster, digest, probes};
 use crate::client::container::ContainerServer;
@@ -144,16 +145,15 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
         Ctl::Check(args) => probes::check(args).await,
         Ctl::Member(Member::List(args)) => cluster::members(args).await,
         Ctl::Member(Member::Add { address, args }) => {
-            members::change(args, &change::ADD, address).await
+            members::change(args, Change::Add(address)).await
         }
         Ctl::Member(Member::Remove(args)) => members::remove(args, out).await,
         Ctl::Member(Member::Keep(args)) => keep::keep(args, out).await,
         Ctl::Member(Member::Promote { member, args }) => {
-            members::change(args, &change::PROMOTE, member).await
+            members::change(args, Change::Promote(member)).await
         }
         Ctl::Leader(Leader::Transfer { member, args }) => {
-            let member = member.as_deref().unwrap_or_default();
-            members::change(args, &change::TRANSFER_LEADER, member).await
+            members::change(args, Change::TransferLeader(member.as_deref())).await
         }
         Ctl::Rollout(Rollout::Check(args)) => rollout::check(args).await,
         Ctl::Upgrade(Upgrade::Finish(args)) => upgrade::finish(args).await,

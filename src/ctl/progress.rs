@@ -8,6 +8,9 @@ use super::args::Format;
 use crate::os::status_line::StatusLine;
 use crate::os::{escape, terminal};
 
+/// The first step of a subcommand that calls replicas.
+pub(super) const CONNECTING: &str = "Connecting to the cluster";
+
 const REDRAWS_PER_SECOND: u8 = 10;
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 /// A narrower line omits the bar and the transfer rate, to leave space for the text.

@@ -7,9 +7,9 @@ use super::snapshot::{member_table, render_new_replica, summary_json, summary_ro
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 use crate::client;
 use crate::ctl::args::{Recover, RecoverRunning};
-use crate::ctl::membership::members::{CONNECTING, submit};
-use crate::ctl::progress::Progress;
-use crate::ctl::remote::peers::{Cluster, PeerError};
+use crate::ctl::membership::change::submit;
+use crate::ctl::progress::{CONNECTING, Progress};
+use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::pairs;
 use crate::ctl::{DRY_RUN, Failure, Output, table};
 use crate::pb::v1::{self, change_members_request::Change};
@@ -69,10 +69,7 @@ pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Out
     let change = Change::Recover(v1::Recover { node_id: node_id.unwrap_or(0), dry_run });
     let mut cluster = Cluster::new(info, endpoint, args.remote.timeout);
     cluster.restrict_to_endpoint();
-    submit(&cluster, &change).await.map_err(|err| match err {
-        PeerError::Unreachable(why) => Failure::NoResponse(why),
-        PeerError::Failed(failure) => failure,
-    })?;
+    submit(&cluster, change).await?;
     let out = if args.output.json {
         table::json(&json!({ "replica": replica, "dry_run": dry_run }))
     } else if dry_run {

@@ -18,7 +18,7 @@ use crate::client::{AGENT, ResponseStream};
 use crate::ctl::args::Save;
 use crate::ctl::progress::Progress;
 use crate::ctl::remote::failover::admin_failure;
-use crate::ctl::remote::peers::{Cluster, PeerError};
+use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Failure, Output, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
@@ -134,8 +134,8 @@ async fn request(args: &Save) -> Result<Source, Failure> {
         .send(Lane::Snapshot, |peer| peer.export_snapshot(cluster.call(), request, max_format));
     let why = match exported.await {
         Ok(chunks) => return Ok(Source::Peer(chunks)),
-        Err(PeerError::Unreachable(why)) => why,
-        Err(PeerError::Failed(failure)) => return Err(failure),
+        Err(Failure::NoResponse(why)) => why,
+        Err(failure) => return Err(failure),
     };
     let query = if args.stale { "?consistency=stale" } else { "" };
     let path = format!("/api/v1/admin/snapshot{query}");

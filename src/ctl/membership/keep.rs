@@ -8,12 +8,12 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::members::{CONNECTING, RETRY_PAUSE, submit, submit_request};
+use super::change::{RETRY_PAUSE, submit, submit_request};
 use super::removal::RemovalPlan;
 use crate::api::cluster::Member;
 use crate::ctl::args::Keep;
-use crate::ctl::progress::Progress;
-use crate::ctl::remote::peers::{Cluster, PeerError};
+use crate::ctl::progress::{CONNECTING, Progress};
+use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Failure, Output, one_line, table};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
@@ -73,14 +73,11 @@ async fn drain_and_remove(
     }
     for (member, number) in plan.remove.iter().zip(1..) {
         progress.step(&format!("Removing {} ({number} of {})", member.name, plan.remove.len()));
-        let failure = match submit(cluster, &MemberChange::Remove(member.id)).await {
-            Ok(()) => continue,
-            Err(PeerError::Failed(failure)) => failure,
-            Err(PeerError::Unreachable(why)) => Failure::NoResponse(why),
-        };
-        // The members that were not removed must serve again.
-        set_draining(cluster, &plan.remove, Duration::ZERO).await;
-        return Err(failure);
+        if let Err(failure) = submit(cluster, MemberChange::Remove(member.id)).await {
+            // The members that were not removed must serve again.
+            set_draining(cluster, &plan.remove, Duration::ZERO).await;
+            return Err(failure);
+        }
     }
     Ok(())
 }
@@ -97,8 +94,8 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
     };
     let why = match submit_request(cluster, &request).await {
         Ok(()) => return None,
-        Err(PeerError::Failed(failure)) => failure.to_string(),
-        Err(PeerError::Unreachable(why)) => why,
+        Err(Failure::NoResponse(why)) => why,
+        Err(failure) => failure.to_string(),
     };
     Some((0, one_line(&format!("failed to set the target voter count to {voters}: {why}"))))
 }
@@ -124,7 +121,7 @@ async fn transfer_to_kept_member(cluster: &Cluster, keep: &[Member], remove: &[M
         return;
     }
     for member in keep.iter().filter(|member| member.reachable && member.voter) {
-        if submit(cluster, &MemberChange::TransferLeader(member.id)).await.is_ok() {
+        if submit(cluster, MemberChange::TransferLeader(member.id)).await.is_ok() {
             return;
         }
     }

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::members::RETRY_PAUSE;
+use super::change::RETRY_PAUSE;
 use crate::api::cluster::{ClusterInfo, Member};
 use crate::ctl::args::Rollout;
 use crate::ctl::progress::Progress;

@@ -1,15 +1,12 @@
 //! `ctl unfence`: lifts a fence that was a mistake.
 
-use std::slice;
-
 use serde_json::json;
 
-use super::change::UNFENCE;
-use super::members::{CONNECTING, execute, step};
+use super::change::Change;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 use crate::client;
 use crate::ctl::args::Unfence;
-use crate::ctl::progress::Progress;
+use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::{self, cell};
 use crate::ctl::{DRY_RUN, Failure, Output};
@@ -32,10 +29,10 @@ pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
             continue;
         }
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
+        let change = Change::Unfence(&replica);
         if !args.dry_run {
-            let cluster = Cluster::new(status, endpoint, args.remote.timeout);
-            progress.step(&step(UNFENCE.kind, &replica));
-            execute(cluster, slice::from_ref(endpoint), args.remote.timeout, &UNFENCE, "").await?;
+            progress.step(&change.step());
+            change.execute(&Cluster::new(status, endpoint, args.remote.timeout)).await?;
         }
         return Ok(Output::ok(if args.output.json {
             table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
@@ -43,7 +40,7 @@ pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
             let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);
             format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
         } else {
-            format!("lifted the fence of {replica}\n")
+            change.done() + "\n"
         }));
     }
     if unfenced.is_empty() {

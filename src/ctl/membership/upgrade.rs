@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
-use super::change::FINISH_UPGRADE;
-use super::members::{CONNECTING, execute, step};
+use super::change::Change;
 use crate::api::cluster::UpgradeState;
 use crate::ctl::args::Finish;
-use crate::ctl::progress::Progress;
+use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::{self, cell};
 use crate::ctl::{DRY_RUN, Failure, Output};
@@ -33,10 +32,9 @@ pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Output, Failure> {
         if args.dry_run {
             format!("{plan}\n{DRY_RUN}")
         } else {
-            progress.step(&step(FINISH_UPGRADE.kind, ""));
-            execute(cluster, &args.remote.endpoints, args.remote.timeout, &FINISH_UPGRADE, "")
-                .await?;
-            format!("{plan}\n{}", FINISH_UPGRADE.message_without_operand)
+            progress.step(&Change::FinishUpgrade.step());
+            Change::FinishUpgrade.execute(&cluster).await?;
+            format!("{plan}\n{}", Change::FinishUpgrade.done())
         }
     };
     if args.output.json {

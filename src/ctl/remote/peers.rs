@@ -19,20 +19,14 @@ pub(in crate::ctl) struct Cluster {
     pub(in crate::ctl) info: ClusterInfo,
     /// The URL of the reporting endpoint, for messages.
     pub(in crate::ctl) endpoint: String,
+    /// The endpoints to call if the peer port is unreachable.
+    pub(in crate::ctl) endpoints: Vec<Endpoint>,
     id: [u8; 16],
     /// The peer addresses to try, the leader's first.
     peer_addrs: Vec<String>,
     credentials: Option<PeerCredentials>,
     /// The timeout of each call.
-    timeout: Duration,
-}
-
-/// Why a call over the peer port failed.
-pub(in crate::ctl) enum PeerError {
-    /// No replica accepted the call, so the caller may fall back to the admin API.
-    Unreachable(String),
-    /// The request was rejected or its outcome is unknown; the caller must not fall back.
-    Failed(Failure),
+    pub(in crate::ctl) timeout: Duration,
 }
 
 impl Cluster {
@@ -50,7 +44,8 @@ impl Cluster {
                 Ok(response) => {
                     let info: ClusterInfo = response.data()?;
                     if !info.members.is_empty() {
-                        return Ok(Cluster::new(info, endpoint, timeout));
+                        let cluster = Cluster::new(info, endpoint, timeout);
+                        return Ok(Cluster { endpoints: endpoints.to_vec(), ..cluster });
                     }
                     waiting.push(format!("{}: {}", endpoint.url, cell(info.waits_for)));
                 }
@@ -75,7 +70,16 @@ impl Cluster {
             None => peer_addrs(&info),
         };
         let credentials = endpoint.access.peer_credentials.clone();
-        Cluster { info, endpoint: endpoint.url.clone(), id, peer_addrs, credentials, timeout }
+        let endpoints = vec![endpoint.clone()];
+        Cluster {
+            info,
+            endpoint: endpoint.url.clone(),
+            endpoints,
+            id,
+            peer_addrs,
+            credentials,
+            timeout,
+        }
     }
 
     /// Returns a connection to the peer port at `address`.
@@ -120,12 +124,13 @@ impl Cluster {
         Call { route, timeout: self.timeout }
     }
 
-    /// Sends a request to the first replica that can be reached.
+    /// Sends a request to the first replica that can be reached. Only after [`Failure::NoResponse`],
+    /// when no replica has accepted it, may the caller fall back to the admin API.
     pub(in crate::ctl) async fn send<T>(
         &self,
         lane: Lane,
         send: impl Fn(&Connection) -> ResponseFuture<T>,
-    ) -> Result<T, PeerError> {
+    ) -> Result<T, Failure> {
         let mut errors = Vec::new();
         for address in &self.peer_addrs {
             let peer = self.connect(Lane::Control, address);
@@ -135,28 +140,24 @@ impl Cluster {
                 continue;
             }
             let peer = if lane == Lane::Control { peer } else { self.connect(lane, address) };
-            let failure = match send(&peer).await {
+            match send(&peer).await {
                 Ok(response) => return Ok(response),
                 Err(
                     CallError::Unreachable(text)
                     | CallError::NotListening(text)
                     | CallError::Refused(text),
-                ) => {
-                    errors.push(format!("{address}: {text}"));
-                    continue;
-                }
+                ) => errors.push(format!("{address}: {text}")),
                 Err(err @ (CallError::Lost(_) | CallError::Timeout)) => {
-                    Failure::UnknownOutcome(format!("{address}: {err}"))
+                    return Err(Failure::UnknownOutcome(format!("{address}: {err}")));
                 }
-                Err(CallError::Failed(text)) => Failure::rejected(address, text),
-            };
-            return Err(PeerError::Failed(failure));
+                Err(CallError::Failed(text)) => return Err(Failure::rejected(address, text)),
+            }
         }
         if errors.is_empty() {
             errors.push("no replica reported a peer address".to_owned());
         }
         let why = errors.join("; ");
-        Err(PeerError::Unreachable(format!("the peer port is unreachable ({why})")))
+        Err(Failure::NoResponse(format!("the peer port is unreachable ({why})")))
     }
 }
 

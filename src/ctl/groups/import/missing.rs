@@ -7,9 +7,9 @@ use std::time::Duration;
 use http::header::ACCEPT;
 use tokio::time::{Instant, sleep};
 
-use super::pusher::RETRY_PAUSE;
 use crate::api::ServerStatus;
 use crate::ctl::Failure;
+use crate::ctl::membership::change::RETRY_PAUSE;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::exposition::name::Escaping;

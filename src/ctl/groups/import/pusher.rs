@@ -11,6 +11,7 @@ use super::Outcome;
 use crate::client::{Client, EXPECT_EVERY, IDEMPOTENCY_KEY, Response, TTL};
 use crate::ctl::Failure;
 use crate::ctl::args::Import;
+use crate::ctl::membership::change::RETRY_PAUSE;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -20,8 +21,6 @@ use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated
 use crate::time::clock::Clock;
 use crate::time::period;
 
-/// The delay between two attempts.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 /// The only format that preserves all stored data: the text format has no native histograms.
 const PROTOBUF: Format =
