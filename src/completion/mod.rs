@@ -89,7 +89,7 @@ fn tools() -> Vec<Command> {
 /// What the server prints for `flag`.
 fn server_output(flag: &str) -> Answer {
     match settings::parse(std::iter::once(flag.into()), std::iter::empty()) {
-        Ok((settings::Command::Print(out), _)) => Answer { out, ..Answer::default() },
+        Ok((settings::Command::Print(out), _)) => Answer::ok(out),
         _ => Answer::error(1, &format!("the server prints nothing for {flag}")),
     }
 }
@@ -116,7 +116,7 @@ fn script(shell: Shell) -> Answer {
         with_short_help(Command::new("quorumgate").args(server_flags).subcommands(tools));
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut root, "quorumgate", &mut script);
-    Answer { out: String::from_utf8_lossy(&script).into_owned(), ..Answer::default() }
+    Answer::ok(String::from_utf8_lossy(&script).into_owned())
 }
 
 /// Cuts the description of every flag to its first sentence, so that it fits in a shell's menu.

@@ -29,6 +29,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use clap::CommandFactory as _;
+use serde_json::Value;
 
 pub use self::backup::target::drop_unfinished;
 pub(crate) use self::backup::target::is_stdout;
@@ -61,6 +62,20 @@ pub struct Answer {
 }
 
 impl Answer {
+    pub(crate) fn ok(out: String) -> Answer {
+        Answer { out, ..Answer::default() }
+    }
+
+    /// The result as `document` for `-o json`, and otherwise as `text` with a final newline.
+    fn formatted(format: args::Format, document: &Value, text: &str) -> Answer {
+        Answer::ok(if format.json { table::json(document) } else { format!("{text}\n") })
+    }
+
+    /// Output with a line for standard error, and an exit code: 0 for a mere notice.
+    fn with_notice(out: String, code: u8, why: &str) -> Answer {
+        Answer { out, err: format!("quorumgate: {}\n", one_line(why)), code }
+    }
+
     /// An error message for standard error, with this exit code.
     pub(crate) fn error(code: u8, text: &str) -> Answer {
         Answer { out: String::new(), err: format!("quorumgate: error: {text}\n"), code }
@@ -98,12 +113,9 @@ pub fn run(
     Answer { out, err, code: answer.code }
 }
 
-fn to_answer(result: Result<Output, Failure>) -> Answer {
+fn to_answer(result: Result<Answer, Failure>) -> Answer {
     match result {
-        Ok(Output { out, notice: None }) => Answer { out, ..Answer::default() },
-        Ok(Output { out, notice: Some((code, text)) }) => {
-            Answer { out, err: format!("quorumgate: {text}\n"), code }
-        }
+        Ok(answer) => answer,
         // A reader such as `head` closed the pipe; that is not an error.
         Err(Failure::Stdout(err)) if err.kind() == io::ErrorKind::BrokenPipe => Answer::default(),
         Err(failure) => Answer::error(1, &one_line(&failure.to_string())),
@@ -114,11 +126,11 @@ fn execute(
     mut ctl: Ctl,
     environment: &Environment,
     out: &mut dyn Write,
-) -> Result<Output, Failure> {
+) -> Result<Answer, Failure> {
     if let Ctl::Rollout(Rollout::Check(args)) = &ctl
         && let Err(why) = migration::check(environment, args.remote.timeout)
     {
-        return Ok(Output::with_notice(String::new(), 1, &why.to_string()));
+        return Ok(Answer::with_notice(String::new(), 1, &why.to_string()));
     }
     let loaded = ctl.remote().map_or(Ok(()), |remote| remote.load_credentials(environment));
     let result = loaded.map_err(Failure::Setup).and_then(|()| {
@@ -135,7 +147,7 @@ fn execute(
     }
 }
 
-async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
+async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Answer, Failure> {
     match ctl {
         Ctl::Status(args) => cluster::status(args).await,
         Ctl::Healthy(remote) => probes::health(remote, "/-/healthy").await,
@@ -170,23 +182,6 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Output, Failure> {
         Ctl::Secret => secrets::secret(),
         Ctl::Token(output) => secrets::token(*output),
         Ctl::Password(args) => secrets::password(args),
-    }
-}
-
-/// The result of a subcommand that ran to its end.
-struct Output {
-    out: String,
-    /// An exit code (0 for a mere notice) and a line for standard error.
-    notice: Option<(u8, String)>,
-}
-
-impl Output {
-    fn ok(out: String) -> Output {
-        Output { out, notice: None }
-    }
-
-    fn with_notice(out: String, code: u8, why: &str) -> Output {
-        Output { out, notice: Some((code, one_line(why))) }
     }
 }
 

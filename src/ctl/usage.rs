@@ -31,7 +31,7 @@ pub(crate) fn error(words: &str, text: &str) -> Answer {
 
 /// The help of the command with these words.
 pub(crate) fn help(command: &Command, words: &str) -> Answer {
-    Answer { out: standalone(command, words).render_help().to_string(), ..Answer::default() }
+    Answer::ok(standalone(command, words).render_help().to_string())
 }
 
 /// A subcommand on its own. Its short help, which has the compact layout, gets the whole description.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{snapshot, timestamped};
 use crate::ctl::args::Save;
-use crate::ctl::{DRY_RUN, Output, table};
+use crate::ctl::{Answer, DRY_RUN, table};
 use crate::raft::offline::{self, InspectedSnapshot, StateSummary};
 
 /// The existing files that a new snapshot displaces.
@@ -57,13 +57,13 @@ impl Overwrite {
     }
 
     /// The result of `--dry-run`.
-    pub(in crate::ctl) fn dry_run(&self, args: &Save, target: &Path) -> Output {
+    pub(in crate::ctl) fn dry_run(&self, args: &Save, target: &Path) -> Answer {
         let file = target.display().to_string();
         if args.output.json {
-            return Output::ok(self.json(json!({ "dry_run": true, "file": file })));
+            return Answer::ok(self.json(json!({ "dry_run": true, "file": file })));
         }
         let lines = self.lines("would replace", "would delete");
-        Output::ok(format!("would write {file}\n{lines}{DRY_RUN}\n"))
+        Answer::ok(format!("would write {file}\n{lines}{DRY_RUN}\n"))
     }
 
     /// The result of a real run.
@@ -72,7 +72,7 @@ impl Overwrite {
         args: &Save,
         target: &Path,
         new: &InspectedSnapshot,
-    ) -> Output {
+    ) -> Answer {
         let out = if args.output.json {
             self.json(snapshot::file_document(target, new))
         } else {
@@ -81,14 +81,14 @@ impl Overwrite {
             format!("{}{gap}{lines}", snapshot::file_table(target, new))
         };
         if self.spared == 0 {
-            return Output::ok(out);
+            return Answer::ok(out);
         }
         let (count, noun) = (self.spared, if self.spared == 1 { "backup" } else { "backups" });
         let why = format!(
             "the new snapshot is empty, so --keep did not delete {count} {noun} with groups of \
              another cluster; --force deletes them"
         );
-        Output::with_notice(out, 0, &why)
+        Answer::with_notice(out, 0, &why)
     }
 
     /// A line for each displaced file, which starts with the verb `replace` or `delete`.

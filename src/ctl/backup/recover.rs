@@ -11,7 +11,7 @@ use crate::ctl::membership::change::submit;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::pairs;
-use crate::ctl::{DRY_RUN, Failure, Output, table};
+use crate::ctl::{Answer, DRY_RUN, Failure, table};
 use crate::pb::v1::{self, change_members_request::Change};
 use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
 
@@ -29,11 +29,11 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 
 const UNCONFIRMED: &str = "nothing was changed: add --force-new-cluster to create the new cluster";
 
-pub(in crate::ctl) fn recover(args: &Recover) -> Result<Output, Failure> {
+pub(in crate::ctl) fn recover(args: &Recover) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, "Reading the data directory");
     if args.dry_run {
         let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
-        return Ok(Output::ok(if args.output.json {
+        return Ok(Answer::ok(if args.output.json {
             plan
         } else {
             format!("{plan}\n{DRY_RUN}\n")
@@ -41,18 +41,18 @@ pub(in crate::ctl) fn recover(args: &Recover) -> Result<Output, Failure> {
     }
     if !args.force_new_cluster {
         let data_dir = ReadOnlyDataDir::open(&args.storage_path)?;
-        return Ok(Output::with_notice(render_plan(args, data_dir.replica()), 2, UNCONFIRMED));
+        return Ok(Answer::with_notice(render_plan(args, data_dir.replica()), 2, UNCONFIRMED));
     }
     let replica = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &replica);
     progress.step("Creating the new cluster");
     let result =
         render_new_replica(args.output, &args.storage_path, &replica.force_new_cluster()?, None);
-    Ok(Output::ok(if args.output.json { result } else { format!("{plan}\n{result}") }))
+    Ok(Answer::ok(if args.output.json { result } else { format!("{plan}\n{result}") }))
 }
 
 /// Asks one replica to recover. It decides whether that is safe, because only it can probe its peers.
-pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Answer, Failure> {
     let [endpoint] = args.remote.endpoints.as_slice() else {
         return Err(Failure::Local(
             "give one --endpoint: that of the surviving replica".to_owned(),
@@ -81,9 +81,9 @@ pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Out
         )
     };
     Ok(if dry_run && !args.dry_run {
-        Output::with_notice(out, 2, UNCONFIRMED)
+        Answer::with_notice(out, 2, UNCONFIRMED)
     } else {
-        Output::ok(out)
+        Answer::ok(out)
     })
 }
 

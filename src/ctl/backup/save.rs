@@ -19,13 +19,13 @@ use crate::ctl::args::Save;
 use crate::ctl::progress::Progress;
 use crate::ctl::remote::failover::admin_failure;
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::{Failure, Output, local_path};
+use crate::ctl::{Answer, Failure, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
 use crate::pb::v1;
 use crate::raft::{self, Lane, offline};
 
-pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Answer, Failure> {
     let dir = Some(local_path::destination(&args.file)?).filter(|path| path.is_dir());
     if dir.is_none() && args.keep.is_some() {
         return Err(Failure::Local(format!("{}: --keep needs a directory", args.file)));
@@ -75,7 +75,7 @@ async fn stream_to(
     out: &mut dyn Write,
     is_terminal: bool,
     failed: impl Fn(io::Error) -> Failure,
-) -> Result<Output, Failure> {
+) -> Result<Answer, Failure> {
     let progress = if is_terminal { Progress::shown_if(false) } else { Progress::new(args.output) };
     let mut source = open(args, &progress).await?;
     let (mut length, mut trailer) = (0, Vec::new());
@@ -91,7 +91,7 @@ async fn stream_to(
         return Err(Failure::Local("the snapshot is truncated; discard it and retry".to_owned()));
     }
     let notice = format!("wrote a complete snapshot of {length} bytes");
-    Ok(Output::with_notice(String::new(), 0, &notice))
+    Ok(Answer::with_notice(String::new(), 0, &notice))
 }
 
 /// Where the snapshot is read from.

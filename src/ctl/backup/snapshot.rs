@@ -9,17 +9,17 @@ use super::timestamped;
 use crate::ctl::args::{Format, Inspect, Restore};
 use crate::ctl::progress::Progress;
 use crate::ctl::table::{columns, or_dash, pairs, yes_no};
-use crate::ctl::{DRY_RUN, Failure, Output, cluster_id, host_name, local_path, table};
+use crate::ctl::{Answer, DRY_RUN, Failure, cluster_id, host_name, local_path, table};
 use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
-pub(in crate::ctl) fn inspect(args: &Inspect) -> Result<Output, Failure> {
+pub(in crate::ctl) fn inspect(args: &Inspect) -> Result<Answer, Failure> {
     let file = local_path::source(&args.file)?;
     let _progress = Progress::start(args.output, "Verifying the snapshot");
     let inspected = offline::inspect(file)?;
     if args.output.json {
-        return Ok(Output::ok(table::json(&file_document(file, &inspected))));
+        return Ok(Answer::ok(table::json(&file_document(file, &inspected))));
     }
-    Ok(Output::ok(file_table(file, &inspected)))
+    Ok(Answer::ok(file_table(file, &inspected)))
 }
 
 /// The summary of a snapshot file, as JSON.
@@ -73,7 +73,7 @@ pub(super) fn summary_json(summary: &StateSummary) -> Value {
     })
 }
 
-pub(in crate::ctl) fn restore(args: &Restore) -> Result<Output, Failure> {
+pub(in crate::ctl) fn restore(args: &Restore) -> Result<Answer, Failure> {
     let given_name = args.name.as_deref().filter(|name| !name.is_empty());
     let name = given_name.map_or_else(host_name, str::to_owned);
     let is_used = |path| {
@@ -81,7 +81,7 @@ pub(in crate::ctl) fn restore(args: &Restore) -> Result<Output, Failure> {
     };
     if args.if_new && is_used(&args.storage_path)? {
         let notice = format!("{} already holds data: nothing to do", args.storage_path.display());
-        return Ok(Output::with_notice(String::new(), 0, &notice));
+        return Ok(Answer::with_notice(String::new(), 0, &notice));
     }
     let file = source_file(args)?;
     if args.dry_run {
@@ -92,23 +92,23 @@ pub(in crate::ctl) fn restore(args: &Restore) -> Result<Output, Failure> {
     let new = offline::restore(&file, &args.storage_path, &name, options)?;
     let out = render_new_replica(args.output, &args.storage_path, &new, Some(&file));
     if args.output.json || given_name.is_some() {
-        return Ok(Output::ok(out));
+        return Ok(Answer::ok(out));
     }
-    Ok(Output::ok(format!(
+    Ok(Answer::ok(format!(
         "{out}The replica is named {name}, after this host, regardless of --cluster.name at startup.\n\
          For another name, restore again with --force and --cluster.name.\n"
     )))
 }
 
 /// Verifies the file and checks the data directory, without changing either.
-fn plan_restore(args: &Restore, file: &Path, name: &str) -> Result<Output, Failure> {
+fn plan_restore(args: &Restore, file: &Path, name: &str) -> Result<Answer, Failure> {
     let _progress = Progress::start(args.output, &format!("Verifying {}", file.display()));
     let view = offline::StoredGroups::read(file)?.view;
     let sets_aside = offline::would_set_aside(&args.storage_path, args.force)?;
     let [file, path] = [file, &args.storage_path].map(|path| path.display().to_string());
     let (groups, series) = (view.group_count(), view.series_count());
     if args.output.json {
-        return Ok(Output::ok(table::json(&json!({
+        return Ok(Answer::ok(table::json(&json!({
             "dry_run": true,
             "file": file,
             "storage_path": path,
@@ -128,7 +128,7 @@ fn plan_restore(args: &Restore, file: &Path, name: &str) -> Result<Output, Failu
         ("existing data", existing.to_owned()),
         ("old cluster", if args.replace_cluster { "replaced" } else { "not replaced" }.to_owned()),
     ];
-    Ok(Output::ok(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
+    Ok(Answer::ok(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
 }
 
 /// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.

@@ -3,19 +3,19 @@
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::api::usage::{JobEntry, Usage};
-use crate::ctl::{Failure, Output, args, table};
+use crate::ctl::{Answer, Failure, args, table};
 
 const NOT_ENFORCED: &str =
     "limits per job are not enforced until the upgrade has ended; see `quorumgate ctl status`";
 
-pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Answer, Failure> {
     let job =
         args.job.as_ref().map(|job| format!("&job={}", utf8_percent_encode(job, NON_ALPHANUMERIC)));
     let (sort, limit, job) = (&args.sort, args.limit, job.unwrap_or_default());
     let path = format!("/api/v1/usage?sort={sort}&limit={limit}{job}");
     let response = args.remote.read(&path).await?;
     if args.output.json {
-        return Ok(Output::ok(table::json(&response.data()?)));
+        return Ok(Answer::ok(table::json(&response.data()?)));
     }
     let usage: Usage<Vec<JobEntry<'_>>> = response.data()?;
     let rows: Vec<_> = usage.jobs.iter().map(row).collect();
@@ -27,7 +27,7 @@ pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Output, Failure> 
         (usage.limits_enforced == Some(false)).then(|| NOT_ENFORCED.to_owned()),
     ];
     let notice = notices.into_iter().flatten().collect::<Vec<_>>().join("; ");
-    Ok(if notice.is_empty() { Output::ok(out) } else { Output::with_notice(out, 0, &notice) })
+    Ok(if notice.is_empty() { Answer::ok(out) } else { Answer::with_notice(out, 0, &notice) })
 }
 
 fn row(job: &JobEntry<'_>) -> Vec<String> {

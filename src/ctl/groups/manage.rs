@@ -8,18 +8,18 @@ use crate::api::groups::{GroupEntry, GroupList};
 use crate::client::{Response, ResponseStream};
 use crate::ctl::args::Groups;
 use crate::ctl::remote::failover::send_once;
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure, table};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
 
 /// The response size limit: enough for a million groups with long labels.
 const LIST_BYTES_MAX: usize = 1 << 30;
 
-pub(in crate::ctl) async fn list(args: &Groups) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn list(args: &Groups) -> Result<Answer, Failure> {
     let response =
         read(args.remote.get(&path(args, false), &[]).await?, Failure::NoResponse).await?;
     if args.output.json {
-        return Ok(Output::ok(table::json(&response.data()?)));
+        return Ok(Answer::ok(table::json(&response.data()?)));
     }
     let time = |exact: &Option<String>| {
         let exact = table::cell(exact.as_ref());
@@ -38,16 +38,16 @@ pub(in crate::ctl) async fn list(args: &Groups) -> Result<Output, Failure> {
     };
     let rows: Vec<_> = response.data::<GroupList>()?.groups.iter().flatten().map(row).collect();
     let header = ["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"];
-    Ok(Output::ok(table::columns(&header, &rows)))
+    Ok(Answer::ok(table::columns(&header, &rows)))
 }
 
-pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Answer, Failure> {
     let path = path(args, dry_run);
     let stream =
         send_once(&args.remote.endpoints, Method::DELETE, &path, args.remote.timeout).await?;
     let response = read(stream, Failure::UnknownOutcome).await?;
     if args.output.json {
-        return Ok(Output::ok(table::json(&response.data()?)));
+        return Ok(Answer::ok(table::json(&response.data()?)));
     }
     let list: GroupList = response.data()?;
     let groups = list.groups.iter().flatten();
@@ -60,8 +60,8 @@ pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Outpu
     });
     let out = lines.join("\n") + "\n";
     Ok(match schedule_note(&list) {
-        Some(note) => Output::with_notice(out, 0, &note),
-        None => Output::ok(out),
+        Some(note) => Answer::with_notice(out, 0, &note),
+        None => Answer::ok(out),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::api::cluster::Member;
 use crate::ctl::args::Keep;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::{Failure, Output, one_line, table};
+use crate::ctl::{Answer, Failure};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::raft::Lane;
@@ -23,12 +23,11 @@ use crate::raft::Lane;
 const DRAIN_MARGIN: Duration = Duration::from_secs(30);
 
 /// Prints the plan, checks it, and executes it.
-pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Answer, Failure> {
     let mut cluster = match find_with_retry(args).await {
         Err(Failure::NoResponse(why) | Failure::NoCluster(why)) if args.allow_absent => {
-            let text = format!("no cluster found ({why}); nothing was removed\n");
-            let document = json!({ "removed": [] });
-            return Ok(Output::ok(if args.output.json { table::json(&document) } else { text }));
+            let text = format!("no cluster found ({why}); nothing was removed");
+            return Ok(Answer::formatted(args.output, &json!({ "removed": [] }), &text));
         }
         found => found?,
     };
@@ -45,19 +44,24 @@ pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Out
     }
     let progress = Progress::after_output(args.output);
     progress.step("Setting the target voter count");
-    if plan.remove.is_empty() {
-        let notice = set_target_voters(&cluster, &names).await;
-        let output = plan.done(args.output, "no members to remove", json!({ "removed": [] }));
-        return Ok(Output { notice, ..output });
-    }
-    // Call only members that stay: a removed member could not forward to the leader.
-    cluster.restrict_to(&plan.keep);
-    // Before any removal, or a learner would be promoted to fill the gap.
-    let notice = set_target_voters(&cluster, &names).await;
-    drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
     let removed = plan.removed_names();
-    let text = format!("removed {}", removed.join(", "));
-    Ok(Output { notice, ..plan.done(args.output, &text, json!({ "removed": removed })) })
+    if !removed.is_empty() {
+        // Call only members that stay: a removed member could not forward to the leader.
+        cluster.restrict_to(&plan.keep);
+    }
+    // Before any removal, or a learner would be promoted to fill the gap.
+    let warning = set_target_voters(&cluster, &names).await;
+    let text = if removed.is_empty() {
+        "no members to remove".to_owned()
+    } else {
+        drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
+        format!("removed {}", removed.join(", "))
+    };
+    let answer = plan.done(args.output, &text, json!({ "removed": removed }));
+    Ok(match warning {
+        Some(why) => Answer::with_notice(answer.out, 0, &why),
+        None => answer,
+    })
 }
 
 async fn drain_and_remove(
@@ -84,8 +88,7 @@ async fn drain_and_remove(
 
 /// Sets the target voter count. A failure is only returned as a warning: older versions have no
 /// target count, and a cluster that is down must not block the rollout that repairs it.
-/// The warning is an exit code (always 0) and a text for standard error.
-async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
+async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<String> {
     let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
     let request = v1::ChangeMembersRequest {
         change: Some(MemberChange::WantVoters(voters)),
@@ -97,7 +100,7 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
         Err(Failure::NoResponse(why)) => why,
         Err(failure) => failure.to_string(),
     };
-    Some((0, one_line(&format!("failed to set the target voter count to {voters}: {why}"))))
+    Some(format!("failed to set the target voter count to {voters}: {why}"))
 }
 
 /// Finds the cluster, retrying until `--timeout` in case all endpoints are restarting.

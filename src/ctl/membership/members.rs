@@ -12,10 +12,10 @@ use crate::client::Endpoint;
 use crate::ctl::args::{Online, Remove};
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure};
 
 /// Runs `ctl member add`, `ctl member promote` or `ctl leader transfer`.
-pub(in crate::ctl) async fn change(args: &Online, change: Change<'_>) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn change(args: &Online, change: Change<'_>) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
     let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     progress.step(&change.step());
@@ -26,14 +26,11 @@ pub(in crate::ctl) async fn change(args: &Online, change: Change<'_>) -> Result<
         }
         _ => change.done(),
     };
-    if args.output.json {
-        return Ok(Output::ok(table::json(&json!({ "done": text, "endpoint": endpoint }))));
-    }
-    Ok(Output::ok(format!("{text}\n")))
+    Ok(Answer::formatted(args.output, &json!({ "done": text, "endpoint": endpoint }), &text))
 }
 
 /// Prints the plan, checks it, and removes one member.
-pub(in crate::ctl) async fn remove(args: &Remove, out: &mut dyn Write) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn remove(args: &Remove, out: &mut dyn Write) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
     let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     drop(progress);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::api::cluster::Member;
 use crate::ctl::args::Format;
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure, table};
 
 /// Which members stay and which are removed, according to one replica's view of the cluster.
 pub(in crate::ctl) struct RemovalPlan {
@@ -145,15 +145,12 @@ impl RemovalPlan {
     }
 
     /// The result of `--dry-run`.
-    pub(in crate::ctl) fn dry_run(&self, output: Format) -> Output {
+    pub(in crate::ctl) fn dry_run(&self, output: Format) -> Answer {
         self.done(output, crate::ctl::DRY_RUN, json!({ "dry_run": true }))
     }
 
     /// The result: a line of text below the plan, or `document` with the plan added.
-    pub(in crate::ctl) fn done(&self, output: Format, text: &str, document: Value) -> Output {
-        if !output.json {
-            return Output::ok(format!("{text}\n"));
-        }
+    pub(in crate::ctl) fn done(&self, output: Format, text: &str, document: Value) -> Answer {
         let plan = json!({
             "cluster_id": self.cluster_id,
             "keep": names(&self.keep, |_| true),
@@ -162,7 +159,7 @@ impl RemovalPlan {
             "voters": self.voters_left().1,
             "voters_wanted": self.target_voters,
         });
-        Output::ok(table::json(&table::with_fields(document, [("plan", plan)])))
+        Answer::formatted(output, &table::with_fields(document, [("plan", plan)]), text)
     }
 }
 

@@ -14,7 +14,7 @@ use crate::ctl::args::Rollout;
 use crate::ctl::progress::Progress;
 use crate::ctl::status::survey::{STRAGGLER_WAIT, Survey, survey};
 use crate::ctl::table::cell;
-use crate::ctl::{Failure, Output};
+use crate::ctl::{Answer, Failure};
 use crate::raft::Fault;
 
 /// Makes `ctl rollout check` a deployment hook. Its value is the advice that follows a rejection.
@@ -35,7 +35,7 @@ enum Verdict {
 }
 
 /// Repeats the check until it passes or `--timeout` ends, because a voter may be about to return.
-pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Answer, Failure> {
     let names: Vec<&str> = args.names.split(',').map(str::trim).collect();
     let progress = Progress::shown_if(true);
     progress.step("Checking the voters");
@@ -48,9 +48,9 @@ pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Output, Failure> {
         }
         let mut reject = |why: String| Failure::Local(rejection.insert(why).clone());
         let failure = match verdict {
-            Ok(Verdict::Allowed(text)) => return Ok(Output::ok(format!("{text}\n"))),
+            Ok(Verdict::Allowed(text)) => return Ok(Answer::ok(format!("{text}\n"))),
             Ok(Verdict::Outage) if now - outage_since >= FAILOVER_MAX.min(args.remote.timeout) => {
-                return Ok(Output::ok("the cluster has no quorum to lose\n".to_owned()));
+                return Ok(Answer::ok("the cluster has no quorum to lose\n".to_owned()));
             }
             Ok(Verdict::Outage) => {
                 reject("the cluster has just lost its leader; repeat the check.".to_owned())
@@ -65,13 +65,13 @@ pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Output, Failure> {
     };
     let why = rejection.ok_or(failure)?;
     let advice = args.hook_advice.as_deref().unwrap_or_default();
-    Ok(Output::with_notice(String::new(), 1, &format!("{why}\n{advice}")))
+    Ok(Answer::with_notice(String::new(), 1, &format!("{why}\n{advice}")))
 }
 
 /// The result of a hook that cannot read the cluster status. That must not block a first installation,
 /// a repair, or a change of credentials.
-pub(in crate::ctl) fn skipped(failure: &Failure) -> Output {
-    Output::with_notice(String::new(), 0, &format!("the rollout was not checked: {failure}"))
+pub(in crate::ctl) fn skipped(failure: &Failure) -> Answer {
+    Answer::with_notice(String::new(), 0, &format!("the rollout was not checked: {failure}"))
 }
 
 async fn attempt(args: &Rollout, names: &[&str]) -> Result<Verdict, Failure> {

@@ -8,11 +8,11 @@ use crate::client;
 use crate::ctl::args::Unfence;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::table::{self, cell};
-use crate::ctl::{DRY_RUN, Failure, Output};
+use crate::ctl::table::cell;
+use crate::ctl::{Answer, DRY_RUN, Failure};
 
 /// Lifts the fence of the first endpoint that has one.
-pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
     let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
     for endpoint in &args.remote.endpoints {
@@ -30,18 +30,16 @@ pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Output, Failure> {
         }
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
         let change = Change::Unfence(&replica);
-        if !args.dry_run {
+        let text = if args.dry_run {
+            let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);
+            format!("{replica} is fenced: {reason}\n{DRY_RUN}")
+        } else {
             progress.step(&change.step());
             change.execute(&Cluster::new(status, endpoint, args.remote.timeout)).await?;
-        }
-        return Ok(Output::ok(if args.output.json {
-            table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
-        } else if args.dry_run {
-            let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);
-            format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
-        } else {
-            change.done() + "\n"
-        }));
+            change.done()
+        };
+        let document = json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run });
+        return Ok(Answer::formatted(args.output, &document, &text));
     }
     if unfenced.is_empty() {
         return Err(Failure::NoResponse(errors.join("; ")));

@@ -7,11 +7,11 @@ use crate::api::cluster::UpgradeState;
 use crate::ctl::args::Finish;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
-use crate::ctl::table::{self, cell};
-use crate::ctl::{DRY_RUN, Failure, Output};
+use crate::ctl::table::cell;
+use crate::ctl::{Answer, DRY_RUN, Failure};
 
 /// Ends `--storage.downgrade-window` now, after which the previous version cannot open the data.
-pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
     let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
     let rejected = |text: String| Failure::rejected(&cluster.endpoint, text);
@@ -37,9 +37,6 @@ pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Output, Failure> {
             format!("{plan}\n{}", Change::FinishUpgrade.done())
         }
     };
-    if args.output.json {
-        let report = json!({ "done": text, "dry_run": args.dry_run, "from": from, "to": to });
-        return Ok(Output::ok(table::json(&report)));
-    }
-    Ok(Output::ok(format!("{text}\n")))
+    let report = json!({ "done": text, "dry_run": args.dry_run, "from": from, "to": to });
+    Ok(Answer::formatted(args.output, &report, &text))
 }

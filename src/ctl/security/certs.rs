@@ -10,11 +10,11 @@ use tempfile::NamedTempFile;
 
 use crate::ctl::args::Certs;
 use crate::ctl::backup::target::{copy_owner_and_mode, parent_dir, resolve_symlinks};
-use crate::ctl::{DRY_RUN, Failure, Output, table};
+use crate::ctl::{Answer, DRY_RUN, Failure, table};
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CertificateRole, Issued};
 
-pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, Failure> {
+pub(in crate::ctl) fn create(args: &Certs) -> Result<Answer, Failure> {
     let dir = Path::new(&args.dir);
     let holder = &match args.client.first() {
         Some(name) => CertificateRole::Client(name.clone()),
@@ -61,7 +61,7 @@ pub(in crate::ctl) fn create(args: &Certs) -> Result<Output, Failure> {
         write_pair(&issued, &cert, &key).map_err(dir_error)?;
         Some(rfc3339(UnixNanos(issued.expires_at.saturating_mul(1_000_000_000))))
     };
-    Ok(Output::ok(render_output(args, [&ca, &cert, &key], new_ca, replace, expiry)))
+    Ok(Answer::ok(render_output(args, [&ca, &cert, &key], new_ca, replace, expiry)))
 }
 
 /// Creates the directory and locks it, where the file system supports locks.

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::client::access;
 use crate::ctl::args::{Format, Password};
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure, table};
 use crate::reload::Sources;
 use crate::tls::peers::lacks_final_newline;
 
@@ -31,18 +31,18 @@ fn random() -> Result<String, Failure> {
 }
 
 /// Prints a secret. If it is appended to a secret file, it starts on a new line.
-pub(in crate::ctl) fn secret() -> Result<Output, Failure> {
+pub(in crate::ctl) fn secret() -> Result<Answer, Failure> {
     // Standard output is write-only, but Linux reopens the file behind this path.
     let stdout = Path::new("/dev/stdout");
     let needs_newline = stdout.is_file()
         && Sources::default().text(stdout).is_ok_and(|text| lacks_final_newline(&text));
-    Ok(Output::ok(format!("{}{}\n", if needs_newline { "\n" } else { "" }, random()?)))
+    Ok(Answer::ok(format!("{}{}\n", if needs_newline { "\n" } else { "" }, random()?)))
 }
 
-pub(in crate::ctl) fn token(output: Format) -> Result<Output, Failure> {
+pub(in crate::ctl) fn token(output: Format) -> Result<Answer, Failure> {
     let token = random()?;
     let hash = hex(digest(&SHA256, token.as_bytes()).as_ref());
-    Ok(Output::ok(if output.json {
+    Ok(Answer::ok(if output.json {
         table::json(&json!({ "token": token, "token_sha256": hash }))
     } else {
         table::pairs(&[("token", token), ("token_sha256", hash)])
@@ -50,7 +50,7 @@ pub(in crate::ctl) fn token(output: Format) -> Result<Output, Failure> {
 }
 
 /// Hashes a password. Ignores `QUORUMGATE_PASSWORD`, which holds the operator's own password.
-pub(in crate::ctl) fn password(args: &Password) -> Result<Output, Failure> {
+pub(in crate::ctl) fn password(args: &Password) -> Result<Answer, Failure> {
     let password = match args.password_file.as_deref() {
         None if stdin().is_terminal() => {
             let why = "a terminal would show the password: use --password-file, or a pipe";
@@ -64,5 +64,5 @@ pub(in crate::ctl) fn password(args: &Password) -> Result<Output, Failure> {
             "the password is too long: bcrypt allows at most {PASSWORD_BYTES_MAX} bytes"
         )));
     }
-    Ok(Output::ok(bcrypt::hash(password, BCRYPT_COST).map_err(Failure::local)? + "\n"))
+    Ok(Answer::ok(bcrypt::hash(password, BCRYPT_COST).map_err(Failure::local)? + "\n"))
 }

@@ -7,20 +7,20 @@ use super::survey::{View, survey};
 use crate::api::cluster::{ClusterInfo, Member, Upgrade, UpgradeState};
 use crate::ctl::args::{Online, Status};
 use crate::ctl::table::{cell, columns, or_dash, pairs, yes_no};
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure, table};
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
 pub(in crate::ctl) fn format_voters(voters: usize, target: usize) -> String {
     if target == 0 { voters.to_string() } else { format!("{voters} of {target}") }
 }
 
-pub(in crate::ctl) async fn status(args: &Status) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn status(args: &Status) -> Result<Answer, Failure> {
     let View { info: cluster, response } = survey(&args.remote).await?.best;
     let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
-        let Some(text) = worst.filter(|_| args.check) else { return Ok(Output::ok(out)) };
-        return Ok(Output::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
+        let Some(text) = worst.filter(|_| args.check) else { return Ok(Answer::ok(out)) };
+        return Ok(Answer::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
     }
     let why = match (&cluster.waits_for, worst) {
         (Some(waits_for), _) if !cluster.stored_members.is_empty() => {
@@ -30,7 +30,7 @@ pub(in crate::ctl) async fn status(args: &Status) -> Result<Output, Failure> {
         (None, Some(text)) => format!("the cluster is not healthy: {text}"),
         (None, None) => "the cluster is not healthy: no leader has a quorum".to_owned(),
     };
-    Ok(Output::with_notice(out, 3, &why))
+    Ok(Answer::with_notice(out, 3, &why))
 }
 
 fn status_text(cluster: &ClusterInfo) -> String {
@@ -114,11 +114,11 @@ struct RawMembers {
     stored_members: Vec<Value>,
 }
 
-pub(in crate::ctl) async fn members(args: &Online) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn members(args: &Online) -> Result<Answer, Failure> {
     let View { info, response } = survey(&args.remote).await?.best;
     if args.output.json {
         let RawMembers { members, stored_members } = response.data()?;
-        return Ok(Output::ok(table::json(&[members, stored_members].concat().into())));
+        return Ok(Answer::ok(table::json(&[members, stored_members].concat().into())));
     }
-    Ok(Output::ok(member_table(info.known_members())))
+    Ok(Answer::ok(member_table(info.known_members())))
 }

@@ -14,7 +14,7 @@ use crate::client;
 use crate::ctl::args::Online;
 use crate::ctl::progress::Progress;
 use crate::ctl::table::{columns, or_dash};
-use crate::ctl::{Failure, Output, table};
+use crate::ctl::{Answer, Failure, table};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Polling rounds after which the command stops waiting for unreachable members and endpoints.
@@ -115,7 +115,7 @@ impl Samples {
     }
 }
 
-pub(in crate::ctl) async fn digest(args: &Online) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn digest(args: &Online) -> Result<Answer, Failure> {
     let (endpoints, timeout) = (&args.remote.endpoints, args.remote.timeout);
     let deadline = Instant::now() + timeout;
     let mut samples = Samples::default();
@@ -148,7 +148,7 @@ pub(in crate::ctl) async fn digest(args: &Online) -> Result<Output, Failure> {
     }
 }
 
-fn report(args: &Online, samples: &Samples, verdict: &Verdict, errors: &[String]) -> Output {
+fn report(args: &Online, samples: &Samples, verdict: &Verdict, errors: &[String]) -> Answer {
     let index = match verdict {
         Verdict::Disagree(index) => *index,
         _ => samples.best().map_or(0, |(index, _)| index),
@@ -182,5 +182,5 @@ fn report(args: &Online, samples: &Samples, verdict: &Verdict, errors: &[String]
         let listed = columns(&["NAME", "INDEX", "DIGEST"], &rows.collect::<Vec<_>>());
         if code == 0 { format!("{listed}\n{text}\n") } else { listed }
     };
-    if code == 0 { Output::ok(out) } else { Output::with_notice(out, code, &text) }
+    if code == 0 { Answer::ok(out) } else { Answer::with_notice(out, code, &text) }
 }

@@ -13,15 +13,15 @@ use crate::ctl::args::{Metrics, Online};
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::ctl::table::{columns, or_dash};
-use crate::ctl::{Failure, Output, host_name, table};
+use crate::ctl::{Answer, Failure, host_name, table};
 use crate::time::clock::Clock;
 
 /// Queries a health endpoint. On failure, the response body is the error message.
-pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Answer, Failure> {
     let response = remote.read(path).await?;
     let text = String::from_utf8_lossy(&response.body);
     if response.status.is_success() {
-        return Ok(Output::ok(format!("{}\n", text.trim_end())));
+        return Ok(Answer::ok(format!("{}\n", text.trim_end())));
     }
     Err(response.rejection(text.into_owned()).into())
 }
@@ -30,7 +30,7 @@ pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Output
 pub(in crate::ctl) async fn metrics(
     args: &Metrics,
     out: &mut dyn Write,
-) -> Result<Output, Failure> {
+) -> Result<Answer, Failure> {
     let path = if args.own {
         "/-/metrics".to_owned()
     } else {
@@ -40,7 +40,7 @@ pub(in crate::ctl) async fn metrics(
     while let Some(text) = stream.next().await? {
         out.write_all(&text).map_err(Failure::Stdout)?;
     }
-    Ok(Output::ok(String::new()))
+    Ok(Answer::ok(String::new()))
 }
 
 pub(in crate::ctl) async fn server_status(remote: &Remote) -> Result<ServerStatus, Failure> {
@@ -51,8 +51,8 @@ pub(in crate::ctl) async fn server_status(remote: &Remote) -> Result<ServerStatu
 const JOB: &str = "quorumgate_check";
 
 /// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
-pub(in crate::ctl) async fn check(args: &Online) -> Result<Output, Failure> {
-    let Some(first) = args.remote.endpoints.first() else { return Ok(Output::ok(String::new())) };
+pub(in crate::ctl) async fn check(args: &Online) -> Result<Answer, Failure> {
+    let Some(first) = args.remote.endpoints.first() else { return Ok(Answer::ok(String::new())) };
     // Unique to this run, so that concurrent checks do not interfere.
     let instance = format!("{}-{}-{}", host_name(), std::process::id(), Clock::System.now().0);
     let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
@@ -111,7 +111,7 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Online)
     result(replica, error)
 }
 
-fn render_output(args: &Online, rows: &[ReadBack]) -> Output {
+fn render_output(args: &Online, rows: &[ReadBack]) -> Answer {
     let out = if args.output.json {
         let rows = rows.iter().map(|result| {
             json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.error })
@@ -126,7 +126,7 @@ fn render_output(args: &Online, rows: &[ReadBack]) -> Output {
     };
     let failed = rows.iter().filter(|result| result.error.is_some()).count();
     if failed == 0 {
-        return Output::ok(out);
+        return Answer::ok(out);
     }
-    Output::with_notice(out, 3, &format!("{failed} of {} endpoints lack the push", rows.len()))
+    Answer::with_notice(out, 3, &format!("{failed} of {} endpoints lack the push", rows.len()))
 }

@@ -22,7 +22,7 @@ use crate::ctl::args::Import;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::status::probes::server_status;
 use crate::ctl::table::columns;
-use crate::ctl::{Failure, Output, local_path, table};
+use crate::ctl::{Answer, Failure, local_path, table};
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey};
 use crate::os::terminal;
@@ -58,7 +58,7 @@ struct Item<'a> {
     outcome: Option<Outcome>,
 }
 
-pub(in crate::ctl) async fn import(args: &Import) -> Result<Output, Failure> {
+pub(in crate::ctl) async fn import(args: &Import) -> Result<Answer, Failure> {
     let path = local_path::source(&args.source)?;
     let progress = Progress::start(args.output, &format!("Reading {}", path.display()));
     let source = StoredGroups::read(path)?;
@@ -135,7 +135,7 @@ fn report(
     items: &[Item<'_>],
     abort_reason: Option<Failure>,
     used_older_replica: bool,
-) -> Output {
+) -> Answer {
     let count = |is: fn(&Outcome) -> bool| {
         items.iter().filter(|item| item.outcome.as_ref().is_some_and(is)).count()
     };
@@ -170,19 +170,19 @@ fn report(
         let all = items.len();
         let why =
             format!("{why}; {remaining} of {all} groups were not imported: run the command again");
-        return Output::with_notice(out, 1, &why);
+        return Answer::with_notice(out, 1, &why);
     }
     if rejected > 0 {
         let why = format!("{rejected} of {} groups were refused", items.len());
-        return Output::with_notice(out, 3, &why);
+        return Answer::with_notice(out, 3, &why);
     }
     if used_older_replica {
         let why = "a replica of an older version handled groups as ordinary pushes: these may have replaced \
                    newer ones, kept an earlier TTL, or, with --push.disable-consistency-check, failed \
                    without notice";
-        return Output::with_notice(out, 0, why);
+        return Answer::with_notice(out, 0, why);
     }
-    Output::ok(out)
+    Answer::ok(out)
 }
 
 /// The result word (`imported` for a success) and the reason, which may be empty.
