@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
 
+use super::error::PushError;
 use crate::client::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::Answer;
 use crate::ctl::usage::{self, non_empty};
@@ -123,7 +124,7 @@ pub(super) struct RunArgs {
 pub(super) struct Job {
     pub(super) command: Vec<OsString>,
     pub(super) fail_on_push_error: bool,
-    pub(super) gateway: Result<GatewayArgs, String>,
+    pub(super) gateway: Result<GatewayArgs, PushError>,
 }
 
 impl Job {
@@ -131,7 +132,7 @@ impl Job {
     pub(super) fn parse(line: &[OsString]) -> Result<Job, Answer> {
         let job = usage::parse(line.iter().cloned()).and_then(|args: RunArgs| {
             let RunArgs { command, fail_on_push_error, gateway } = args;
-            gateway.check().map_err(|why| usage::error("run", &why))?;
+            gateway.check("run")?;
             Ok(Job { command, fail_on_push_error, gateway: Ok(gateway) })
         });
         job.or_else(|answer| Job::without_gateway(line, &answer).ok_or(answer))
@@ -149,7 +150,7 @@ impl Job {
         line.iter().rev().nth(command.len()).filter(|before| *before == "--")?;
         let why = error.err.trim_start_matches("quorumgate: error: ").trim_end().to_owned();
         let fail_on_push_error = matches.get_flag("fail_on_push_error");
-        Some(Job { command, fail_on_push_error, gateway: Err(why) })
+        Some(Job { command, fail_on_push_error, gateway: Err(PushError::Usage(why)) })
     }
 }
 
@@ -183,10 +184,12 @@ pub(super) struct GatewayArgs {
 
 impl GatewayArgs {
     /// Checks what clap cannot: a gateway would silently use one of a label's two values.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn check(&self, tool: &str) -> Result<(), Answer> {
         let mut seen = BTreeSet::new();
         match self.labels.iter().find(|(name, _)| !seen.insert(name)) {
-            Some((name, _)) => Err(format!("--label {name} is given more than once")),
+            Some((name, _)) => {
+                Err(usage::error(tool, &format!("--label {name} is given more than once")))
+            }
             None => Ok(()),
         }
     }

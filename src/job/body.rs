@@ -4,10 +4,11 @@
 //! instead of removed, so that an error can be traced to its input.
 
 use std::collections::BTreeSet;
-use std::io::Read;
+use std::io::{self, Read};
 
 use bytes::Bytes;
 
+use super::error::PushError;
 use crate::exposition::{ends_within_sample, normalize};
 use crate::limits::JOB_INPUT_BYTES_MAX;
 
@@ -30,10 +31,10 @@ impl Body {
         name: &str,
         source: impl Read,
         reserved: &[&str],
-    ) -> Result<(), String> {
+    ) -> Result<(), PushError> {
         let bytes = read_up_to(source, JOB_INPUT_BYTES_MAX.saturating_sub(self.text.len()));
-        let text = bytes.and_then(|bytes| normalize(&bytes));
-        let text = text.map_err(|why| format!("{name}: {why}"))?;
+        let text = bytes.and_then(|bytes| normalize(&bytes).map_err(io::Error::other));
+        let text = text.map_err(|err| PushError::Input(name.to_owned(), err))?;
         if ends_within_sample(&text) {
             self.warnings
                 .push(format!("{name}: no newline after the last sample; it may be truncated"));
@@ -87,31 +88,32 @@ impl Body {
     }
 
     /// Adds the input and its line to a gateway's error about a line of the body.
-    pub(super) fn locate(&self, error: &str) -> String {
-        let after = error.split_once("error in line ").unwrap_or_default().1;
+    pub(super) fn locate(&self, error: PushError) -> PushError {
+        let text = error.to_string();
+        let after = text.split_once("error in line ").unwrap_or_default().1;
         if let Ok(mut line) = after.split(':').next().unwrap_or_default().parse::<usize>() {
             for (name, lines) in &self.inputs {
                 if line <= *lines {
-                    return format!("{name}, line {line}: {error}");
+                    return PushError::AtLine { input: name.clone(), line, cause: error.into() };
                 }
                 line -= lines;
             }
         }
-        error.to_owned()
+        error
     }
 }
 
-fn read_up_to(source: impl Read, limit: usize) -> Result<Vec<u8>, String> {
+fn read_up_to(source: impl Read, limit: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    source.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|err| err.to_string())?;
+    source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > limit {
         let limit = JOB_INPUT_BYTES_MAX >> 20;
-        return Err(format!("the input exceeds {limit} MiB; split it into several groups"));
+        let why = format!("the input exceeds {limit} MiB; split it into several groups");
+        return Err(io::Error::other(why));
     }
     if bytes.starts_with(b"\x1f\x8b") {
-        return Err(
-            "the input is compressed; decompress it first, for example with zcat".to_owned()
-        );
+        let why = "the input is compressed; decompress it first, for example with zcat";
+        return Err(io::Error::other(why));
     }
     Ok(bytes)
 }
@@ -163,8 +165,8 @@ mod tests {
     #[test]
     fn the_limit_applies_to_all_inputs_together() {
         let mut body = Body { text: vec![0; JOB_INPUT_BYTES_MAX - 4], ..Body::default() };
-        let error = body.append("file", &b"a 12\n"[..], &[]).unwrap_err();
+        let error = body.append("file", &b"a 12\n"[..], &[]).unwrap_err().to_string();
         assert!(error.starts_with("file: the input exceeds 64 MiB"), "{error}");
-        assert_eq!(body.append("file", &b"a 1\n"[..], &[]), Ok(()));
+        body.append("file", &b"a 1\n"[..], &[]).unwrap();
     }
 }

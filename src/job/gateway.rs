@@ -11,13 +11,15 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::Instant;
 
 use super::args::{GatewayArgs, Mode};
+use super::error::PushError;
 use super::retry::{self, Request};
 use crate::client::selection::Selection;
-use crate::client::{AGENT, EXPECT_EVERY, Endpoint, Response, TTL};
+use crate::client::{AGENT, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, Response, SetupError, TTL};
 use crate::ctl::{Environment, one_line};
 use crate::exposition::name::path_label_name;
 use crate::time::period;
 
+const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";
 /// How much of an error response is shown.
@@ -31,23 +33,9 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, String> {
+    pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, SetupError> {
         Selection::new(&args.endpoints, &self.pid1_cmdline, &self.environment)
-            .map_err(|err| err.to_string())
     }
-}
-
-/// Why a push failed.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum PushError {
-    /// The gateway rejected the metrics; it may accept others. `text` is the entire response.
-    #[error("{summary}")]
-    Content { summary: String, text: String },
-    /// The gateway rejected the request for another reason.
-    #[error("{0}")]
-    Rejected(String),
-    #[error("no endpoint accepted the push in time: {0}")]
-    TimedOut(String),
 }
 
 /// A client for one group.
@@ -67,10 +55,8 @@ impl Gateway {
         mode: Mode,
         selection: Selection,
         context: &Context,
-    ) -> Result<Gateway, String> {
-        let endpoints = selection
-            .with_credentials(&args.credentials, &context.environment)
-            .map_err(|err| err.to_string())?;
+    ) -> Result<Gateway, SetupError> {
+        let endpoints = selection.with_credentials(&args.credentials, &context.environment)?;
         let schedule =
             [("--ttl", TTL, args.ttl), ("--expect-every", EXPECT_EVERY, args.expect_every)];
         let schedule =
@@ -163,15 +149,14 @@ impl Gateway {
         body: &Bytes,
         deadline: Instant,
     ) -> Result<Response, PushError> {
-        let mut headers = vec![
-            (CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8".to_owned()),
-            (USER_AGENT, AGENT.to_owned()),
-        ];
-        headers.extend(
-            self.schedule.iter().map(|(_, name, value)| (name.clone(), period::format(*value))),
-        );
+        let schedule = self.schedule.iter().map(|(_, name, value)| (name, period::format(*value)));
+        let schedule: Vec<_> = schedule.collect();
+        let key = format!("{:032x}", rand::random::<u128>());
+        let mut headers = vec![(CONTENT_TYPE, TEXT_FORMAT), (USER_AGENT, AGENT)];
+        headers.extend(schedule.iter().map(|(name, value)| ((*name).clone(), value.as_str())));
+        headers.push((IDEMPOTENCY_KEY, &key));
         let request = Request { method, path: &self.path, headers: &headers, body };
-        retry::send(&self.endpoints, &request, deadline).await.map_err(PushError::TimedOut)
+        retry::send(&self.endpoints, &request, deadline).await
     }
 
     /// Stops sending the schedule, and warns unless it was `never`.
@@ -229,9 +214,9 @@ fn path_segments(name: &str, value: &str) -> String {
 }
 
 /// Runs `work` on a new runtime, without waiting for DNS lookups that it has abandoned.
-pub(super) fn block_on(work: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+pub(super) fn block_on(work: impl Future<Output = Result<(), PushError>>) -> Result<(), PushError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|err| err.to_string())?;
+    let runtime = runtime.map_err(PushError::Start)?;
     let result = runtime.block_on(work);
     runtime.shutdown_background();
     result

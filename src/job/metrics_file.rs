@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 use super::body::Body;
+use super::error::PushError;
 
 /// The environment variable that names the file.
 pub(super) const VARIABLE: &str = "QUORUMGATE_METRICS_FILE";
@@ -38,13 +39,15 @@ impl MetricsFile {
     }
 
     /// Reads the file, without the `reserved` metrics, and removes it. A missing file counts as empty.
-    pub(super) fn into_body(self, reserved: &[&str]) -> Result<Body, String> {
+    pub(super) fn into_body(self, reserved: &[&str]) -> Result<Body, PushError> {
         let (mut body, path) = (Body::default(), self.path());
-        let failed = |err: io::Error| format!("{VARIABLE}: {err}");
+        let failed = |err| PushError::Input(VARIABLE.to_owned(), err);
         match fs::metadata(&path) {
             Err(err) if err.kind() == ErrorKind::NotFound => {}
             // Opening a named pipe would block.
-            Ok(found) if !found.is_file() => return Err(format!("{VARIABLE}: not a regular file")),
+            Ok(found) if !found.is_file() => {
+                return Err(failed(io::Error::other("not a regular file")));
+            }
             _ => body.append(VARIABLE, File::open(&path).map_err(failed)?, reserved)?,
         }
         Ok(body)

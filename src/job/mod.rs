@@ -6,6 +6,7 @@
 
 mod args;
 mod body;
+mod error;
 mod gateway;
 mod metrics_file;
 mod process;

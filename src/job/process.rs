@@ -21,6 +21,7 @@ use signal_hook::consts::{
 use signal_hook::iterator::backend::SignalDelivery;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
+use super::error::PushError;
 use crate::os::signals::Ignored;
 
 const FORWARDED: [i32; 9] =
@@ -91,15 +92,15 @@ impl Supervisor {
         &mut self,
         limit: Duration,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, PushError> {
         let (sender, receiver) = mpsc::sync_channel(1);
-        let mut waker = self.waker.try_clone().map_err(|err| err.to_string())?;
+        let mut waker = self.waker.try_clone().map_err(PushError::Start)?;
         let thread = std::thread::Builder::new().name("push".to_owned()).spawn(move || {
             if sender.send(work()).is_ok() {
                 waker.write_all(&[0]).unwrap_or(());
             }
         });
-        thread.map_err(|err| err.to_string())?;
+        thread.map_err(PushError::Start)?;
         let (mut deadline, mut why) = (Instant::now() + limit + GRACE, "timed out");
         loop {
             let ends = |signal| TERMINATING.contains(&signal) && !self.ignored.contains(signal);
@@ -108,9 +109,11 @@ impl Supervisor {
             }
             match receiver.try_recv() {
                 Ok(result) => return Ok(result),
-                Err(TryRecvError::Disconnected) => return Err("internal error".to_owned()),
+                Err(TryRecvError::Disconnected) => {
+                    return Err(PushError::Abandoned("internal error"));
+                }
                 Err(TryRecvError::Empty) if Instant::now() >= deadline => {
-                    return Err(why.to_owned());
+                    return Err(PushError::Abandoned(why));
                 }
                 Err(TryRecvError::Empty) => self.sleep(),
             }

@@ -9,18 +9,19 @@ use tokio::time::Instant;
 
 use super::args::{Mode, PushArgs, PushMethod};
 use super::body::Body;
-use super::gateway::{Context, Gateway, PushError, block_on, warning_lines};
+use super::error::PushError;
+use super::gateway::{Context, Gateway, block_on, warning_lines};
 use super::process;
 use crate::ctl::{Answer, usage};
 use crate::limits::ADDITION_RETRY_MAX;
 
 /// Pushes the input. A usage error is returned as `Err`.
 pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer> {
-    let usage = |why: String| usage::error("push", &why);
-    args.gateway.check().map_err(usage)?;
-    let selection = context.select_endpoints(&args.gateway).map_err(usage)?;
+    args.gateway.check("push")?;
+    let selection = context.select_endpoints(&args.gateway);
+    let selection = selection.map_err(|err| usage::error("push", &err.to_string()))?;
     if args.files.is_empty() && io::stdin().is_terminal() {
-        return Err(usage("no input: name a file or pipe the metrics in".to_owned()));
+        return Err(usage::error("push", "no input: name a file or pipe the metrics in"));
     }
     process::exit_on_signal_as_init();
     let mut warnings = Vec::new();
@@ -35,24 +36,20 @@ pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer>
         let timeout = args.gateway.timeout;
         let timeout = if is_addition { timeout.min(ADDITION_RETRY_MAX) } else { timeout };
         let (text, deadline) = (body.take_text(), Instant::now() + timeout);
-        let result = block_on(async {
-            gateway.push(&method, &text, deadline).await.map_err(|err| match err {
-                PushError::TimedOut(_) if is_addition => format!(
-                    "{err}; the values may have been added, so pushing them again may count them \
-                     twice (--add retries for at most {ADDITION_RETRY_MAX:?})"
-                ),
-                _ => body.locate(&err.to_string()),
-            })
+        let result = block_on(gateway.push(&method, &text, deadline)).map_err(|err| match err {
+            PushError::TimedOut(_) if is_addition => PushError::MayBeAdded(err.into()),
+            _ => body.locate(err),
         });
         warnings = [body.warnings, gateway.warnings].concat();
         result
     });
-    let mut answer = result.map_or_else(|why| Answer::error(1, &why), |()| Answer::default());
+    let mut answer =
+        result.map_or_else(|err| Answer::error(1, &err.to_string()), |()| Answer::default());
     answer.err.insert_str(0, &warning_lines(&warnings));
     Ok(answer)
 }
 
-fn read_input(args: &PushArgs) -> Result<Body, String> {
+fn read_input(args: &PushArgs) -> Result<Body, PushError> {
     let mut body = Body::default();
     let stdin = [PathBuf::from("-")];
     for path in if args.files.is_empty() { &stdin[..] } else { &args.files[..] } {
@@ -60,15 +57,13 @@ fn read_input(args: &PushArgs) -> Result<Body, String> {
             body.append("standard input", io::stdin(), &[])?;
         } else {
             let name = path.display().to_string();
-            body.append(&name, File::open(path).map_err(|err| format!("{name}: {err}"))?, &[])?;
+            let file = File::open(path).map_err(|err| PushError::Input(name.clone(), err))?;
+            body.append(&name, file, &[])?;
         }
     }
     // An exporter that has crashed must not empty its group or count as a successful push.
     if !body.has_samples && !args.allow_empty {
-        return Err(
-            "the input has no samples, so nothing was pushed; --allow-empty pushes it anyway"
-                .to_owned(),
-        );
+        return Err(PushError::NoSamples);
     }
     Ok(body)
 }

@@ -11,7 +11,8 @@ use http::Method;
 use tokio::time::Instant;
 
 use super::body::Body;
-use super::gateway::{Gateway, PushError};
+use super::error::PushError::{self, NoResult, OnlyResult};
+use super::gateway::Gateway;
 use crate::time::clock::UnixNanos;
 
 const SUCCESS: &str = "batch_job_success";
@@ -41,19 +42,19 @@ impl Report {
         gateway: &mut Gateway,
         mut custom: Body,
         timeout: Duration,
-    ) -> Result<(), String> {
+    ) -> Result<(), PushError> {
         let (start, text) = (Instant::now(), custom.take_text());
         let mut result = Ok(());
         if custom.has_samples {
             // Leave time for the result alone, in case the size of the body is the problem.
             match self.push_with(gateway, &text, start + timeout * 3 / 4).await {
                 Ok(()) => return Ok(()),
-                Err(PushError::Rejected(why)) => return Err(not_pushed(&why)),
-                Err(err) => result = Err(pushed_alone(&custom.locate(&err.to_string()))),
+                Err(err @ PushError::Rejected(_)) => return Err(NoResult(err.into())),
+                Err(err) => result = Err(OnlyResult(custom.locate(err).into())),
             }
         }
         let alone = self.push_with(gateway, &[], start + timeout).await;
-        alone.map_err(|err| not_pushed(&err.to_string())).and(result)
+        alone.map_err(|err| NoResult(err.into())).and(result)
     }
 
     /// Pushes the result after `custom`. A metric has one type in all groups, so this follows theirs.
@@ -106,12 +107,4 @@ fn has_type_conflict(rejection: &str, name: &str) -> bool {
     let subject = format!("collected metric \"{name}\"");
     rejection.lines().any(|line| line.contains(&subject) && line.contains(" is not a "))
         || rejection.contains(&format!("gathered metric family {name} has type "))
-}
-
-pub(super) fn not_pushed(why: &str) -> String {
-    format!("cannot push the job's result: {why}")
-}
-
-pub(super) fn pushed_alone(why: &str) -> String {
-    format!("pushed the job's result without the command's metrics: {why}")
 }

@@ -8,12 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use http::header::{HeaderName, RETRY_AFTER};
+use http::header::RETRY_AFTER;
 use http::{HeaderMap, Method, StatusCode};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::client::{Client, Endpoint, IDEMPOTENCY_KEY, Response};
+use super::error::PushError;
+use crate::client::{Client, Endpoint, Headers, Response};
 use crate::time::clock::{self, Clock, UnixNanos};
 
 /// How long an endpoint may be silent before the next one joins.
@@ -23,11 +24,11 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// A request without its idempotency key.
+/// A request whose headers have an idempotency key.
 pub(super) struct Request<'a> {
     pub(super) method: &'a Method,
     pub(super) path: &'a str,
-    pub(super) headers: &'a [(HeaderName, String)],
+    pub(super) headers: Headers<'a>,
     pub(super) body: &'a Bytes,
 }
 
@@ -36,15 +37,14 @@ pub(super) async fn send(
     endpoints: &[Endpoint],
     request: &Request<'_>,
     deadline: Instant,
-) -> Result<Response, String> {
-    let key = format!("{:032x}", rand::random::<u128>());
+) -> Result<Response, PushError> {
     // The last endpoint joins before half of the time has passed.
     let share =
         time_until(deadline) / 2 / u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
     let mut previous_yields = None;
     let mut running = FuturesUnordered::new();
     for endpoint in endpoints {
-        let (key, yields) = (&key, CancellationToken::new());
+        let yields = CancellationToken::new();
         let turn = previous_yields.replace(yields.clone());
         running.push(async move {
             if let Some(turn) = turn {
@@ -56,7 +56,7 @@ pub(super) async fn send(
                 std::future::pending().await
             };
             let result = tokio::select! {
-                result = retry(endpoint, request, key, deadline, || yields.cancel()) => result,
+                result = retry(endpoint, request, deadline, || yields.cancel()) => result,
                 never = head_start => never,
             };
             result.map_err(|why| format!("{}: {why}", endpoint.url))
@@ -70,26 +70,23 @@ pub(super) async fn send(
         }
     }
     errors.sort();
-    Err(errors.join("; "))
+    Err(PushError::TimedOut(errors.join("; ")))
 }
 
 /// Tries one endpoint until the deadline, calling `on_failure` after each failed attempt.
 async fn retry(
     endpoint: &Endpoint,
     request: &Request<'_>,
-    key: &str,
     deadline: Instant,
     on_failure: impl Fn(),
 ) -> Result<Response, String> {
     let Request { method, path, headers, body } = *request;
-    let headers = headers.iter().map(|(name, value)| (name.clone(), value.as_str()));
-    let headers: Vec<_> = headers.chain([(IDEMPOTENCY_KEY, key)]).collect();
     let (mut timeout, mut backoff, mut last_error) = (ATTEMPT_TIMEOUT, BACKOFF_MIN, None);
     loop {
         let until = deadline.min(Instant::now() + timeout);
         // A new connection each time, so that a load balancer can choose another replica.
         let mut client = Client::new(endpoint.clone());
-        let result = client.exchange(method.clone(), path, &headers, body.clone(), until).await;
+        let result = client.exchange(method.clone(), path, headers, body.clone(), until).await;
         let (error, asked) = match result {
             Ok(response) if !is_transient(response.status) => return Ok(response),
             Ok(response) => {

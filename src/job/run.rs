@@ -8,10 +8,11 @@ use std::time::Instant;
 
 use super::args::{GatewayArgs, Job, Mode};
 use super::body::Body;
+use super::error::PushError::{self, NoResult, OnlyResult};
 use super::gateway::{Context, Gateway, block_on, warning_lines};
 use super::metrics_file::{MetricsFile, VARIABLE};
 use super::process::Supervisor;
-use super::report::{self, Report, not_pushed, pushed_alone};
+use super::report::{self, Report};
 use crate::ctl::Answer;
 use crate::time::clock::Clock;
 
@@ -66,9 +67,9 @@ pub(super) fn run(job: Job, context: Context) -> Result<Exit, Answer> {
     let pushed = gateway.and_then(|gateway| {
         supervisor.finish(gateway.timeout, move || push(&gateway, &context, report, custom))
     });
-    let (result, more) = pushed.unwrap_or_else(|why| (Err(not_pushed(&why)), Vec::new()));
+    let (result, more) = pushed.unwrap_or_else(|err| (Err(NoResult(err.into())), Vec::new()));
     warnings.extend(more);
-    let error = result.err();
+    let error = result.err().map(|err| err.to_string());
     let fatal = error.as_ref().filter(|_| fail_on_push_error && exit.answer.code == 0);
     if let Some(why) = fatal {
         exit.answer = Answer::error(PUSH_FAILED, why);
@@ -100,15 +101,18 @@ fn push(
     args: &GatewayArgs,
     context: &Context,
     mut report: Report,
-    custom: Result<Body, String>,
-) -> (Result<(), String>, Vec<String>) {
+    custom: Result<Body, PushError>,
+) -> (Result<(), PushError>, Vec<String>) {
     let selection = context.select_endpoints(args);
     let connect = |selection| Gateway::new(args, Mode::Ordinary, selection, context);
     let mut gateway = match selection.and_then(connect) {
         Ok(gateway) => gateway,
-        Err(why) => return (Err(not_pushed(&why)), Vec::new()),
+        Err(err) => return (Err(NoResult(Box::new(err.into()))), Vec::new()),
     };
-    let was_read = custom.as_ref().map(drop).map_err(|why| pushed_alone(why));
-    let result = block_on(report.push(&mut gateway, custom.unwrap_or_default(), args.timeout));
+    let (custom, was_read) = match custom {
+        Ok(body) => (body, Ok(())),
+        Err(err) => (Body::default(), Err(OnlyResult(err.into()))),
+    };
+    let result = block_on(report.push(&mut gateway, custom, args.timeout));
     (result.and(was_read), gateway.warnings)
 }

@@ -1,0 +1,46 @@
+//! The errors of `push` and `run`.
+
+use std::io;
+
+use crate::client::SetupError;
+use crate::limits::ADDITION_RETRY_MAX;
+
+/// Why metrics were not pushed, or not all of them.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PushError {
+    /// A flag of `run` has an invalid value.
+    #[error("{0}")]
+    Usage(String),
+    #[error(transparent)]
+    Setup(#[from] SetupError),
+    /// The input of this name is unusable.
+    #[error("{0}: {1}")]
+    Input(String, io::Error),
+    #[error("the input has no samples, so nothing was pushed; --allow-empty pushes it anyway")]
+    NoSamples,
+    /// The push cannot get a thread or a runtime.
+    #[error(transparent)]
+    Start(io::Error),
+    /// `run` has stopped waiting for the push.
+    #[error("{0}")]
+    Abandoned(&'static str),
+    /// The gateway rejected the metrics; it may accept others. `text` is the entire response.
+    #[error("{summary}")]
+    Content { summary: String, text: String },
+    /// The gateway rejected the request for another reason.
+    #[error("{0}")]
+    Rejected(String),
+    #[error("no endpoint accepted the push in time: {0}")]
+    TimedOut(String),
+    #[error("{input}, line {line}: {cause}")]
+    AtLine { input: String, line: usize, cause: Box<PushError> },
+    #[error(
+        "{0}; the values may have been added, so pushing them again may count them twice (--add retries for at most {max:?})",
+        max = ADDITION_RETRY_MAX
+    )]
+    MayBeAdded(Box<PushError>),
+    #[error("cannot push the job's result: {0}")]
+    NoResult(Box<PushError>),
+    #[error("pushed the job's result without the command's metrics: {0}")]
+    OnlyResult(Box<PushError>),
+}
