@@ -16,16 +16,6 @@ use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::decode_text;
 use crate::tls::client::{ClientFlags, ClientTls};
 
-/// Like [`attach`], for `drill`, which reports its errors as text.
-pub(crate) fn attach_credentials(
-    endpoints: &mut [Endpoint],
-    flags: &Credentials,
-    environment: &Environment,
-    server: Option<&ContainerServer>,
-) -> Result<(), String> {
-    attach(endpoints, flags, environment, server).map_err(|err| err.to_string())
-}
-
 /// Attaches the credentials to `endpoints`. `server` is set if they are the container's server, whose
 /// internal listener needs none.
 pub(crate) fn attach(

@@ -1,4 +1,4 @@
-//! The requests of a drill. They all reach the HTTP client through this file.
+//! The requests of a drill.
 
 use std::time::Duration;
 

@@ -79,8 +79,7 @@ fn run_drill(
 ) -> Result<Report, Error> {
     let Settings { endpoints, credentials, local, .. } = settings;
     if local.is_none() {
-        let attached = access::attach_credentials(endpoints, credentials, environment, None);
-        attached.map_err(Error::client)?;
+        access::attach(endpoints, credentials, environment, None).map_err(Error::client)?;
     }
     let reports = [&settings.json, &settings.html].into_iter().flatten();
     for path in reports.filter(|path| !is_stdout(path)) {

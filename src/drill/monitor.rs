@@ -11,12 +11,12 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::client::{Client, Endpoint, send};
+use super::client::send;
 use super::cluster::{HealthyCluster, check_healthy};
 use super::health::{HealthSignal, SignalEvent, from_metrics, from_readiness, from_status};
 use super::record::Ledger;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::client::{Client, Endpoint, Response};
+use crate::client::{Client, Endpoint};
 
 /// The pause between two probes of a replica. Each probe makes three requests.
 const PROBE_INTERVAL: Duration = Duration::from_millis(400);

@@ -7,9 +7,7 @@ use http::Method;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::client::{
-    Client, Endpoint, LINEARIZABLE_SCRAPE, group_path, parse_group_values, scrape, send,
-};
+use super::client::{LINEARIZABLE_SCRAPE, group_path, parse_group_values, scrape, send};
 use super::cluster::HealthyCluster;
 use super::command::FaultCommands;
 use super::error::Error;

@@ -29,9 +29,7 @@ pub fn is_legacy_label_name(name: &str) -> bool {
 #[inline]
 pub(super) fn is_legacy_label(name: &[u8]) -> bool {
     name.first().is_some_and(|first| !first.is_ascii_digit())
-        && name.iter().fold(true, |is_legacy, byte| {
-            is_legacy & (byte.is_ascii_alphanumeric() | (*byte == b'_'))
-        })
+        && name.iter().all(|byte| byte.is_ascii_alphanumeric() || *byte == b'_')
 }
 
 /// Whether this is a valid metric name. With `utf8_names`, any non-empty name is.

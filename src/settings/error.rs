@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::io;
 
+use crate::time::go_duration;
 use crate::tls::peers::PeerFlagsError;
 
 /// An error in the settings. Where the Pushgateway has the same error, the text is its own.
@@ -27,7 +28,7 @@ pub(super) enum Error {
     #[error("invalid value {value:?} for --{flag}: {why}")]
     Value { flag: String, value: String, why: String },
     #[error("{0}")]
-    GoDuration(crate::time::go_duration::ParseError),
+    GoDuration(go_duration::ParseError),
     #[error("invalid URL: {0}")]
     Url(String),
     #[error("unrecognized log {0} {1}")]

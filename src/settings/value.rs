@@ -104,7 +104,7 @@ impl Slot<'_> {
                 **target = value == *yes;
             }
             Slot::GoDuration(target) => {
-                **target = parse_duration(value).map_err(Error::GoDuration)?
+                **target = parse_duration(value).map_err(Error::GoDuration)?;
             }
             Slot::Delay(target) | Slot::Period(target)
                 if parse_duration_with_days(value) == Ok(GoDuration(0)) =>
@@ -116,7 +116,7 @@ impl Slot<'_> {
             }
             Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(invalid)?,
             Slot::Ttl(target) => {
-                **target = period::parse_or_never(value).map_err(|err| invalid(err.to_string()))?
+                **target = period::parse_or_never(value).map_err(|err| invalid(err.to_string()))?;
             }
             Slot::Count(target, range) => {
                 let number = value.parse().map_err(|_| invalid("expected a number".to_owned()))?;

@@ -51,7 +51,7 @@ pub(in crate::ctl) async fn send_once(
         match open(endpoint, &method, path, &[], Bytes::new(), wait).await {
             Ok(stream) => return Ok(stream),
             Err(err @ NoResponse { cause: RequestError::NotSent(_), .. }) => {
-                errors.push(err.to_string())
+                errors.push(err.to_string());
             }
             Err(err) => return Err(Failure::UnknownOutcome(err.to_string())),
         }

@@ -100,7 +100,7 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
             let start = self.values.len();
             match note.and_then(|note| self.check(kind, &series.value).map(|()| note)) {
                 Ok(note) => {
-                    self.rows.push(Row { at, labels, value: start..self.values.len(), note })
+                    self.rows.push(Row { at, labels, value: start..self.values.len(), note });
                 }
                 Err(error) => errors.push((at, labels, error)),
             }

@@ -8,7 +8,7 @@ use super::parse_body::BodyParser;
 use crate::exposition::flat::Copies;
 use crate::exposition::goquote::quote;
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{ParseError, ParseOptions, ParseRules, ReserveMemory, parse_push};
+use crate::exposition::{ParseOptions, ParseRules, ReserveMemory, parse_push};
 use crate::group::{
     AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules,
     find_alterations, is_valid_key, shorten,
@@ -101,12 +101,8 @@ impl BodyParser for PendingPush {
 
     fn parse(self, bytes: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<(Change, Notes)> {
         let copies = Copies::default();
-        let parsed = parse_push(self.format, &bytes, &self.rules, self.options, reserve, &copies);
-        let mut body = parsed.map_err(|error| match error {
-            ParseError::NoRoom => ApiError::OutOfBodyMemory,
-            ParseError::TooLarge(text) => ApiError::TooManySeries(text),
-            ParseError::Syntax(text) => ApiError::Parse(text),
-        })?;
+        let mut body =
+            parse_push(self.format, &bytes, &self.rules, self.options, reserve, &copies)?;
         // An error about the grouping key names a family. Every push has `push_time_seconds`.
         let first_family = body.families.first().map_or(PUSH_TIME, |family| family.name);
         let key = self.key.map_err(|error| ApiError::Rejected(error.reason(first_family)))?;

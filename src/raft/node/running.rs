@@ -192,7 +192,6 @@ impl Running {
         let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
         let committer = new_committer(&recovered, &options, &campaign, stored);
         let Campaign { raft, timer, exits, votes, disk, table, network } = campaign.clone();
-        let Network { peers, followers, .. } = network.clone();
         let Recovered { identity, machine, log, logged, snapshots, writer, data_dir } = recovered;
         let Committer { leader, formats, time, disk_space, .. } = &*committer;
         let proposer = Proposer::start(Arc::clone(&committer));
@@ -206,7 +205,7 @@ impl Running {
             spawn(autopilot::run(Arc::clone(&members), clean_up, ticks)),
             spawn(step_down::run(transfer.clone(), Arc::clone(disk_space), ticks)),
             spawn(heartbeat::run(campaign.clone(), formats.clone(), ticks, heartbeat, election)),
-            spawn(campaign.run()),
+            spawn(campaign.clone().run()),
             spawn(stall.clone().run(raft.clone(), ticks)),
             spawn(expiry::run(Arc::clone(&committer), proposer.clone(), ticks)),
             spawn(upkeep::run(Arc::clone(&committer), proposer.clone(), ticks)),
@@ -221,13 +220,13 @@ impl Running {
             machine: Arc::clone(&machine),
             disk_space: Arc::clone(disk_space),
             policy: options.snapshots,
-            followers,
+            followers: campaign.network.followers,
         };
         Ok(Running {
             identity,
             reader: Reader::start(leader.clone()),
             raft,
-            peers,
+            peers: campaign.network.peers,
             proposer,
             members,
             transfer,
