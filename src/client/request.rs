@@ -11,6 +11,7 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::connect::capture_connection;
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::endpoint::Endpoint;
@@ -25,17 +26,12 @@ pub(crate) type Headers<'a> = &'a [(HeaderName, &'a str)];
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) endpoint: Endpoint,
-    pool: Pool,
-    /// The timeout of the current request, for the pool's connector.
-    timeout: Arc<Mutex<Timeout>>,
+    idle: Option<Connections>,
 }
 
 impl Client {
     pub(crate) fn new(endpoint: Endpoint) -> Client {
-        let timeout = Arc::default();
-        let tls = endpoint.access.tls.clone();
-        let tls = move || tls.clone().ok_or_else(|| "no CA is trusted".into());
-        Client { endpoint, pool: transport::pool(false, Arc::clone(&timeout), tls), timeout }
+        Client { endpoint, idle: None }
     }
 
     /// Sends a request and reads the entire response, whatever its size.
@@ -48,27 +44,46 @@ impl Client {
         deadline: Instant,
     ) -> Result<Response, RequestError> {
         let timeout = Timeout::Deadline(deadline);
-        let stream = self.send(&method, path, headers, body.into(), timeout).await?;
-        stream.read_up_to(usize::MAX).await.map_err(|err| err.cause)
+        let connections = self.idle.take().unwrap_or_else(|| Connections::new(&self.endpoint));
+        let request = self.endpoint.request(&method, path, headers, Full::new(body.into()));
+        let head = connections.send(request, timeout).await?;
+        let stream = ResponseStream::new(&self.endpoint, head, timeout, None);
+        let response = stream.read_up_to(usize::MAX).await.map_err(|err| err.cause)?;
+        self.idle = Some(connections);
+        Ok(response)
+    }
+}
+
+/// A pool whose connections close when it is dropped.
+#[derive(Debug)]
+struct Connections {
+    pool: Pool,
+    /// The timeout of the current request, for the pool's connector.
+    timeout: Arc<Mutex<Timeout>>,
+    guard: DropGuard,
+}
+
+impl Connections {
+    fn new(endpoint: &Endpoint) -> Connections {
+        let timeout = Arc::default();
+        let close = CancellationToken::new();
+        let tls = endpoint.access.tls.clone();
+        let tls = move || tls.clone().ok_or_else(|| "no CA is trusted".into());
+        let pool = transport::pool(false, close.clone(), Arc::clone(&timeout), tls);
+        Connections { pool, timeout, guard: close.drop_guard() }
     }
 
     async fn send(
-        &mut self,
-        method: &Method,
-        path: &str,
-        headers: Headers<'_>,
-        body: Bytes,
+        &self,
+        request: http::Result<Request<Full<Bytes>>>,
         timeout: Timeout,
-    ) -> Result<ResponseStream, RequestError> {
-        let request = self.endpoint.request(method, path, headers, Full::new(body));
+    ) -> Result<http::Response<Incoming>, RequestError> {
         let request = request.map_err(|err| NotSent(err.to_string()))?;
         *self.timeout.lock() = timeout;
         // As a task, the request runs right after the task of its new connection. From another thread,
         // it might find that closed by a TLS alert, and the pool would drop the cause.
         let task = tokio::spawn(dispatch(self.pool.clone(), request, timeout));
-        let response = AbortOnDropHandle::new(task).await;
-        let response = response.map_err(|err| Unanswered(err.to_string()))??;
-        Ok(ResponseStream::new(&self.endpoint, response, timeout))
+        AbortOnDropHandle::new(task).await.map_err(|err| Unanswered(err.to_string()))?
     }
 }
 
@@ -107,9 +122,11 @@ pub(crate) async fn open(
     body: Bytes,
     wait: Duration,
 ) -> Result<ResponseStream, NoResponse> {
-    let mut client = Client::new(endpoint.clone());
-    let result = client.send(method, path, headers, body, Timeout::PerStep(wait)).await;
-    result.map_err(|cause| NoResponse { url: client.endpoint.url, cause })
+    let timeout = Timeout::PerStep(wait);
+    let connections = Connections::new(endpoint);
+    let head = connections.send(endpoint.request(method, path, headers, Full::new(body)), timeout);
+    let head = head.await.map_err(|cause| NoResponse { url: endpoint.url.clone(), cause })?;
+    Ok(ResponseStream::new(endpoint, head, timeout, Some(connections.guard)))
 }
 
 /// Sends a GET request to one endpoint and reads the response. An error names the endpoint.

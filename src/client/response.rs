@@ -6,6 +6,7 @@ use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
+use tokio_util::sync::DropGuard;
 
 use super::endpoint::Endpoint;
 use super::error::{NoResponse, Rejection, RequestError};
@@ -25,6 +26,8 @@ pub(crate) struct ResponseStream {
     /// Advice for the user if the status is 401.
     auth_hint: &'static str,
     timeout: Timeout,
+    /// Closes the connection, unless a client keeps it.
+    _guard: Option<DropGuard>,
 }
 
 impl ResponseStream {
@@ -32,12 +35,13 @@ impl ResponseStream {
         from: &Endpoint,
         response: http::Response<Incoming>,
         timeout: Timeout,
+        guard: Option<DropGuard>,
     ) -> Self {
         let auth_hint = match from.access.authorization {
             Some(_) => "the user, password or token is not accepted",
             None => "authentication required: use --user and --password-file, or --token-file",
         };
-        ResponseStream { url: from.url.clone(), response, auth_hint, timeout }
+        ResponseStream { url: from.url.clone(), response, auth_hint, timeout, _guard: guard }
     }
 
     pub(crate) fn status(&self) -> StatusCode {

@@ -42,6 +42,18 @@ async fn a_request_that_the_server_has_read_may_have_been_applied() {
     assert_eq!(line, "PUT /prefix/../%2e/a HTTP/1.1");
 }
 
+#[tokio::test]
+async fn a_request_that_has_timed_out_is_not_completed_later() {
+    const BYTES: usize = 64 << 20;
+    let (listener, endpoint) = listen("http").await;
+    let mut client = Client::new(endpoint);
+    let deadline = Instant::now() + Duration::from_millis(500);
+    assert!(client.exchange(Method::PUT, "/", &[], vec![0; BYTES], deadline).await.is_err());
+    let (mut stream, _) = listener.accept().await.unwrap();
+    let received = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.unwrap();
+    assert!(received < BYTES as u64, "{received}");
+}
+
 #[test]
 fn a_path_cannot_change_the_host() {
     let endpoint = Endpoint::parse("http://gate:9091").unwrap();

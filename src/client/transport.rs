@@ -10,11 +10,12 @@ use http::Uri;
 use http_body_util::Full;
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
+use tokio_util::sync::CancellationToken;
 use tower::util::BoxCloneSyncService;
 use tower::{BoxError, ServiceExt as _, service_fn};
 
@@ -74,16 +75,27 @@ impl Connection for BoxedIo {
     }
 }
 
+/// Runs the tasks of a pool until it is cancelled.
+#[derive(Clone)]
+struct Executor(CancellationToken);
+
+impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
+    fn execute(&self, task: F) {
+        tokio::spawn(self.0.clone().run_until_cancelled_owned(task));
+    }
+}
+
 /// A pool for HTTP/1, or else only for HTTP/2. Each new connection uses the current `timeout` and,
-/// for `https`, the result of `tls`.
+/// for `https`, the result of `tls`. Only `close` stops hyper from sending the rest of an abandoned request.
 pub(crate) fn pool(
     is_http2: bool,
+    close: CancellationToken,
     timeout: Arc<Mutex<Timeout>>,
     tls: impl Fn() -> Result<ClientTls, BoxError> + Clone + Send + Sync + 'static,
 ) -> Pool {
     let connector = service_fn(move |uri| connect(uri, *timeout.lock(), tls.clone()));
     let connector = Connector::new(connector.map_response(TokioIo::new));
-    legacy::Client::builder(TokioExecutor::new()).http2_only(is_http2).build(connector)
+    legacy::Client::builder(Executor(close)).http2_only(is_http2).build(connector)
 }
 
 async fn connect(
