@@ -116,6 +116,12 @@ impl<'a, 'r> Builder<'a, 'r> {
         self.meter.charge(bytes.saturating_add(self.texts_bytes - counted))
     }
 
+    /// Accounts for the texts that were copied since the last charge.
+    #[inline]
+    pub(super) fn charge_texts(&mut self) -> Result<(), ParseError> {
+        self.charge(0)
+    }
+
     pub(super) fn finish(self) -> FlatBody<'a> {
         FlatBody { memory: self.meter.used(), ..self.body }
     }

@@ -199,9 +199,9 @@ pub const BODY_BYTES_PER_SECOND_CROWDED: u32 = 64 * 1024;
 pub const BODY_FRAMES_FREE: usize = 16 * KIB;
 /// A body may have one more frame per this many bytes, which allows one chunk per line.
 pub const BODY_FRAME_BYTES_MIN: usize = 8;
-/// Decoded size up to which an OTLP export is parsed on an async worker instead of a blocking thread.
+/// Decoded size up to which a body is parsed on an async worker instead of a blocking thread.
 pub const BODY_BYTES_SMALL: usize = 16 * KIB;
-/// Replaces [`BODY_BYTES_SMALL`] for a push, which is parsed several times as fast.
+/// Replaces [`BODY_BYTES_SMALL`] for a push with a plain grouping key, which is parsed several times as fast.
 pub const BODY_BYTES_SMALL_VALID: usize = 64 * KIB;
 /// Bytes of small bodies that an async worker parses before its other tasks get a turn.
 pub(crate) const PARSE_BYTES_PER_WORKER: usize = 2 * BODY_BYTES_SMALL_VALID;

@@ -13,7 +13,7 @@ use memchr::{memchr, memmem};
 
 use crate::exposition::flat::{Copies, Family, FlatBody};
 use crate::exposition::media::BodyFormat;
-use crate::exposition::meter::ReserveMemory;
+use crate::exposition::meter::{Meter, ReserveMemory};
 use crate::exposition::protobuf::parse_protobuf_metered;
 use crate::exposition::text::parse::{ParseFailure, parse_text_metered};
 use crate::exposition::{ParseError, ParseOptions, ParseRules};
@@ -25,6 +25,9 @@ const ALL_COMMENT: &str = "the body has no samples, since its lines are joined i
                            end each with LF (printf, not echo), and in a shell put the variable in double quotes";
 const NO_BREAK: &str = "a HELP or TYPE line has a no-break space (U+00A0) instead of a space, and is ignored as a comment";
 const WITH_NO_BREAK: [&str; 4] = ["#\u{a0}HELP", "#\u{a0}TYPE", "# HELP\u{a0}", "# TYPE\u{a0}"];
+
+/// A parsed body and the messages made of it take about this many times the memory of the former.
+const MESSAGES_FACTOR: usize = 4;
 
 /// The result of [`parse_lenient`].
 #[derive(Debug)]
@@ -47,6 +50,7 @@ pub fn parse_lenient<'a>(
 ) -> Result<ParsedBody<'a>, ParseError> {
     let copies = Copies::default();
     let parsed = parse_push(format, body, rules, ParseOptions::default(), reserve, &copies)?;
+    Meter::new(reserve).charge(parsed.memory.saturating_mul(MESSAGES_FACTOR))?;
     let warning = parsed.alterations.of_body;
     let families = parsed.into_messages();
     let clean = copies.normalized.into_inner().map_or_else(|| body.into(), Cow::Owned);

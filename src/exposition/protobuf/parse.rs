@@ -41,7 +41,7 @@ pub(in crate::exposition) fn parse_protobuf_metered<'a>(
     let mut out = Builder::new(body.len(), texts, rules, reserve);
     let mut stream = Fields::new(body);
     while !stream.is_at_end() {
-        let family = family(next_message(&mut stream)?, &mut out)?;
+        let mut family = family(next_message(&mut stream)?, &mut out)?;
         let Some(earlier) = out.find(family.name).and_then(|at| out.body.families.get_mut(at))
         else {
             out.add_family(family)?;
@@ -56,6 +56,7 @@ pub(in crate::exposition) fn parse_protobuf_metered<'a>(
         if !earlier.series.is_empty() {
             out.body.alterations.add(Alteration::RepeatedFamily, family.name);
         }
+        family.series.shrink_to_fit();
         *earlier = family;
     }
     Ok(out.finish())
@@ -84,7 +85,10 @@ fn family<'a>(message: &'a [u8], out: &mut Builder<'a, '_>) -> Result<Family<'a>
         Family { name, help: None, kind: Some(MetricType::Counter), series: series_list };
     for (number, value) in Fields::new(message) {
         match (number, value) {
-            (2, Wire::Bytes(help)) => family.help = Some(to_text(help, out.texts)),
+            (2, Wire::Bytes(help)) => {
+                family.help = Some(to_text(help, out.texts));
+                out.charge_texts()?;
+            }
             (3, Wire::Varint(kind)) => family.kind = Some(parse_kind(kind, name)?),
             (4, Wire::Bytes(metric)) => family.series.push(series(metric, name, out)?),
             // A known field number with another wire type is an unknown field.

@@ -1,5 +1,7 @@
 //! Merges the pushed labels of a series with those that its group implies, and checks their names.
 
+use std::cmp::Ordering;
+
 use super::names::check_escaped;
 use super::rules::SeriesError;
 use crate::exposition::flat::Label;
@@ -8,15 +10,20 @@ use crate::group::model::{GroupingKey, INSTANCE};
 
 /// The order and the sources of the labels that a series has in its group. They depend only on the
 /// pushed names, which the next series usually repeats.
-pub(super) struct Layout<'p> {
-    key: &'p GroupingKey,
+pub(super) struct Layout<'p, 'a> {
+    /// The labels that the group implies, sorted by name.
+    implied: Vec<Label<'p>>,
+    /// Whether the key lacks `instance`, so that a pushed one stays.
+    keeps_instance: bool,
     labels_max: usize,
     has_utf8_names: bool,
     /// The pushed names, in their order, and the label that their type reserves.
-    names: Vec<&'p [u8]>,
+    names: Vec<&'a [u8]>,
     bound_label: Option<&'static str>,
     /// Sorted by name. Empty before the first series.
     slots: Vec<(Label<'p>, Source)>,
+    /// Counts the changes of the names.
+    pub(super) generation: u32,
     /// Why these names are invalid, if they are.
     pub(super) error: Option<SeriesError>,
 }
@@ -32,55 +39,101 @@ enum Source {
     Instance(usize),
 }
 
-impl<'p> Layout<'p> {
+impl Source {
+    #[inline]
+    fn own<'a>(self, pushed: &[Label<'a>]) -> Option<Label<'a>> {
+        match self {
+            Source::Own(at) => pushed.get(at).copied(),
+            Source::Instance(at) => pushed.get(at).copied().filter(|label| !label.value.is_empty()),
+            Source::Implied | Source::Overwritten => None,
+        }
+    }
+}
+
+impl<'p, 'a: 'p> Layout<'p, 'a> {
     /// `has_utf8_names`: whether a name may be outside the legacy character set.
     pub(super) fn new(key: &'p GroupingKey, labels_max: usize, has_utf8_names: bool) -> Self {
+        let implied = Labels { rest: key.implied_labels() };
         Layout {
-            key,
+            implied: implied.map(|it| Label { name: it.name, value: it.value }).collect(),
+            keeps_instance: key.get(INSTANCE).is_none(),
             labels_max,
             has_utf8_names,
             names: Vec::new(),
             bound_label: None,
             slots: Vec::new(),
+            generation: 0,
             error: None,
         }
     }
 
-    /// The labels of a series in its group, sorted by name, and whether each is its own.
+    /// Adapts the layout to a series with these labels.
     #[inline]
-    pub(super) fn merge(
-        &mut self,
-        pushed: &[Label<'p>],
-        bound_label: Option<&'static str>,
-    ) -> impl Iterator<Item = (Label<'p>, bool)> {
+    pub(super) fn arrange(&mut self, pushed: &[Label<'a>], bound_label: Option<&'static str>) {
         let names = pushed.iter().map(|label| &label.name);
         if self.slots.is_empty() || self.bound_label != bound_label || !names.eq(&self.names) {
-            self.arrange(pushed, bound_label);
+            self.rearrange(pushed, bound_label);
         }
-        self.slots.iter().map(|(implied, source)| match *source {
-            Source::Own(at) if let Some(label) = pushed.get(at) => (*label, true),
-            Source::Instance(at) if let Some(label) = pushed.get(at) => {
-                (*label, !label.value.is_empty())
-            }
-            _ => (*implied, false),
+    }
+
+    /// The labels of the arranged series that its group does not imply, sorted by name.
+    #[inline]
+    pub(super) fn own(&self, pushed: &[Label<'a>]) -> impl Iterator<Item = Label<'a>> {
+        self.slots.iter().filter_map(|(_, source)| source.own(pushed))
+    }
+
+    /// All labels that the arranged series has in its group, sorted by name.
+    pub(super) fn all(&self, pushed: &[Label<'a>]) -> impl Iterator<Item = Label<'p>> {
+        self.slots.iter().map(|(implied, source)| source.own(pushed).unwrap_or(*implied))
+    }
+
+    /// Compares two series, given their own labels, in the order of exposition: fewer labels first, then
+    /// by label values, then by names.
+    #[inline]
+    pub(super) fn compare(&self, [a, b]: [&[Label<'a>]; 2], is_same_generation: bool) -> Ordering {
+        if is_same_generation && a.len() == b.len() {
+            // With equal names, the implied labels are in the same places, so the own values decide.
+            let mut orders = a.iter().zip(b).map(|(a, b)| compare_names(a.value, b.value));
+            return orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal);
+        }
+        let count =
+            |own: &[Label<'_>]| own.iter().filter(|it| it.name != INSTANCE.as_bytes()).count();
+        let values = |own| self.with_implied(own).map(|label| label.value);
+        let names = |own| self.with_implied(own).map(|label| label.name);
+        count(a)
+            .cmp(&count(b))
+            .then_with(|| values(a).cmp(values(b)))
+            .then_with(|| names(a).cmp(names(b)))
+    }
+
+    /// Merges own labels with the implied ones, which they replace if the names are equal.
+    fn with_implied<'s>(&'s self, mut own: &'s [Label<'a>]) -> impl Iterator<Item = &'s Label<'p>> {
+        let mut implied = self.implied.as_slice();
+        std::iter::from_fn(move || {
+            let order = match (own.first(), implied.first()) {
+                (Some(own), Some(implied)) => compare_names(own.name, implied.name),
+                (Some(_), None) => Ordering::Less,
+                (None, _) => Ordering::Greater,
+            };
+            let next_implied = order.is_ge().then(|| implied.split_off_first()).flatten();
+            if order.is_le() { own.split_off_first() } else { next_implied }
         })
     }
 
-    fn arrange(&mut self, pushed: &[Label<'p>], bound_label: Option<&'static str>) {
+    fn rearrange(&mut self, pushed: &[Label<'a>], bound_label: Option<&'static str>) {
+        self.generation = self.generation.wrapping_add(1);
         self.names.clear();
         self.names.extend(pushed.iter().map(|label| label.name));
         self.bound_label = bound_label;
-        let implied = Labels { rest: self.key.implied_labels() };
         self.slots.clear();
-        self.slots
-            .extend(implied.map(|it| (Label { name: it.name, value: it.value }, Source::Implied)));
+        self.slots.extend(self.implied.iter().map(|label| (*label, Source::Implied)));
         self.slots.extend(pushed.iter().enumerate().map(|(at, label)| (*label, Source::Own(at))));
         self.slots.sort_by(|(a, _), (b, _)| compare_names(a.name, b.name));
         // The key overwrites only the first of a name, so that a repeated label is still detected.
         self.slots.dedup_by(|(later, later_source), (first, source)| {
             let (Source::Implied, Source::Own(at)) = (*source, *later_source) else { return false };
             if first.name == later.name {
-                let is_kept = first.name == INSTANCE.as_bytes() && self.key.get(INSTANCE).is_none();
+                let is_kept = first.name == INSTANCE.as_bytes() && self.keeps_instance;
                 *source = if is_kept { Source::Instance(at) } else { Source::Overwritten };
             }
             first.name == later.name

@@ -1,6 +1,5 @@
 //! Checks the series of each family, sorts them, and packs them.
 
-use std::cmp::Ordering;
 use std::ops::Range;
 
 use prost::encoding::message::encode;
@@ -11,8 +10,9 @@ use super::{bounds, names, native};
 use crate::exposition::flat::{Family, FlatBody, Label, Series, Value, encode_number};
 use crate::exposition::name::bound_label;
 use crate::exposition::wire::{put_delimited, put_varint};
-use crate::group::model::labels::{compare_names, label_len, put_label};
+use crate::group::model::labels::{label_len, put_label};
 use crate::group::model::{FamilyRef, GroupingKey, Packer, Reasons, ShapeRef, metric_reason};
+use crate::limits::REFUSAL_REASONS_MAX;
 use crate::pb::client::{Metric, MetricType};
 
 /// The first capacity of a buffer, which is enough for most families.
@@ -22,20 +22,17 @@ const FIRST_BYTES: usize = 1024;
 pub(super) type Prepare<'f, T> =
     &'f dyn Fn(&mut Series, &mut [Label<'_>]) -> Result<T, SeriesError>;
 
-/// The most memory that sorting a family takes, given its number of series and of pushed labels.
-pub(super) fn sorting_bytes(key: &GroupingKey, series: usize, pushed_labels: usize) -> usize {
-    let labels = pushed_labels + series * (key.labels().len() + 1);
-    2 * series * size_of::<Row<u8>>() + 2 * labels * size_of::<(Label<'_>, bool)>()
-}
+/// The memory of a series while its family is sorted, with the scratch space for that.
+pub(super) const ROW_BYTES: usize = 2 * size_of::<Row<u8>>();
 
 /// Packs the families of one push. Its lists are reused between families.
 pub(super) struct Packing<'p, 'a, T> {
     body: &'p mut FlatBody<'a>,
     rules: &'p PushRules<'p>,
-    layout: Layout<'p>,
+    layout: Layout<'p, 'a>,
     rows: Vec<Row<T>>,
-    /// The labels that each row has in its group, sorted by name, and whether each is its own.
-    labels: Vec<(Label<'p>, bool)>,
+    /// The own labels of the current series.
+    own: Vec<Label<'a>>,
     values: Vec<u8>,
     /// The two parts of a packed family.
     packed: [Vec<u8>; 2],
@@ -47,8 +44,11 @@ pub(super) struct Packing<'p, 'a, T> {
 struct Row<T> {
     /// Its index in the pushed family.
     at: usize,
-    /// Ranges of the lists in [`Packing`].
+    /// The [`Layout::generation`] of its labels.
+    layout: u32,
+    /// Its own labels in the body, sorted by name.
     labels: Range<usize>,
+    /// A range of [`Packing::values`].
     value: Range<usize>,
     note: T,
 }
@@ -65,7 +65,7 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
             rules,
             layout: Layout::new(key, rules.labels_max, has_utf8_names),
             rows: Vec::new(),
-            labels: Vec::with_capacity(FIRST_BYTES / size_of::<Label<'_>>()),
+            own: Vec::new(),
             values: Vec::with_capacity(FIRST_BYTES),
             packed: [(); 2].map(|()| Vec::with_capacity(FIRST_BYTES)),
             notes: Vec::new(),
@@ -87,64 +87,71 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
             return reasons.add(|| reason);
         }
         self.rows.clear();
-        self.rows.reserve(family.series.len());
-        self.labels.clear();
+        self.rows.reserve_exact(family.series.len());
         self.values.clear();
         let mut errors = Vec::new();
         for (at, series) in family.series.iter_mut().enumerate() {
-            let pushed = self.body.labels.get_mut(series.labels.clone()).unwrap_or_default();
-            let note = prepare(series, pushed);
-            let first = self.labels.len();
-            self.labels.extend(self.layout.merge(self.body.labels_of(series), bound_label(kind)));
-            let labels = first..self.labels.len();
-            let start = self.values.len();
-            match note.and_then(|note| self.check(kind, &series.value).map(|()| note)) {
-                Ok(note) => {
-                    self.rows.push(Row { at, labels, value: start..self.values.len(), note });
-                }
-                Err(error) => errors.push((at, labels, error)),
+            match self.check(at, series, kind, prepare) {
+                Ok(row) => self.rows.push(row),
+                Err(error) if errors.len() < REFUSAL_REASONS_MAX => errors.push((at, error)),
+                // Further errors are only counted, and their texts may be long.
+                Err(_) => errors.push((at, SeriesError::Repeated)),
             }
         }
-        self.sort_rows(|row| errors.push((row.at, row.labels.clone(), SeriesError::Repeated)));
+        self.sort_rows(|row| errors.push((row.at, SeriesError::Repeated)));
         if errors.is_empty() {
             let [labels, values] = self.encode_rows();
             let (name, help) = (name.as_bytes(), help.unwrap_or_default().as_bytes());
             let shape = ShapeRef { kind, standalone: false, name, help, labels };
             return packer.add(FamilyRef { shape, values });
         }
-        errors.sort_by_key(|(at, ..)| *at);
-        for (at, labels, error) in errors {
-            let Some(Series { value, .. }) = family.series.get(at) else { continue };
+        errors.sort_by_key(|(at, _)| *at);
+        for (at, error) in errors {
+            let Some(series) = family.series.get(at) else { continue };
             reasons.add(|| {
-                let label = part(&self.labels, &labels).iter().map(|it| it.0.to_pair()).collect();
-                let metric = Metric { label, ..value.clone().into_metric() };
+                let pushed = self.body.labels_of(series);
+                self.layout.arrange(pushed, bound_label(kind));
+                let label = self.layout.all(pushed).map(Label::to_pair).collect();
+                let metric = Metric { label, ..series.value.clone().into_metric() };
                 metric_reason(name, &metric, &error.to_string())
             });
         }
     }
 
-    /// Checks the series whose labels were just merged, and encodes its value.
+    /// Checks a series on its own. If it is valid, encodes its value and keeps only its own labels.
     #[inline]
-    fn check(&mut self, kind: MetricType, value: &Value) -> Result<(), SeriesError> {
-        if put_value(&mut self.values, kind, value).is_none() {
+    fn check(
+        &mut self,
+        at: usize,
+        series: &mut Series,
+        kind: MetricType,
+        prepare: Prepare<'_, T>,
+    ) -> Result<Row<T>, SeriesError> {
+        let note =
+            prepare(series, self.body.labels.get_mut(series.labels.clone()).unwrap_or_default())?;
+        let start = self.values.len();
+        if put_value(&mut self.values, kind, &series.value).is_none() {
             return Err(SeriesError::OtherType(kind));
         }
+        let pushed = self.body.labels.get_mut(series.labels.clone()).unwrap_or_default();
+        self.layout.arrange(pushed, bound_label(kind));
         if let Some(error) = &self.layout.error {
             return Err(error.clone());
         }
-        let Some(metric) = value.metric() else { return Ok(()) };
-        let is_histogram = matches!(kind, MetricType::Histogram | MetricType::GaugeHistogram);
-        let histogram = metric.histogram.as_deref().filter(|_| is_histogram);
-        if let Some(text) = histogram.and_then(native::error) {
-            return Err(SeriesError::NativeHistogram(text));
-        }
-        bounds::check(kind, metric)
+        series.value.metric().map_or(Ok(()), |metric| check_value(kind, metric))?;
+        self.own.clear();
+        self.own.extend(self.layout.own(pushed));
+        pushed.iter_mut().zip(&self.own).for_each(|(slot, label)| *slot = *label);
+        series.labels.end = series.labels.start + self.own.len();
+        let layout = self.layout.generation;
+        Ok(Row { at, layout, labels: series.labels.clone(), value: start..self.values.len(), note })
     }
 
     /// Sorts the rows. Among series with equal labels, all but the first pushed are `repeated`.
     fn sort_rows(&mut self, mut repeated: impl FnMut(&Row<T>)) {
         let order = |a: &Row<T>, b: &Row<T>| {
-            exposition_order(part(&self.labels, &a.labels), part(&self.labels, &b.labels))
+            let own = [a, b].map(|row| part(&self.body.labels, &row.labels));
+            self.layout.compare(own, a.layout == b.layout)
         };
         if self.rows.is_sorted_by(|a, b| order(a, b).is_lt()) {
             return;
@@ -162,8 +169,7 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
         self.packed.iter_mut().for_each(Vec::clear);
         let [labels, values] = &mut self.packed;
         for row in &self.rows {
-            let all = part(&self.labels, &row.labels).iter();
-            let own = all.filter_map(|(label, is_own)| is_own.then_some(label));
+            let own = part(&self.body.labels, &row.labels).iter();
             put_varint(labels, own.clone().map(|it| label_len(it.name, it.value)).sum());
             own.for_each(|label| put_label(labels, label.name, label.value));
             put_delimited(values, part(&self.values, &row.value));
@@ -178,17 +184,14 @@ fn part<'l, T>(list: &'l [T], range: &Range<usize>) -> &'l [T] {
     list.get(range.clone()).unwrap_or_default()
 }
 
-/// Fewer labels first, then by label values, then by names.
-#[inline]
-fn exposition_order(a: &[(Label<'_>, bool)], b: &[(Label<'_>, bool)]) -> Ordering {
-    let by = |text: for<'l> fn(&Label<'l>) -> &'l [u8]| {
-        let texts = a.iter().zip(b).map(|(a, b)| (text(&a.0), text(&b.0)));
-        // Implied labels are the same bytes.
-        let mut orders =
-            texts.filter(|(a, b)| !std::ptr::eq(*a, *b)).map(|(a, b)| compare_names(a, b));
-        orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
-    };
-    a.len().cmp(&b.len()).then_with(|| by(|it| it.value)).then_with(|| by(|it| it.name))
+/// Checks that the buckets or quantiles of a metric are consistent.
+fn check_value(kind: MetricType, metric: &Metric) -> Result<(), SeriesError> {
+    let is_histogram = matches!(kind, MetricType::Histogram | MetricType::GaugeHistogram);
+    let histogram = metric.histogram.as_deref().filter(|_| is_histogram);
+    if let Some(text) = histogram.and_then(native::error) {
+        return Err(SeriesError::NativeHistogram(text));
+    }
+    bounds::check(kind, metric)
 }
 
 /// Appends the field of `Metric` for this type, and drops the others. `None` if the value lacks it.

@@ -2,7 +2,7 @@
 
 use super::PushRules;
 use super::names::is_valid_key;
-use super::pack::{Packing, Prepare, sorting_bytes};
+use super::pack::{Packing, Prepare, ROW_BYTES};
 use crate::exposition::flat::{Family, FlatBody, NUMBER_BYTES, Series, Value};
 use crate::group::change::{Change, PushMode};
 use crate::group::model::{
@@ -66,8 +66,7 @@ impl<'a> ParsedPush<'a> {
     /// lists that double, and the space to sort it.
     pub(crate) fn memory(&self) -> usize {
         let largest = self.body.families.iter().map(|it| it.series.len()).max().unwrap_or(0);
-        let sorting = sorting_bytes(&self.key, largest, self.body.labels.len());
-        self.body.memory + 3 * (self.shapes_bytes + self.values_bytes) + sorting
+        self.body.memory + 3 * (self.shapes_bytes + self.values_bytes) + largest * ROW_BYTES
     }
 
     /// The first pushed `job` label that names another job than the key. An empty value names none.

@@ -17,8 +17,9 @@ use crate::telemetry::trace::Span;
 /// Everything needed to parse one body, on any thread.
 pub(super) trait BodyParser: Sized + Send + 'static {
     type Parsed: Send + 'static;
+
     /// The decompressed size up to which a body is parsed on an async worker.
-    const INLINE_BYTES_MAX: usize;
+    fn inline_bytes_max(&self) -> usize;
 
     fn limits(&self) -> &Limits;
 
@@ -38,7 +39,7 @@ pub(super) async fn parse_body<P: BodyParser>(
 ) -> ApiResult<Leased<P>> {
     let mut bytes = body.expected_bytes();
     loop {
-        let permit = state.parsers.acquire(bytes, P::INLINE_BYTES_MAX, deadline).await?;
+        let permit = state.parsers.acquire(bytes, parser.inline_bytes_max(), deadline).await?;
         let (heavy, bytes_max) = (permit.is_heavy(), permit.bytes_max);
         let work = move || {
             // Hold the permit until the work ends, even if the request is cancelled.

@@ -18,7 +18,7 @@ use crate::http::request::path::NotUtf8;
 use crate::http::request::warnings;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
-use crate::limits::{BODY_BYTES_SMALL_VALID, ENTRY_BYTES_MAX, Limits};
+use crate::limits::{BODY_BYTES_SMALL, BODY_BYTES_SMALL_VALID, ENTRY_BYTES_MAX, Limits};
 use crate::pb::client::MetricType;
 use crate::telemetry::audit::LineHandle;
 use crate::telemetry::trace::{self, Span};
@@ -26,6 +26,7 @@ use crate::telemetry::trace::{self, Span};
 /// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
 pub(super) const RESERVED_FAMILIES: &[(&str, MetricType)] =
     &[("pushgateway_build_info", MetricType::Gauge)];
+const PLAIN_KEY_LABELS_MAX: usize = 8;
 /// Longer job names are truncated in an error.
 const JOB_BYTES_SHOWN: usize = 64;
 
@@ -93,7 +94,17 @@ pub(super) struct Notes {
 
 impl BodyParser for PendingPush {
     type Parsed = (Change, Notes);
-    const INLINE_BYTES_MAX: usize = BODY_BYTES_SMALL_VALID;
+
+    /// The work for a series grows with the labels of its key.
+    fn inline_bytes_max(&self) -> usize {
+        let is_plain =
+            |key: &GroupingKey| key.labels().len() <= PLAIN_KEY_LABELS_MAX && !key.needs_escaping();
+        if self.key.as_ref().is_ok_and(is_plain) {
+            BODY_BYTES_SMALL_VALID
+        } else {
+            BODY_BYTES_SMALL
+        }
+    }
 
     fn limits(&self) -> &Limits {
         &self.limits
@@ -137,7 +148,13 @@ impl BodyParser for PendingPush {
             change if !reserve(change.encoded_len().saturating_mul(2)) => {
                 Err(ApiError::OutOfBodyMemory)
             }
-            change => check_entry_size(&change).map(|()| (change, notes)),
+            mut change => {
+                check_entry_size(&change)?;
+                if matches!(self.action, Action::Import) {
+                    change.unpack();
+                }
+                Ok((change, notes))
+            }
         }
     }
 }

@@ -44,10 +44,9 @@ impl ImportMode {
     }
 
     /// Converts a push into an import. An invalid one is rejected without marking its group as failed.
-    pub(crate) fn import(self, mut push: Change) -> ApiResult<Change> {
+    pub(crate) fn import(self, push: Change) -> ApiResult<Change> {
         let ImportMode { replace, aggregated } = self;
         let schedule = push.schedule().copied().unwrap_or_default();
-        push.unpack();
         match push {
             Change::Push { key, families, .. } => Ok(Change::Import(Box::new(Import {
                 key,

@@ -107,13 +107,10 @@ impl<'a, 'r> Families<'a, 'r> {
         }
     }
 
-    pub(super) fn set_help(&mut self, family: usize, help: &'a [u8]) -> LineResult<()> {
-        let help = to_text(help, self.out.texts);
-        self.out.charge(0)?;
+    pub(super) fn set_help(&mut self, family: usize, help: &'a [u8]) {
         if let Some(family) = self.out.body.families.get_mut(family) {
-            family.help = Some(help);
+            family.help = Some(to_text(help, self.out.texts));
         }
-        Ok(())
     }
 
     pub(super) fn series(&self, at: Position) -> Option<&Series> {

@@ -26,7 +26,7 @@ use self::lexer::{Keyword, Lexer, LineError, LineResult, Name, NameKind, Unknown
 use self::repeat::{BoundLine, Braces};
 use self::value::{Number, parse_kind};
 use crate::exposition::builder::Builder;
-use crate::exposition::flat::{FlatBody, to_text};
+use crate::exposition::flat::FlatBody;
 use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::ReserveMemory;
@@ -125,6 +125,7 @@ impl<'a> Parser<'a, '_> {
             Some(b'#') => {
                 self.lexer.bump();
                 self.comment()?;
+                self.families.out.charge_texts()?;
             }
             Some(_) => self.sample()?,
         }
@@ -154,9 +155,9 @@ impl<'a> Parser<'a, '_> {
     fn help(&mut self, target: Target) -> LineResult<()> {
         let help = self.lexer.help(self.unknown_escape);
         let Some(first) = self.families.get(target.family).and_then(|it| it.help) else {
-            return self.families.set_help(target.family, help?);
+            return help.map(|help| self.families.set_help(target.family, help));
         };
-        let is_equal = help.is_ok_and(|help| to_text(help, self.families.out.texts) == first);
+        let is_equal = help.is_ok_and(|help| String::from_utf8_lossy(help) == first);
         if is_equal && self.names_family(target) {
             return Ok(());
         }

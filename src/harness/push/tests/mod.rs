@@ -144,6 +144,20 @@ fn lines(header: &str, count: usize, line: fn(usize) -> String) -> String {
 }
 
 #[test]
+fn repeated_families_reserve_their_memory() {
+    const MANY: usize = 2000;
+    let help = [&b"# HELP a "[..], &[0xff; 1000], b"\n"].concat();
+    check_reserved_memory(BodyFormat::Text, &help.repeat(MANY));
+    check_reserved_memory(
+        BodyFormat::Text,
+        lines("", MANY, |_| format!("# HELP a \\n{:999}", 1)).as_bytes(),
+    );
+    let small = as_protobuf(&lines("", MANY, |n| format!("a{n} 1")));
+    let large = as_protobuf(&lines("", 256, |n| format!("b{{c=\"{n}\"}} 1")));
+    check_reserved_memory(BodyFormat::Protobuf, &[&*small, &large, &small].concat());
+}
+
+#[test]
 fn large_bodies_reserve_their_memory() {
     // One more than a power of two, so that the lists have just doubled.
     const MANY: usize = 8193;

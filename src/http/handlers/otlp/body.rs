@@ -39,7 +39,10 @@ pub(super) struct Translated {
 
 impl BodyParser for PendingExport {
     type Parsed = Translated;
-    const INLINE_BYTES_MAX: usize = BODY_BYTES_SMALL;
+
+    fn inline_bytes_max(&self) -> usize {
+        BODY_BYTES_SMALL
+    }
 
     fn limits(&self) -> &Limits {
         &self.state.settings().limits
