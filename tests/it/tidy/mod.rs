@@ -103,7 +103,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("completion", &["settings", "ctl", "drill", "job", "os"], &[]),
     (
         "harness",
-        &["time", "exposition", "group", "http", "otlp", "pb", "instrument", "storage"],
+        &["limits", "time", "exposition", "group", "http", "otlp", "pb", "instrument", "storage"],
         &[],
     ),
     ("compat", &["limits", "time", "group", "settings", "server", "telemetry", "tls"], &[]),
