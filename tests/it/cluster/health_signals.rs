@@ -56,7 +56,9 @@ fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
     cluster.assert_converged(THREE);
-    assert_eq!(ctl_status(&cluster, "g1", &["--check"]).0, Some(0));
+    eventually(WAIT_TIMEOUT, "a status without warnings", || {
+        (ctl_status(&cluster, "g1", &["--check"]).0 == Some(0)).then_some(())
+    });
     let last = cluster.leader();
     let [first, second] = others(last)[..] else { panic!() };
 
