@@ -1,4 +1,4 @@
-//! Checks a parsed push and packs it into a [`Change`], before it is proposed.
+//! Checks a parsed push and packs it into a change, before it is proposed.
 //!
 //! All checks that need no state run here, so that they cost only the receiving replica and not every
 //! replica's state machine.
