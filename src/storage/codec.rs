@@ -5,9 +5,7 @@ pub(super) struct FieldReader<'a>(pub(super) &'a [u8]);
 
 impl<'a> FieldReader<'a> {
     pub(super) fn take(&mut self, len: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(len)?;
-        self.0 = rest;
-        Some(taken)
+        self.0.split_off(..len)
     }
 
     pub(super) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {

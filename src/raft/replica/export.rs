@@ -7,13 +7,11 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::group::View;
-use crate::storage::Encoder;
+use crate::storage::encode_snapshot;
 
 use super::Replica;
 use super::read::Consistency;
 use crate::raft::error::Unavailable;
-use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 
 /// Snapshot blocks that are encoded ahead of the network.
@@ -63,31 +61,20 @@ impl SnapshotExport {
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
         // The task ends at the end of the file, or when the receiver is dropped.
         tokio::task::spawn_blocking(move || {
-            match write(ChannelWriter(sender), &view, &last_applied, cluster, max_format) {
+            let out = ChannelWriter(sender);
+            let meta = last_applied.encode_with_cluster(cluster);
+            let written = if view.newest_format().is_some_and(|it| it.number() > max_format) {
+                encode_snapshot(out, (index, term), &meta, view.portable_items(cluster))
+            } else {
+                encode_snapshot(out, (index, term), &meta, view.items().map(|item| item.encode()))
+            };
+            match written {
                 Ok(()) => tracing::info!(index, "snapshot exported"),
                 Err(err) => tracing::warn!(index, err = %err, "snapshot export aborted"),
             }
         });
         SnapshotExport { index, term, age: None, blocks }
     }
-}
-
-/// Writes the snapshot file. Blocks for as long as `out` does.
-fn write(
-    out: impl io::Write,
-    view: &View,
-    last_applied: &LastApplied,
-    cluster: [u8; 16],
-    max_format: u32,
-) -> io::Result<()> {
-    let (index, term) = last_applied.index_and_term();
-    let mut encoder = Encoder::begin(out, index, term, &last_applied.encode_with_cluster(cluster))?;
-    if view.newest_format().is_some_and(|format| format.number() > max_format) {
-        view.portable_items(cluster).try_for_each(|item| encoder.item(&item))?;
-    } else {
-        view.items().try_for_each(|item| encoder.item(&item.encode()))?;
-    }
-    encoder.finish()?.flush()
 }
 
 /// Sends each write to a channel, as one block of the file.

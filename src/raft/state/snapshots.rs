@@ -92,14 +92,11 @@ impl Snapshots {
         view: &View,
         last_applied: &LastApplied,
     ) -> io::Result<SnapshotData> {
-        let (index, term) = last_applied.index_and_term();
         let meta = last_applied.encode_with_cluster(self.cluster);
         fault_injection::at(FailPoint::SnapshotBuild)?;
-        let mut writer = self.directory.create(index, term, &meta).map_err(io::Error::other)?;
-        for item in view.items() {
-            writer.write_item(&item.encode()).map_err(io::Error::other)?;
-        }
-        let file = Arc::new(writer.finish().map_err(io::Error::other)?);
+        let items = view.items().map(|item| item.encode());
+        let written = self.directory.write(last_applied.index_and_term(), meta, items);
+        let file = Arc::new(written.map_err(io::Error::other)?);
         self.overhead.store(file.bytes.saturating_sub(view.state_bytes()), Ordering::Relaxed);
         self.adopt(Arc::clone(&file));
         Ok(file)

@@ -1,8 +1,6 @@
 //! Constants and checks of the snapshot file format.
 
-use std::hash::Hasher as _;
-
-use siphasher::sip128::{Hasher128 as _, SipHasher13};
+use siphasher::sip128::SipHasher13;
 
 use crate::storage::codec;
 
@@ -35,19 +33,6 @@ pub(crate) fn is_snapshot_end(end: &[u8]) -> bool {
 }
 
 /// The hash over an entire file. It detects accidental corruption only, so its key is arbitrary.
-#[derive(Debug)]
-pub(super) struct FileHash(SipHasher13);
-
-impl FileHash {
-    pub(super) fn new() -> FileHash {
-        FileHash(SipHasher13::new_with_key(b"quorumgate-files"))
-    }
-
-    pub(super) fn update(&mut self, bytes: &[u8]) {
-        self.0.write(bytes);
-    }
-
-    pub(super) fn value(&self) -> u128 {
-        self.0.finish128().as_u128()
-    }
+pub(super) fn file_hasher() -> SipHasher13 {
+    SipHasher13::new_with_key(b"quorumgate-files")
 }

@@ -1,17 +1,19 @@
 //! Reads snapshot files, and verifies each part's checksum before using it.
 
 use std::fs::File;
+use std::hash::Hasher as _;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
 use super::super::codec::{self, FieldReader};
 use super::super::error::{Action, Error, Kind, Subject};
 use super::super::fsutil;
 use super::format::{
-    BLOCK, BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, FOOTER, FOOTER_BYTES, FileHash, HEADER_BYTES,
-    MAGIC, MAGIC_STEM, META_BYTES_MAX,
+    BLOCK, BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, FOOTER, FOOTER_BYTES, HEADER_BYTES, MAGIC,
+    MAGIC_STEM, META_BYTES_MAX, file_hasher,
 };
 use super::{SnapshotFile, size_and_mtime};
 
@@ -22,7 +24,7 @@ pub(crate) struct Items {
     file: BufReader<File>,
     path: PathBuf,
     head: Header,
-    hash: FileHash,
+    hash: SipHasher13,
     /// The current block, consumed up to `block_at`.
     block: Vec<u8>,
     block_at: usize,
@@ -63,7 +65,7 @@ impl Items {
             file: BufReader::with_capacity(64 << 10, file),
             path: path.to_path_buf(),
             head: Header { index: 0, term: 0, meta: Bytes::new() },
-            hash: FileHash::new(),
+            hash: file_hasher(),
             block: Vec::new(),
             block_at: 0,
             item_count: 0,
@@ -95,8 +97,8 @@ impl Items {
         header.extend_from_slice(&rest);
         let body = codec::verify_checksum(&header);
         let body = body.ok_or_else(|| self.corrupt("checksum mismatch in its header"))?;
-        let meta = Bytes::copy_from_slice(body.get(HEADER_BYTES..).unwrap_or_default());
-        self.hash.update(&header);
+        let meta = Bytes::copy_from_slice(body.split_at(HEADER_BYTES).1);
+        self.hash.write(&header);
         Ok(Header { index, term, meta })
     }
 
@@ -146,7 +148,7 @@ impl Items {
             _ => return Err(self.corrupt("a block has an unknown kind")),
         }
         frame.append(&mut self.read_bytes(BLOCK_HEADER_BYTES - 1)?);
-        let len = FieldReader(frame.get(1..).unwrap_or_default()).u32();
+        let len = FieldReader(frame.split_at(1).1).u32();
         let len = len.and_then(|len| usize::try_from(len).ok());
         let len = len.filter(|len| (1..=BLOCK_BYTES_MAX).contains(len));
         let len = len.ok_or_else(|| self.corrupt("a block has an impossible length"))?;
@@ -154,7 +156,7 @@ impl Items {
         if codec::verify_checksum(&frame).is_none() {
             return Err(self.corrupt("checksum mismatch in a block"));
         }
-        self.hash.update(&frame);
+        self.hash.write(&frame);
         frame.truncate(BLOCK_HEADER_BYTES + len);
         self.block = frame;
         self.block_at = BLOCK_HEADER_BYTES;
@@ -165,8 +167,9 @@ impl Items {
         frame.append(&mut self.read_bytes(FOOTER_BYTES + 4)?);
         let body = codec::verify_checksum(&frame);
         let body = body.ok_or_else(|| self.corrupt("checksum mismatch in its footer"))?;
-        let mut fields = FieldReader(body.get(1..).unwrap_or_default());
-        let found = (Some(self.item_count), Some(self.bytes), Some(self.hash.value()));
+        let mut fields = FieldReader(body.split_at(1).1);
+        let found =
+            (Some(self.item_count), Some(self.bytes), Some(self.hash.finish128().as_u128()));
         if (fields.u64(), fields.u64(), fields.u128()) != found {
             return Err(self.corrupt("its content does not match its footer"));
         }

@@ -10,11 +10,7 @@ fn items() -> Vec<Vec<u8>> {
 }
 
 fn write(snapshots: &Snapshots, index: u64, items: &[Vec<u8>]) -> SnapshotFile {
-    let mut writer = snapshots.create(index, 3, b"meta").unwrap();
-    for item in items {
-        writer.write_item(item).unwrap();
-    }
-    writer.finish().unwrap()
+    snapshots.write((index, 3), "meta".into(), items).unwrap()
 }
 
 fn read(file: &SnapshotFile) -> Result<Vec<Vec<u8>>, Error> {
@@ -51,14 +47,16 @@ fn removes_only_older_snapshots() {
 fn unfinished_files_leave_nothing() {
     let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
-    let mut writer = snapshots.create(9, 1, b"").unwrap();
-    writer.write_item(b"item").unwrap();
-    drop(writer);
+    let mut incoming = snapshots.receive().unwrap();
+    incoming.write(b"item").unwrap();
+    drop(incoming);
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     fs::write(dir.path().join("77.tmp"), b"left by a crash").unwrap();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
-    assert!(snapshots.create(9, 1, &vec![0; 100_000]).is_err(), "meta data has a bound");
+    let written = snapshots.write((9, 1), vec![0; 100_000].into(), [b"item"]);
+    assert!(written.is_err(), "meta data has a bound");
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
 #[test]

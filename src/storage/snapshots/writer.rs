@@ -1,16 +1,18 @@
 //! Writes snapshots: encodes items, or stores a file that another replica sends.
 
 use std::fs::{self, File};
+use std::hash::Hasher as _;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
 use super::super::error::{Action, Error, Subject};
 use super::super::{codec, fsutil};
-use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
-use super::{SnapshotFile, Snapshots, size_and_mtime};
+use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, MAGIC, META_BYTES_MAX, file_hasher};
+use super::{IndexAndTerm, SnapshotFile, Snapshots, size_and_mtime};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::os::private;
 
@@ -63,55 +65,41 @@ impl Drop for TempFile {
     }
 }
 
-/// Encodes the snapshot format to any writer.
-#[derive(Debug)]
-pub(crate) struct Encoder<W> {
+/// Encodes a snapshot of the state at a log id to any writer. `meta` is stored in the header.
+pub(crate) fn encode_snapshot(
+    out: impl Write,
+    (index, term): IndexAndTerm,
+    meta: &[u8],
+    items: impl IntoIterator<Item = impl AsRef<[u8]>>,
+) -> io::Result<()> {
+    let block = Vec::with_capacity(BLOCK_BYTES_MAX);
+    let mut encoder = Encoder { out, block, bytes: 0, hash: file_hasher() };
+    let meta_len = u32::try_from(meta.len()).ok().filter(|_| meta.len() <= META_BYTES_MAX);
+    let meta_len = meta_len.ok_or_else(|| too_long("its metadata"))?.to_le_bytes();
+    encoder
+        .put([&MAGIC[..], &index.to_le_bytes(), &term.to_le_bytes(), &meta_len, meta].concat())?;
+    let mut count = 0_u64;
+    for item in items {
+        let len = u32::try_from(item.as_ref().len()).map_err(|_| too_long("an item"))?;
+        encoder.stream(&len.to_le_bytes())?;
+        encoder.stream(item.as_ref())?;
+        count += 1;
+    }
+    encoder.end_block()?;
+    let hash = encoder.hash.finish128().as_u128().to_le_bytes();
+    encoder.put([&[FOOTER][..], &count.to_le_bytes(), &encoder.bytes.to_le_bytes(), &hash].concat())
+}
+
+/// Cuts the item stream into blocks, and hashes the file.
+struct Encoder<W> {
     out: W,
     /// The block being filled.
     block: Vec<u8>,
-    items: u64,
     bytes: u64,
-    hash: FileHash,
+    hash: SipHasher13,
 }
 
 impl<W: Write> Encoder<W> {
-    /// Writes the header of a snapshot of the state at a log id. `meta` is stored in the header.
-    pub(crate) fn begin(out: W, index: u64, term: u64, meta: &[u8]) -> io::Result<Encoder<W>> {
-        let block = Vec::with_capacity(BLOCK_BYTES_MAX);
-        let mut encoder = Encoder { out, block, items: 0, bytes: 0, hash: FileHash::new() };
-        let meta_len = u32::try_from(meta.len()).ok().filter(|_| meta.len() <= META_BYTES_MAX);
-        let meta_len = meta_len.ok_or_else(|| too_long("its metadata"))?;
-        let mut header = MAGIC.to_vec();
-        header.extend_from_slice(&index.to_le_bytes());
-        header.extend_from_slice(&term.to_le_bytes());
-        header.extend_from_slice(&meta_len.to_le_bytes());
-        header.extend_from_slice(meta);
-        codec::append_checksum(&mut header);
-        encoder.put(&header)?;
-        Ok(encoder)
-    }
-
-    /// Adds an item.
-    pub(crate) fn item(&mut self, item: &[u8]) -> io::Result<()> {
-        let len = u32::try_from(item.len()).map_err(|_| too_long("an item"))?;
-        self.stream(&len.to_le_bytes())?;
-        self.stream(item)?;
-        self.items += 1;
-        Ok(())
-    }
-
-    /// Writes the last block and the footer, and returns the writer.
-    pub(crate) fn finish(mut self) -> io::Result<W> {
-        self.end_block()?;
-        let mut footer = vec![FOOTER];
-        footer.extend_from_slice(&self.items.to_le_bytes());
-        footer.extend_from_slice(&self.bytes.to_le_bytes());
-        footer.extend_from_slice(&self.hash.value().to_le_bytes());
-        codec::append_checksum(&mut footer);
-        self.put(&footer)?;
-        Ok(self.out)
-    }
-
     /// Appends to the item stream, and writes each block that fills up.
     fn stream(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
@@ -136,14 +124,14 @@ impl<W: Write> Encoder<W> {
         out.push(BLOCK);
         out.extend_from_slice(&len.to_le_bytes());
         out.append(&mut self.block);
-        codec::append_checksum(&mut out);
-        self.put(&out)
+        self.put(out)
     }
 
-    /// Writes `bytes` to the output and adds them to the file's hash.
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.hash.update(bytes);
-        self.out.write_all(bytes)
+    /// Writes `frame` and its checksum to the output, and adds both to the file's hash.
+    fn put(&mut self, mut frame: Vec<u8>) -> io::Result<()> {
+        codec::append_checksum(&mut frame);
+        self.hash.write(&frame);
+        self.out.write_all(&frame)
     }
 }
 
@@ -151,57 +139,29 @@ fn too_long(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, format!("{what} is too long"))
 }
 
-/// Writes a new snapshot file. Dropping it before `finish` removes the file.
-#[derive(Debug)]
-pub(crate) struct SnapshotWriter {
-    snapshots: Snapshots,
-    encoder: Encoder<TempFile>,
-    index: u64,
-    term: u64,
-    meta: Bytes,
-    /// Path of the temporary file, for errors.
-    path: PathBuf,
-}
-
 impl Snapshots {
-    /// Starts writing a snapshot of the state at a log id. `meta` is stored in the header.
-    pub(crate) fn create(
+    /// Writes and syncs a snapshot as [`encode_snapshot`] encodes it, then gives it its final name.
+    pub(crate) fn write(
         &self,
-        index: u64,
-        term: u64,
-        meta: &[u8],
-    ) -> Result<SnapshotWriter, Error> {
-        let temporary = TempFile::create(self)?;
-        let path = temporary.path.clone();
-        let encoder = Encoder::begin(temporary, index, term, meta);
-        let encoder = encoder.map_err(Error::wrap(Subject::Snapshot, Action::Write, &path))?;
-        let (snapshots, meta) = (self.clone(), Bytes::copy_from_slice(meta));
-        Ok(SnapshotWriter { snapshots, encoder, index, term, meta, path })
+        (index, term): IndexAndTerm,
+        meta: Bytes,
+        items: impl IntoIterator<Item = impl AsRef<[u8]>>,
+    ) -> Result<SnapshotFile, Error> {
+        let mut temporary = TempFile::create(self)?;
+        let encoded = encode_snapshot(&mut temporary, (index, term), &meta, items);
+        encoded.map_err(|e| temporary.error(Action::Write, &e))?;
+        temporary.sync()?;
+        let measured = size_and_mtime(&temporary.file);
+        let (bytes, created) = measured.map_err(|e| temporary.error(Action::Read, &e))?;
+        let path = self.path_of(index, term);
+        let file = SnapshotFile { index, term, meta, path, bytes, created };
+        self.publish(&temporary.path, &file)?;
+        Ok(file)
     }
 
     /// Starts receiving a snapshot file from another replica.
     pub(crate) fn receive(&self) -> Result<IncomingSnapshot, Error> {
         Ok(IncomingSnapshot { temporary: TempFile::create(self)?, snapshots: self.clone() })
-    }
-}
-
-impl SnapshotWriter {
-    pub(crate) fn write_item(&mut self, item: &[u8]) -> Result<(), Error> {
-        self.encoder.item(item).map_err(Error::wrap(Subject::Snapshot, Action::Write, &self.path))
-    }
-
-    /// Completes and syncs the file, then gives it its final name.
-    pub(crate) fn finish(self) -> Result<SnapshotFile, Error> {
-        let SnapshotWriter { snapshots, encoder, index, term, meta, path } = self;
-        let temporary = encoder.finish();
-        let temporary = temporary.map_err(Error::wrap(Subject::Snapshot, Action::Write, &path))?;
-        temporary.sync()?;
-        let measured = size_and_mtime(&temporary.file);
-        let (bytes, created) = measured.map_err(|e| temporary.error(Action::Read, &e))?;
-        let path = snapshots.path_of(index, term);
-        let file = SnapshotFile { index, term, meta, path, bytes, created };
-        snapshots.publish(&temporary.path, &file)?;
-        Ok(file)
     }
 }
 

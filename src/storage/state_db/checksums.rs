@@ -13,7 +13,6 @@ use super::{Item, Unusable};
 /// Key prefixes of the totals record and of the caller's items.
 const TOTALS: u8 = 0;
 const ITEM: u8 = 1;
-const HASH_BYTES: usize = 16;
 const FORMAT: u8 = 1;
 /// The hashes only detect accidental corruption, so the key is arbitrary.
 const HASH_KEY: [u8; 16] = *b"quorumgate-state";
@@ -45,19 +44,16 @@ impl Checksums {
     /// Accounts for a new value, and returns the key and value to store.
     pub(super) fn put(&mut self, key: &[u8], value: &[u8]) -> (Vec<u8>, Vec<u8>) {
         self.subtract(key);
-        let (key_hash, stored_key) = (hash_key(key), prefixed(ITEM, key));
+        let (key_hash, stored_key) = (hash_key(key), [&[ITEM], key].concat());
         let hash = hash(&stored_key, value);
         self.add(key_hash, hash);
-        let mut stored = Vec::with_capacity(HASH_BYTES + value.len());
-        stored.extend_from_slice(&hash.to_le_bytes());
-        stored.extend_from_slice(value);
-        (stored_key, stored)
+        (stored_key, [&hash.to_le_bytes(), value].concat())
     }
 
     /// Accounts for a removal, and returns the stored key to remove.
     pub(super) fn remove(&mut self, key: &[u8]) -> Vec<u8> {
         self.subtract(key);
-        prefixed(ITEM, key)
+        [&[ITEM], key].concat()
     }
 
     /// Ends a write, and returns the totals record to store in the same batch.
@@ -133,13 +129,6 @@ fn decode(value: &[u8]) -> Option<Totals> {
     let known = fields.array::<1>()? == [FORMAT];
     let totals = Totals { sequence: fields.u64()?, items: fields.u64()?, sum: fields.u128()? };
     (known && fields.0.is_empty()).then_some(totals)
-}
-
-fn prefixed(prefix: u8, key: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(1 + key.len());
-    out.push(prefix);
-    out.extend_from_slice(key);
-    out
 }
 
 fn hash_key(key: &[u8]) -> u64 {
