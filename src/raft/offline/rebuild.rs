@@ -1,7 +1,6 @@
 //! Builds the data directory of a new one-member cluster from a state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::mpsc::sync_channel;
 
 use openraft::vote::RaftLeaderId as _;
@@ -63,17 +62,14 @@ pub(super) fn rebuild(
         ExistingData::None => None,
         ExistingData::SetAside => Some(data_dir.set_aside()?),
     };
-    data_dir.commit_staging(new).map_err(|err| with_old_data_path(err, set_aside.as_ref()))?;
+    data_dir.commit_staging(new).map_err(|mut err| {
+        if let Some(old) = &set_aside {
+            err.detail = format!("{} (the old data is in {})", err.detail, old.display());
+        }
+        err
+    })?;
     let Identity { cluster, node, name } = identity;
     Ok(NewReplica { cluster, node, name, summary, set_aside })
-}
-
-/// Appends to the error where the old data was moved, if it was.
-fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf>) -> Error {
-    if let Some(set_aside) = set_aside {
-        err.detail = format!("{} (the old data is in {})", err.detail, set_aside.display());
-    }
-    err.into()
 }
 
 /// Durably writes a complete data directory, with the identity file last.

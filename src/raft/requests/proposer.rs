@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::group::{Change, Mutation, RequestId};
@@ -146,9 +146,14 @@ impl Proposer {
         let mut run = Vec::with_capacity(mutations.len());
         let mut responses = Vec::new();
         let has_selectors = mutations.iter().any(|mutation| mutation.change.has_selectors());
-        let _permit = match self.selector_permit(has_selectors, deadline).await {
-            Ok(permit) => permit,
-            Err(error) => return vec![Err(error); mutations.len()],
+        let _permit = if has_selectors {
+            let Ok(permit) = timeout_at(deadline, self.selector_permit.acquire()).await else {
+                let busy = "other deletions by selector are in progress".to_owned();
+                return vec![Err(Unavailable::NoQuorum(busy)); mutations.len()];
+            };
+            permit.ok()
+        } else {
+            None
         };
         for (at, mutation) in mutations.into_iter().enumerate() {
             let (reply, response) = oneshot::channel();
@@ -175,19 +180,6 @@ impl Proposer {
             results.push(wait_for(response, deadline).await);
         }
         results
-    }
-
-    async fn selector_permit(
-        &self,
-        is_needed: bool,
-        deadline: Instant,
-    ) -> Result<Option<SemaphorePermit<'_>>, Unavailable> {
-        if !is_needed {
-            return Ok(None);
-        }
-        let busy =
-            |_| Unavailable::NoQuorum("other deletions by selector are in progress".to_owned());
-        Ok(timeout_at(deadline, self.selector_permit.acquire()).await.map_err(busy)?.ok())
     }
 }
 

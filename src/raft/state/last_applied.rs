@@ -28,7 +28,10 @@ impl LastApplied {
     fn encode_with(&self, cluster_id: Bytes) -> Bytes {
         let pb = v1::LastApplied {
             log_id: self.log_id.as_ref().map(convert::log_id_to_pb),
-            membership: Some(convert::stored_membership_to_pb(&self.membership)),
+            membership: Some(v1::StoredMembership {
+                log_id: self.membership.log_id().as_ref().map(convert::log_id_to_pb),
+                membership: Some(convert::membership_to_pb(self.membership.membership())),
+            }),
             cluster_id,
         };
         pb.encode_to_vec().into()
@@ -42,9 +45,12 @@ impl LastApplied {
     pub(in crate::raft) fn decode(bytes: &[u8]) -> io::Result<LastApplied> {
         let pb = v1::LastApplied::decode(bytes)
             .map_err(|err| io::Error::new(io::ErrorKind::InvalidData, err))?;
+        let stored = pb.membership.unwrap_or_default();
+        let members = convert::membership_from_pb(stored.membership.unwrap_or_default())?;
+        let since = stored.log_id.as_ref().map(convert::log_id_from_pb);
         Ok(LastApplied {
             log_id: pb.log_id.as_ref().map(convert::log_id_from_pb),
-            membership: convert::stored_membership_from_pb(pb.membership.unwrap_or_default())?,
+            membership: StoredMembership::new(since, members),
         })
     }
 

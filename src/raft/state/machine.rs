@@ -29,7 +29,7 @@ use super::{digests::Digests, history::History, last_applied::LastApplied};
 /// The state machine: the groups, and the last log entry applied to them.
 pub(in crate::raft) struct Machine {
     state: Mutex<State>,
-    /// Held while the store is out of `state`. Taken before `state`.
+    /// Held while the store is out of `state`, or to keep it there. Taken before `state`.
     store_lent: Mutex<()>,
     rehash: Rehash,
     /// Publishes the applied index.
@@ -114,12 +114,6 @@ impl State {
     }
 }
 
-/// The changes since the previous [`Machine::take_changes`], up to `last_applied`.
-pub(super) struct Changes {
-    pub(super) last_applied: LastApplied,
-    pub(super) dirty: Dirty,
-}
-
 impl Machine {
     pub(in crate::raft) fn new(
         store: GroupStore,
@@ -152,11 +146,6 @@ impl Machine {
     fn lock(&self) -> MutexGuard<'_, State> {
         // Do not stall other tasks, such as heartbeats, while waiting.
         self.state.try_lock().unwrap_or_else(|| blocking::in_place(|| self.state.lock()))
-    }
-
-    /// Waits for an expensive entry, if one is being applied, and keeps the next one from starting.
-    fn hold_store(&self) -> MutexGuard<'_, ()> {
-        self.store_lent.lock()
     }
 
     /// The applied memberships, as far as this process has seen them.
@@ -215,7 +204,7 @@ impl Machine {
 
     /// Applies an expensive batch outside the state lock.
     fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Reply {
-        let _guard = self.hold_store();
+        let _guard = self.store_lent.lock();
         let mut store = self.lock().store.lend();
         let before = store.view();
         if let Some(rekeyed) = self.rehash.finish(&before, &batch.terms) {
@@ -274,7 +263,7 @@ impl Machine {
         id: RequestId,
         import: &Import,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
-        let _guard = self.hold_store();
+        let _guard = self.store_lent.lock();
         self.lock().store.get_mut().import_in_older_format(header, id, import)
     }
 
@@ -357,11 +346,10 @@ impl Machine {
     }
 
     /// Takes the changes that the state database lacks. They are encoded later, while applying continues.
-    pub(super) fn take_changes(&self) -> Changes {
-        let _guard = self.hold_store();
+    pub(super) fn take_changes(&self) -> (Dirty, LastApplied) {
+        let _guard = self.store_lent.lock();
         let mut state = self.lock();
-        let last_applied = state.last_applied.clone();
-        Changes { last_applied, dirty: state.store.get_mut().take_dirty() }
+        (state.store.get_mut().take_dirty(), state.last_applied.clone())
     }
 
     /// Replaces the entire state with that of a received snapshot.

@@ -18,7 +18,7 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::storage::{self, DataDir, StateDb};
 
 use super::last_applied::LastApplied;
-use super::machine::{Changes, Machine};
+use super::machine::Machine;
 use super::snapshots::Snapshots;
 
 /// How long changes are collected before they are written: at least, and at most.
@@ -198,7 +198,7 @@ impl Thread {
         let written = if self.machine.last_applied().index() == self.written_index {
             db.collect_garbage()
         } else {
-            let Changes { last_applied, dirty } = self.machine.take_changes();
+            let (dirty, last_applied) = self.machine.take_changes();
             if dirty.removed_in_bulk() > REMOVED_ITEMS_MAX {
                 drop(dirty);
                 (self.db, self.retry_at) = (None, Instant::now());
@@ -287,7 +287,7 @@ impl Thread {
             Err(err) => return self.handle_failure(&err),
         };
         // Change tracking restarts with the state that is written.
-        let Changes { last_applied, dirty } = self.machine.take_changes();
+        let (dirty, last_applied) = self.machine.take_changes();
         let view = dirty.into_view();
         match write_all(&mut db, &view, &last_applied) {
             Ok(()) => {
@@ -407,7 +407,7 @@ mod tests {
             assert!(!thread.up.load(Ordering::Relaxed));
             assert!(!dir.path().join("state").exists());
             // Only the item that is always written.
-            assert_eq!(machine.take_changes().dirty.into_items().len(), 1);
+            assert_eq!(machine.take_changes().0.into_items().len(), 1);
         }
         (thread.disk_free_min, thread.retry_at) = (0, Instant::now());
         thread.write();

@@ -9,9 +9,7 @@ use openraft::vote::RaftLeaderId;
 use prost::Message;
 
 use crate::pb::v1;
-use crate::raft::types::{
-    Command, Entry, LeaderId, LogId, Member, Membership, StoredMembership, Vote,
-};
+use crate::raft::types::{Command, Entry, LeaderId, LogId, Member, Membership, Vote};
 
 /// The error for data that cannot be decoded.
 pub(super) fn invalid_data(what: &str, err: impl std::fmt::Display) -> io::Error {
@@ -79,20 +77,6 @@ pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Memb
         return Ok(Membership::default());
     }
     Membership::new(configs, members).map_err(|err| invalid_data("membership", err))
-}
-
-pub(in crate::raft) fn stored_membership_to_pb(stored: &StoredMembership) -> v1::StoredMembership {
-    v1::StoredMembership {
-        log_id: stored.log_id().as_ref().map(log_id_to_pb),
-        membership: Some(membership_to_pb(stored.membership())),
-    }
-}
-
-pub(in crate::raft) fn stored_membership_from_pb(
-    pb: v1::StoredMembership,
-) -> io::Result<StoredMembership> {
-    let membership = membership_from_pb(pb.membership.unwrap_or_default())?;
-    Ok(StoredMembership::new(pb.log_id.as_ref().map(log_id_from_pb), membership))
 }
 
 pub(in crate::raft) fn encode_entry(entry: &Entry) -> Bytes {

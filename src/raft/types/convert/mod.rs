@@ -7,8 +7,7 @@ mod wire;
 
 pub(in crate::raft) use disk::{
     decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote,
-    log_id_from_pb, log_id_to_pb, membership_from_pb, membership_to_pb, stored_membership_from_pb,
-    stored_membership_to_pb, vote_from_pb, vote_to_pb,
+    log_id_from_pb, log_id_to_pb, membership_from_pb, membership_to_pb, vote_from_pb, vote_to_pb,
 };
 pub(in crate::raft) use wire::{
     append_from_pb, append_result_from_pb, append_result_to_pb, append_to_pb, millis,
