@@ -16,7 +16,7 @@
 //! | `node` | the local node's state and its running Raft instance |
 //! | `members`, `requests` | membership changes; client writes and reads |
 //! | `leader` | elections, heartbeats, calls to the leader, log format upgrades |
-//! | `peers` | connections to other replicas, and their status |
+//! | `peers` | connections to other replicas, their status, and the `Core` that the tasks share |
 //! | `offline`, `recovery` | offline tools for a data directory; loading it at startup |
 //! | `state`, `log` | the state machine and snapshots; the Raft log |
 //! | `transport` | the network interface, and name resolution |
@@ -57,7 +57,6 @@ pub(crate) use leader::upgrade::{UpgradePhase, UpgradeStatus};
 pub(crate) use members::autopilot::CleanUp;
 pub(crate) use members::error::MembershipError;
 pub(crate) use members::slots::Policy as VoterPolicy;
-pub(crate) use node::engine::Timing;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;
@@ -71,6 +70,7 @@ pub(crate) use requests::job_limits::QuotaLookup;
 pub(crate) use runtime::log_throttle::LogThrottle;
 pub(crate) use service::Service;
 pub(crate) use start::options::Options;
+pub(crate) use timings::Timing;
 pub(crate) use transport::resolver::Resolver;
 pub(crate) use transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,

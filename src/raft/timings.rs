@@ -58,3 +58,21 @@ pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const JOIN_GIVE_UP: Duration = Duration::from_secs(30);
 /// A removed replica rejoins after this time. A scale-down stops it sooner.
 pub(super) const REJOIN_AFTER: Duration = Duration::from_mins(5);
+
+/// The timing of leader failure detection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Timing {
+    /// The interval between the leader's heartbeats.
+    pub(crate) heartbeat: Duration,
+    /// The election timeout. A follower starts an election after a random 1.5 to 2 times this without
+    /// a heartbeat, so that followers do not all start at once.
+    pub(crate) election: Duration,
+}
+
+impl Timing {
+    /// How long a heartbeat keeps a follower from voting, and its acknowledgement lets the leader
+    /// append. It expires before the first candidate asks for votes. No read depends on it.
+    pub(super) fn lease(self) -> Duration {
+        self.election * 7 / 5
+    }
+}

@@ -147,7 +147,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         fault: obstacle.as_ref().map(|(fault, _)| *fault),
         since: since.map(|since| {
             let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
-            UnixNanos(running.time.clock.now().0.saturating_sub(elapsed))
+            UnixNanos(running.clock.now().0.saturating_sub(elapsed))
         }),
         detail: obstacle.map(|(_, detail)| detail).unwrap_or_default(),
         match_index,

@@ -58,7 +58,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
     let me = running.identity.node;
     let is_leader = metrics.current_leader == Some(me);
     let is_member = metrics.membership_config.membership().get_node(&me).is_some();
-    let joining = (!is_member).then(|| match running.join_error().as_str() {
+    let joining = (!is_member).then(|| match running.join_error.lock().as_str() {
         "" => "this replica is not a member of its cluster yet".to_owned(),
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
@@ -72,7 +72,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
     let has_slow_disk = members.iter().any(|it| running.peer_table.links.has_slow_disk(it.id));
     HealthInputs {
         me,
-        now: running.time.clock.now(),
+        now: running.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
         removed: match state.problem() {
             Some(Problem::Removed(by)) => Some((by.clone(), state.removal_remedy())),

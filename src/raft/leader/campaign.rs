@@ -7,15 +7,11 @@ use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 
-use super::election_timer::ElectionTimer;
 use super::exit::ExitDetector;
 use crate::pb::v1::IdentifyRequest;
 use crate::raft::fault::Fault;
-use crate::raft::log::disk_monitor::DiskMonitor;
-use crate::raft::log::votes::Votes;
+use crate::raft::peers::core::Core;
 use crate::raft::peers::network::Network;
-use crate::raft::peers::table::PeerTable;
-use crate::raft::state::store::Raft;
 use crate::raft::timings::MONITOR_INTERVAL;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Member, Metrics, Vote, is_majority, name_of};
@@ -26,14 +22,9 @@ const TURNS_SKIPPED: u32 = 4;
 const EARLY_ATTEMPTS: u32 = 3;
 
 /// The components that elections depend on.
-#[derive(Clone)]
 pub(in crate::raft) struct Campaign {
-    pub(in crate::raft) raft: Raft,
-    pub(in crate::raft) timer: ElectionTimer,
+    pub(in crate::raft) core: Arc<Core>,
     pub(in crate::raft) exits: ExitDetector,
-    pub(in crate::raft) votes: Votes,
-    pub(in crate::raft) disk: DiskMonitor,
-    pub(in crate::raft) table: Arc<PeerTable>,
     pub(in crate::raft) network: Network,
 }
 
@@ -51,15 +42,15 @@ impl Campaign {
     /// Runs until Raft stops.
     async fn start_elections(&self) -> Option<()> {
         loop {
-            self.timer.until_due().await;
-            let metrics = self.raft.metrics().borrow_watched().clone();
+            self.core.election_timer.until_due().await;
+            let metrics = self.core.raft.metrics().borrow_watched().clone();
             if metrics.state.is_leader() {
-                if self.timer.is_transfer_to(metrics.current_term + 1) {
+                if self.core.election_timer.is_transfer_to(metrics.current_term + 1) {
                     self.resign(metrics.vote).await?;
                 }
-                self.timer.reset();
-            } else if self.votes.is_election_pending() {
-                self.timer.on_other_candidate();
+                self.core.election_timer.reset();
+            } else if self.network.log.votes.is_election_pending() {
+                self.core.election_timer.on_other_candidate();
             } else if self.takes_turn(&metrics) {
                 self.start_election(metrics.vote).await?;
             }
@@ -72,30 +63,29 @@ impl Campaign {
     async fn resign(&self, current: Vote) -> Option<()> {
         tracing::warn!("no other voter has become the leader; stepping down for a new election");
         let higher = Vote::new(current.leader_id.term, current.leader_id.node_id.saturating_add(1));
-        let mut request =
-            VoteRequest::new(higher, self.raft.data_metrics().borrow_watched().last_log);
+        let mut request = VoteRequest::new(higher, self.core.last_log());
         request.leadership_transfer_from = Some(current);
-        self.raft.vote(request).await.ok().map(drop)
+        self.core.raft.vote(request).await.ok().map(drop)
     }
 
     /// Asks for pre-votes. `current` is this replica's vote. Returns `None` if Raft has stopped.
     async fn start_election(&self, current: Vote) -> Option<()> {
         // A transfer to no node only ends openraft's own lease: see `node::engine`.
         let end_lease = TransferLeaderRequest::new(current, 0, None);
-        let _accepted = self.raft.handle_transfer_leader(end_lease).await.ok()?;
+        let _accepted = self.core.raft.handle_transfer_leader(end_lease).await.ok()?;
         // With pre-vote, no term changes until a majority would vote for this replica.
-        self.raft.trigger().elect(true).await.ok()
+        self.core.raft.trigger().elect(true).await.ok()
     }
 
     /// Starts an election whenever the leader has exited, until Raft stops. All followers notice that
     /// together, so they take turns.
     async fn replace_exited_leaders(&self) -> Option<()> {
-        let turn = self.timer.turn();
+        let turn = self.core.election_timer.turn();
         let mut seen = 0;
         loop {
             let leader = self.exits.next_exit(&mut seen).await?;
             for attempt in 0..EARLY_ATTEMPTS {
-                let metrics = self.raft.metrics().borrow_watched().clone();
+                let metrics = self.core.raft.metrics().borrow_watched().clone();
                 let Some(rank) = self.rank(&metrics, leader, turn).await else { break };
                 if rank > 0 {
                     tokio::time::sleep(rank * turn).await;
@@ -118,7 +108,7 @@ impl Campaign {
 
     /// Whether `leader` has not called again, and this replica has not voted since.
     fn is_vacant(&self, leader: Vote) -> bool {
-        self.exits.disconnected(leader).is_some() && self.votes.newest() <= Some(leader)
+        self.exits.disconnected(leader).is_some() && self.network.log.votes.newest() <= Some(leader)
     }
 
     /// How many voters take their turn before this one: those with a longer log, or with an equal log
@@ -126,7 +116,7 @@ impl Campaign {
     async fn rank(&self, metrics: &Metrics, leader: Vote, timeout: Duration) -> Option<u32> {
         let members = metrics.membership_config.membership();
         let voters: Vec<u64> = members.voter_ids().collect();
-        let is_fit = self.disk.latency().is_zero() && self.could_lead(metrics);
+        let is_fit = self.core.disk.latency().is_zero() && self.could_lead(metrics);
         (is_fit && voters.contains(&metrics.id) && self.is_vacant(leader)).then_some(())?;
         let others =
             voters.iter().filter(|id| ![metrics.id, leader.leader_id.node_id].contains(id));
@@ -147,7 +137,7 @@ impl Campaign {
         last: u64,
         timeout: Duration,
     ) -> Option<bool> {
-        let Network { me, peers, .. } = &self.network;
+        let Core { me, peers, .. } = &*self.core;
         let call = peers.call(id, timeout);
         let response = peers.request_node(id, &voter.address, Lane::Control, |peer| {
             peer.identify(call, IdentifyRequest::default())
@@ -161,14 +151,16 @@ impl Campaign {
 
     /// Whether to start the election that is due. A slow disk leaves the first turn to faster ones.
     fn takes_turn(&self, metrics: &Metrics) -> bool {
-        let is_slow = !self.disk.latency().is_zero();
+        let is_slow = !self.core.disk.latency().is_zero();
         let skipped = if self.could_lead(metrics) { u32::from(is_slow) } else { TURNS_SKIPPED };
-        self.timer.on_election_due() > skipped && (!is_slow || self.timer.try_support(metrics.id))
+        self.core.election_timer.on_election_due() > skipped
+            && (!is_slow || self.core.election_timer.try_support(metrics.id))
     }
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
-        let is_linked = |id| self.table.links.between(metrics.id, id) != Some(Fault::Link);
-        self.disk.fault().is_none()
+        let is_linked =
+            |id| self.core.peer_table.links.between(metrics.id, id) != Some(Fault::Link);
+        self.core.disk.fault().is_none()
             && is_majority(metrics.membership_config.membership(), is_linked)
     }
 
@@ -176,23 +168,23 @@ impl Campaign {
     /// are ignored: openraft asks again once its vote is durable, and counts only those responses.
     async fn request_votes_early(&self) {
         let mut previous = None;
-        while let Some(vote) = self.votes.next_pending(previous).await {
+        while let Some(vote) = self.network.log.votes.next_pending(previous).await {
             previous = Some(vote);
-            if vote.leader_id.node_id != self.network.me || vote.committed {
+            if vote.leader_id.node_id != self.core.me || vote.committed {
                 continue;
             }
-            if self.disk.latency().is_zero() {
+            if self.core.disk.latency().is_zero() {
                 // The disk may have only just become slow.
                 tokio::time::sleep(MONITOR_INTERVAL).await;
-                if !self.votes.is_pending(vote) {
+                if !self.network.log.votes.is_pending(vote) {
                     continue;
                 }
             }
-            let last_log = self.raft.data_metrics().borrow_watched().last_log;
-            let metrics = self.raft.metrics().borrow_watched().clone();
+            let last_log = self.core.last_log();
+            let metrics = self.core.raft.metrics().borrow_watched().clone();
             let mut request = VoteRequest::new(vote, last_log);
-            request.leadership_transfer_from =
-                self.timer.is_transfer_to(vote.leader_id.term).then_some(metrics.vote);
+            let is_transfer = self.core.election_timer.is_transfer_to(vote.leader_id.term);
+            request.leadership_transfer_from = is_transfer.then_some(metrics.vote);
             self.network.announce_candidate(metrics.membership_config.membership(), &request);
         }
     }

@@ -11,9 +11,8 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::v1::IdentifyRequest;
-use crate::raft::peers::connections::PeerPool;
+use crate::raft::peers::core::Core;
 use crate::raft::runtime::watch;
-use crate::raft::state::store::Raft;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::Vote;
 
@@ -24,10 +23,7 @@ const RECHECK_PAUSES_MS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
 /// Tracks the leader's streams to this replica. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct ExitDetector {
-    raft: Raft,
-    peers: Arc<PeerPool>,
-    /// The timeout of one check.
-    timeout: Duration,
+    core: Arc<Core>,
     streams: watch::Sender<Streams>,
 }
 
@@ -61,8 +57,8 @@ impl Drop for StreamGuard {
 }
 
 impl ExitDetector {
-    pub(in crate::raft) fn new(raft: Raft, peers: Arc<PeerPool>, timeout: Duration) -> Self {
-        ExitDetector { raft, peers, timeout, streams: watch::Sender::default() }
+    pub(in crate::raft) fn new(core: Arc<Core>) -> Self {
+        ExitDetector { core, streams: watch::Sender::default() }
     }
 
     /// Records a stream from a leader. `None`: the leader is outdated, or its version has no process id.
@@ -116,7 +112,8 @@ impl ExitDetector {
     /// Whether `leader` has exited; `None` if the new connection broke before it could show that.
     async fn check(&self, leader: Vote) -> Option<bool> {
         let id = leader.leader_id.node_id;
-        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let members =
+            Arc::clone(&self.core.raft.server_metrics().borrow_watched().membership_config);
         let (Some(process), Some(member)) = (self.disconnected(leader), members.get_node(&id))
         else {
             return Some(false);
@@ -124,8 +121,8 @@ impl ExitDetector {
         if bug(Bug::ResetMeansExit) {
             return Some(true);
         }
-        let peer = self.peers.connect_node(id, &member.address, Lane::Control);
-        let call = self.peers.call(id, self.timeout);
+        let peer = self.core.peers.connect_node(id, &member.address, Lane::Control);
+        let call = self.core.peers.call(id, self.core.timing.election / 2);
         let is_gone = match peer.identify(call, IdentifyRequest::default()).await {
             Ok(response) => response.process != process,
             Err(CallError::NotListening(_)) => true,

@@ -12,9 +12,8 @@ use openraft::async_runtime::WatchReceiver;
 use super::upgrade::{UpgradePhase, UpgradeStatus};
 use super::{contact::commit_known_to, view::Leader, window::DowngradeWindow};
 use crate::group::{BatchFormat, Change};
-use crate::raft::peers::time::AgreedTime;
+use crate::raft::peers::core::Core;
 use crate::raft::runtime::{log_throttle::LogThrottle, random::random};
-use crate::raft::state::machine::Machine;
 
 /// How long a change waits for the version of a member that has never responded.
 const VERSION_WAIT: Duration = Duration::from_secs(2);
@@ -32,8 +31,7 @@ pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
 
 /// Chooses the format of log entries, and reports the progress of an upgrade.
 pub(in crate::raft) struct FormatSelector {
-    machine: Arc<Machine>,
-    time: AgreedTime,
+    core: Arc<Core>,
     pub(in crate::raft) window: DowngradeWindow,
     /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
     pub(in crate::raft) created_with_newest: bool,
@@ -77,18 +75,12 @@ impl Peer {
 
 impl FormatSelector {
     pub(in crate::raft) fn new(
-        machine: &Arc<Machine>,
-        time: &AgreedTime,
+        core: Arc<Core>,
         window: DowngradeWindow,
         cluster: [u8; 16],
-    ) -> FormatSelector {
-        FormatSelector {
-            machine: Arc::clone(machine),
-            time: time.clone(),
-            window,
-            created_with_newest: cluster.ends_with(&FOUNDING_MARK),
-            log_throttle: LogThrottle::default(),
-        }
+    ) -> Self {
+        let created_with_newest = cluster.ends_with(&FOUNDING_MARK);
+        FormatSelector { core, window, created_with_newest, log_throttle: LogThrottle::default() }
     }
 
     /// The format in which these changes can be written here, or sent to the leader.
@@ -97,7 +89,7 @@ impl FormatSelector {
         leader: &Leader,
         changes: impl Iterator<Item = &'a Change> + Clone,
     ) -> FormatChoice {
-        let written = self.machine.newest_format();
+        let written = self.core.machine.newest_format();
         if written == Some(BatchFormat::NEWEST) {
             return FormatChoice::Newest;
         }
@@ -105,7 +97,7 @@ impl FormatSelector {
         let needs_newer = changes.clone().any(|change| change.format() > at_least);
         let UpgradeStatus { format, phase } = match leader {
             Leader::Unknown => return FormatChoice::Newest,
-            Leader::Remote(peer) => match self.time.peer_table.batch_format_max(peer.id) {
+            Leader::Remote(peer) => match self.core.peer_table.batch_format_max(peer.id) {
                 None if needs_newer => return FormatChoice::Undecided,
                 Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
                     format: common_format([Some(known)].into_iter()),
@@ -140,7 +132,7 @@ impl FormatSelector {
 
     /// Whether this replica has applied all entries of earlier leaders.
     pub(in crate::raft) fn is_current(&self) -> bool {
-        let metrics = self.time.raft.metrics();
+        let metrics = self.core.raft.metrics();
         let metrics = metrics.borrow_watched();
         commit_known_to(&metrics.vote, metrics.last_applied).is_some()
     }
@@ -148,7 +140,7 @@ impl FormatSelector {
     /// The progress of the upgrade, as this replica sees it.
     pub(in crate::raft) fn status(&self) -> UpgradeStatus {
         let finished = UpgradeStatus { format: BatchFormat::NEWEST, phase: UpgradePhase::Finished };
-        let written = self.machine.newest_format();
+        let written = self.core.machine.newest_format();
         if written == Some(BatchFormat::NEWEST) {
             return finished;
         }
@@ -158,10 +150,12 @@ impl FormatSelector {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
             (None, _, None) if self.created_with_newest => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
-            (None, None, _) => match self.window.phase(peers.iter().map(|peer| peer.id)) {
-                UpgradePhase::Finished => return finished,
-                open => open,
-            },
+            (None, None, _) => {
+                match self.window.phase(&self.core, peers.iter().map(|peer| peer.id)) {
+                    UpgradePhase::Finished => return finished,
+                    open => open,
+                }
+            }
         };
         // Every member has to read the format already in use, whether or not it responds.
         let known = || common_format(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
@@ -176,13 +170,13 @@ impl FormatSelector {
     /// Whether a member's first report of its version may come any moment.
     fn awaits_version_report(&self) -> bool {
         self.peers().iter().any(|peer| {
-            let silent = self.time.peer_table.failing_since(peer.id);
+            let silent = self.core.peer_table.failing_since(peer.id);
             peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < VERSION_WAIT)
         })
     }
 
     fn peers(&self) -> Vec<Peer> {
-        let AgreedTime { raft, me, peer_table, .. } = &self.time;
+        let Core { raft, me, peer_table, .. } = &*self.core;
         let members = Arc::clone(&raft.metrics().borrow_watched().membership_config);
         let others = members.nodes().filter(|(id, _)| *id != me);
         others

@@ -11,23 +11,18 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
-use super::campaign::Campaign;
 use super::format::FormatSelector;
-use crate::raft::runtime::ticks::Ticks;
+use crate::raft::log::votes::Votes;
+use crate::raft::peers::core::Core;
 
 /// A replica is idle once its log has not grown for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Sends heartbeats while this replica is the leader.
-pub(in crate::raft) async fn run(
-    Campaign { raft, votes, .. }: Campaign,
-    formats: Arc<FormatSelector>,
-    ticks: Ticks,
-    interval: Duration,
-    election_timeout: Duration,
-) {
-    let mut pace = Pace::new(interval, election_timeout);
-    let mut timer = ticks.every(interval);
+pub(in crate::raft) async fn run(core: Arc<Core>, votes: Votes, formats: Arc<FormatSelector>) {
+    let Core { raft, timing, ticks, .. } = &*core;
+    let mut pace = Pace::new(timing.heartbeat, timing.election);
+    let mut timer = ticks.every(timing.heartbeat);
     loop {
         // A leader has voted for itself, so followers need no timer.
         votes.until_for(*raft.node_id()).await;

@@ -5,7 +5,6 @@
 
 pub(super) mod campaign;
 pub(super) mod contact;
-pub(super) mod election_timer;
 pub(super) mod exit;
 pub(super) mod format;
 pub(super) mod heartbeat;

@@ -7,8 +7,7 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::raft::runtime::ticks::Ticks;
-use crate::raft::state::store::Raft;
+use crate::raft::peers::core::Core;
 use crate::raft::types::Metrics;
 
 use super::latency::Latency;
@@ -27,11 +26,11 @@ pub(in crate::raft) struct StallMonitor {
 
 impl StallMonitor {
     /// Samples the progress of commits.
-    pub(in crate::raft) async fn run(self, raft: Raft, ticks: Ticks) {
-        let mut ticks = ticks.every(INTERVAL);
+    pub(in crate::raft) async fn run(self, core: Arc<Core>) {
+        let mut ticks = core.ticks.every(INTERVAL);
         loop {
             ticks.tick().await;
-            let metrics = raft.metrics().borrow_watched().clone();
+            let metrics = core.raft.metrics().borrow_watched().clone();
             let mut pending = self.pending.lock();
             *pending = update_pending(*pending, &metrics, Instant::now());
             let mut latency = self.latency.lock();

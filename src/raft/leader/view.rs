@@ -7,12 +7,10 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::raft::peers::connections::PeerPool;
+use crate::raft::peers::core::Core;
 use crate::raft::peers::followers::has_quorum;
-use crate::raft::state::store::Raft;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{Member, Metrics};
-
-use super::election_timer::ElectionTimer;
 
 /// Added to the timeout of a call, for the network round trip.
 const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
@@ -21,15 +19,6 @@ const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// How long a change waits for a new leader's first acknowledgement before an attempt is made anyway.
 const FIRST_ACK_WAIT: Duration = Duration::from_millis(50);
-
-/// Watches which node is the leader. Cheap to clone.
-#[derive(Clone)]
-pub(in crate::raft) struct LeaderView {
-    pub(in crate::raft) raft: Raft,
-    pub(in crate::raft) peers: Arc<PeerPool>,
-    pub(in crate::raft) timer: ElectionTimer,
-    pub(in crate::raft) lease: Duration,
-}
 
 /// The current leader.
 pub(in crate::raft) enum Leader {
@@ -50,27 +39,16 @@ impl Leader {
     }
 }
 
-impl LeaderView {
-    /// Raft's metrics, with the newest leader that has called: a stalled disk keeps Raft from noticing it.
-    pub(in crate::raft) fn metrics(&self) -> Metrics {
-        // Clone, because a borrow of the watch channel must not be held across an await.
-        let mut metrics = self.raft.metrics().borrow_watched().clone();
-        let newer = self.timer.newest_leader().map(|vote| vote.leader_id);
-        if let Some(newer) = newer.filter(|it| it.term > metrics.current_term) {
-            (metrics.current_leader, metrics.current_term) = (Some(newer.node_id), newer.term);
-        }
-        metrics
-    }
-
+impl Core {
     /// Whether this replica is a leader with a quorum, as far as it knows.
     pub(in crate::raft) fn has_quorum(&self) -> bool {
-        has_quorum(&self.raft.metrics().borrow_watched(), self.lease)
+        has_quorum(&self.raft.metrics().borrow_watched(), self.timing.lease())
     }
 
     /// Records that this leader has begun a transfer, and must resign unless it is replaced within `delay`.
     pub(in crate::raft) fn resign_after(&self, delay: Duration) {
         let vote = self.raft.server_metrics().borrow_watched().vote;
-        self.timer.on_leader_transfer(vote, delay);
+        self.election_timer.on_leader_transfer(vote, delay);
     }
 
     pub(in crate::raft) fn current(&self) -> Leader {

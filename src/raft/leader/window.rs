@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use super::upgrade::UpgradePhase;
 use crate::group::BatchFormat;
 use crate::raft::error::Error;
-use crate::raft::peers::time::AgreedTime;
+use crate::raft::peers::core::Core;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::runtime::{blocking, log_throttle::LogThrottle};
 use crate::raft::types::convert;
@@ -22,9 +22,10 @@ use crate::time::clock::UnixNanos;
 
 const NOT_STORED: &str = "cannot store the start of the downgrade window";
 
-/// The downgrade window record of a data directory, as loaded when Raft starts.
-pub(in crate::raft) struct StoredWindow {
-    upgraded: Option<UpgradeRecord>,
+/// Stores when this replica was upgraded, and computes the cluster's downgrade window.
+pub(in crate::raft) struct DowngradeWindow {
+    length: Duration,
+    upgraded: Mutex<Option<UpgradeRecord>>,
     /// Whether the data directory has no log yet, so that no older version has used it.
     is_blank: bool,
     /// The lowest term that this start will reach, and the time of the last loaded entry.
@@ -32,13 +33,14 @@ pub(in crate::raft) struct StoredWindow {
     last_entry_at: UnixNanos,
     data_dir: Arc<DataDir>,
     identity: Identity,
+    log_throttle: LogThrottle,
 }
 
-impl StoredWindow {
+impl DowngradeWindow {
     /// Loads the record; a rollback invalidates it. An older version in a cluster drops it from the file.
     /// A standalone one leaves the file alone and is detected by the term of its election, so each start
     /// of this version records the term of its own election in advance.
-    pub(in crate::raft) fn read(recovered: &Recovered) -> Result<StoredWindow, Error> {
+    pub(in crate::raft) fn read(recovered: &Recovered, length: Duration) -> Result<Self, Error> {
         let Recovered { data_dir, identity, log, machine, .. } = recovered;
         let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
         let last_term = vote.map_or(0, |vote| vote.leader_id.term);
@@ -56,43 +58,29 @@ impl StoredWindow {
         {
             tracing::warn!(err = %err, "{NOT_STORED}");
         }
-        Ok(StoredWindow {
-            upgraded,
+        Ok(DowngradeWindow {
+            length,
+            upgraded: Mutex::new(upgraded),
             is_blank: !recovered.is_initialized(),
             term,
             last_entry_at: machine.view().last_at(),
             data_dir: Arc::clone(data_dir),
             identity: identity.clone(),
+            log_throttle: LogThrottle::default(),
         })
-    }
-}
-
-/// Stores when this replica was upgraded, and computes the cluster's downgrade window.
-pub(in crate::raft) struct DowngradeWindow {
-    length: Duration,
-    time: AgreedTime,
-    stored: Mutex<StoredWindow>,
-    log_throttle: LogThrottle,
-}
-
-impl DowngradeWindow {
-    pub(in crate::raft) fn new(length: Duration, time: &AgreedTime, stored: StoredWindow) -> Self {
-        let stored = Mutex::new(stored);
-        Self { length, time: time.clone(), stored, log_throttle: LogThrottle::default() }
     }
 
     /// When this replica was upgraded to this version; `None`: not stored yet.
     pub(in crate::raft) fn upgraded_at(&self) -> Option<UnixNanos> {
-        self.stored.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
+        self.upgraded.lock().map(|upgraded| UnixNanos(upgraded.at_nanos))
     }
 
     /// Whether the window is still open, and until when. `peers` are the node ids of the other
     /// members, which must all support the newest format.
-    pub(super) fn phase(&self, peers: impl Iterator<Item = u64>) -> UpgradePhase {
-        let start =
-            peers.map(|id| self.time.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);
+    pub(super) fn phase(&self, core: &Core, peers: impl Iterator<Item = u64>) -> UpgradePhase {
+        let start = peers.map(|id| core.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);
         let start = start.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
-        match start.map(|start| start.plus(self.length)).zip(self.time.lower_bound()) {
+        match start.map(|start| start.plus(self.length)).zip(core.time_lower_bound()) {
             _ if self.length.is_zero() => UpgradePhase::Finished,
             Some((end, now)) if end <= now => UpgradePhase::Finished,
             known => UpgradePhase::Window(known.map(|(end, now)| (end, end.since(now)))),
@@ -100,17 +88,15 @@ impl DowngradeWindow {
     }
 
     /// Stores the time of this replica's upgrade as soon as there is an agreed time, and the current term.
-    pub(in crate::raft) async fn store(&self) {
-        let changed = self.record().filter(|it| Some(*it) != self.stored.lock().upgraded);
+    pub(in crate::raft) async fn store(&self, core: &Core) {
+        let changed = self.record(core).filter(|it| Some(*it) != *self.upgraded.lock());
         let Some(upgraded) = changed else { return };
-        let (data_dir, identity) = {
-            let stored = self.stored.lock();
-            (Arc::clone(&stored.data_dir), stored.identity.clone())
-        };
+        let data_dir = Arc::clone(&self.data_dir);
+        let identity = self.identity.clone();
         let write =
             move || data_dir.update_metadata(&identity, |meta| meta.upgraded = Some(upgraded));
         match blocking::spawn_blocking(write).await {
-            Ok(Ok(())) => self.stored.lock().upgraded = Some(upgraded),
+            Ok(Ok(())) => *self.upgraded.lock() = Some(upgraded),
             Ok(Err(err)) if self.log_throttle.is_due("store") => {
                 tracing::warn!(err = %err, "{NOT_STORED}");
             }
@@ -119,21 +105,20 @@ impl DowngradeWindow {
     }
 
     /// The record to store; `None` while there is no agreed time.
-    fn record(&self) -> Option<UpgradeRecord> {
+    fn record(&self, core: &Core) -> Option<UpgradeRecord> {
         let format = BatchFormat::NEWEST.number();
-        let peer_table = &self.time.peer_table;
-        let term = self.time.raft.metrics().borrow_watched().current_term;
-        let StoredWindow { is_blank, term: first_term, last_entry_at, .. } = *self.stored.lock();
+        let peer_table = &core.peer_table;
+        let term = core.raft.metrics().borrow_watched().current_term;
         // A replica that joins during the window does not extend it.
         let joined = || {
-            let joins = is_blank && !peer_table.knows_of_format_below(format);
+            let joins = self.is_blank && !peer_table.knows_of_format_below(format);
             joins.then(|| peer_table.latest_upgrade()).flatten()
         };
         let at = self.upgraded_at().or_else(|| {
             // Not before the last entry: a clock that is behind must not shorten the window.
-            let (_, now) = self.time.medians()?;
-            Some(joined().unwrap_or_else(|| now.max(last_entry_at)))
+            let (_, now) = core.time_medians()?;
+            Some(joined().unwrap_or_else(|| now.max(self.last_entry_at)))
         });
-        Some(UpgradeRecord { format, at_nanos: at?.0, term: term.max(first_term) })
+        Some(UpgradeRecord { format, at_nanos: at?.0, term: term.max(self.term) })
     }
 }

@@ -29,7 +29,7 @@ const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
 /// The Raft log and the vote, on disk.
 #[derive(Clone)]
 pub(in crate::raft) struct LogStore {
-    log: Arc<RaftLog>,
+    pub(in crate::raft) log: Arc<RaftLog>,
     pub(in crate::raft) tail: Arc<LogTail>,
     traced: Arc<TraceContexts>,
     pub(in crate::raft) votes: Votes,

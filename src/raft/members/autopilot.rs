@@ -9,9 +9,9 @@ use tokio::time::Instant;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::peers::followers::ALIVE_FOR;
 use crate::raft::runtime::log_throttle::LogThrottle;
-use crate::raft::runtime::ticks::Ticks;
 use crate::raft::types::{Membership, Metrics};
 
+use super::error::MembershipError;
 use super::slots::{Voter, VoterSlot, slot_for};
 use super::{changes::Members, lag::lag_reason, target::stored_target};
 
@@ -29,45 +29,24 @@ pub(crate) struct CleanUp {
 }
 
 /// Makes the changes that are due while this replica is the leader.
-pub(in crate::raft) async fn run(members: Arc<Members>, clean_up: Option<CleanUp>, ticks: Ticks) {
-    let mut ticks = ticks.every(INTERVAL);
+pub(in crate::raft) async fn run(members: Arc<Members>, clean_up: Option<CleanUp>) {
+    let mut ticks = members.core.ticks.every(INTERVAL);
     let mut autopilot = Autopilot { members: &members, clean_up, caught_up: BTreeMap::new() };
     let log_throttle = LogThrottle::default();
     loop {
         ticks.tick().await;
-        let metrics = members.leader.metrics();
-        if metrics.current_leader != Some(members.me) {
+        let metrics = members.core.metrics();
+        if metrics.current_leader != Some(members.core.me) {
             autopilot.caught_up.clear();
             members.down.clear();
             continue;
         }
-        // Without a quorum, each attempt would only produce a log line.
-        let due = autopilot.next_action(&metrics).filter(|_| members.leader.has_quorum());
-        let Some(change) = due else { continue };
-        let result = match change {
-            Action::CompleteJoint => members.complete_joint_config().await,
-            Action::StoreTarget => members.store_target_voters().await,
-            Action::Promote(id, slot) => members.promote_into(&metrics, id, slot).await,
-            Action::Remove(id) => members.change_as_leader(Change::Remove(id)).await,
-        };
-        if let Err(err) = result
+        if let Err(err) = autopilot.step(&metrics).await
             && log_throttle.is_due(&err.to_string())
         {
             tracing::warn!(err = %err, "automatic membership change failed; retrying");
         }
     }
-}
-
-/// A membership change that is due.
-enum Action {
-    /// Complete a joint configuration that an earlier leader left.
-    CompleteJoint,
-    /// Store the target voter count in the membership.
-    StoreTarget,
-    /// Promote a learner into this slot.
-    Promote(u64, VoterSlot),
-    /// Remove a dead member.
-    Remove(u64),
 }
 
 /// The autopilot's state during one leadership.
@@ -79,27 +58,37 @@ struct Autopilot<'a> {
 }
 
 impl Autopilot<'_> {
-    fn next_action(&mut self, metrics: &Metrics) -> Option<Action> {
+    /// Makes the most urgent change that is due, if any is.
+    async fn step(&mut self, metrics: &Metrics) -> Result<(), MembershipError> {
+        let members = self.members;
         let membership = metrics.membership_config.membership();
-        if membership.get_joint_config().len() > 1 {
-            // A change by this leader holds the lock until it is complete, so this cannot interfere.
-            return (metrics.committed_membership_config == metrics.membership_config)
-                .then_some(Action::CompleteJoint);
+        let is_joint = membership.get_joint_config().len() > 1;
+        if !is_joint {
+            self.observe(metrics);
+            members.down.observe(metrics);
         }
-        self.observe(metrics);
-        self.members.down.observe(metrics);
-        if stored_target(membership) == 0 && self.members.target_voters(membership) > 0 {
-            return Some(Action::StoreTarget);
+        // Without a quorum, each attempt would only produce a log line.
+        if !members.core.has_quorum() {
+            return Ok(());
+        }
+        if is_joint {
+            // A change by this leader holds the lock until it is complete, so this cannot interfere.
+            let is_committed = metrics.committed_membership_config == metrics.membership_config;
+            return if is_committed { members.complete_joint_config().await } else { Ok(()) };
+        }
+        if stored_target(membership) == 0 && members.target_voters(membership) > 0 {
+            return members.store_target_voters().await;
         }
         if let Some((slot, id)) = self.next_promotion(membership) {
-            return Some(Action::Promote(id, slot));
+            return members.promote_into(metrics, id, slot).await;
         }
-        let CleanUp { after, voters_min } = self.clean_up?;
+        let Some(CleanUp { after, voters_min }) = self.clean_up else { return Ok(()) };
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let is_dead = |id: &u64| self.members.down.down_for(*id).is_some_and(|time| time >= after);
-        let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead);
-        let mut removable = dead.filter(|id| !voters.contains(id) || voters.len() > voters_min);
-        removable.next().map(Action::Remove)
+        let is_dead = |id: &u64| members.down.down_for(*id).is_some_and(|time| time >= after);
+        let may_go = |id: &u64| !voters.contains(id) || voters.len() > voters_min;
+        let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead).find(may_go);
+        let Some(id) = dead else { return Ok(()) };
+        members.change_as_leader(Change::Remove(id)).await
     }
 
     /// The highest-priority slot that a stable learner can take, and that learner.

@@ -4,6 +4,7 @@
 //! was validated against is still current.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
@@ -15,7 +16,8 @@ use crate::group;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::error::Unavailable;
-use crate::raft::leader::view::{Leader, LeaderView};
+use crate::raft::leader::view::Leader;
+use crate::raft::peers::core::Core;
 use crate::raft::peers::followers::{ALIVE_FOR, time_since_ack};
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::transport::{Call, Lane, Peer};
@@ -55,9 +57,8 @@ impl From<Change> for MembershipRequest {
 
 /// Changes the membership.
 pub(in crate::raft) struct Members {
-    pub(super) me: u64,
-    pub(super) leader: LeaderView,
-    transfer: LeaderTransfer,
+    pub(super) core: Arc<Core>,
+    pub(in crate::raft) transfer: LeaderTransfer,
     proposer: Proposer,
     pub(in crate::raft) policy: Policy,
     pub(super) down: DownTracker,
@@ -68,15 +69,10 @@ pub(in crate::raft) struct Members {
 }
 
 impl Members {
-    pub(in crate::raft) fn new(
-        transfer: LeaderTransfer,
-        proposer: Proposer,
-        policy: Policy,
-    ) -> Members {
+    pub(in crate::raft) fn new(core: Arc<Core>, proposer: Proposer, policy: Policy) -> Members {
         Members {
-            me: transfer.me,
-            leader: transfer.leader.clone(),
-            transfer,
+            transfer: LeaderTransfer::new(Arc::clone(&core)),
+            core,
             proposer,
             policy,
             down: DownTracker::default(),
@@ -92,16 +88,16 @@ impl Members {
         deadline: Instant,
     ) -> Result<(), MembershipError> {
         let request = request.into();
-        let first_leader = self.leader.metrics().current_leader;
+        let first_leader = self.core.metrics().current_leader;
         loop {
-            let metrics = self.leader.metrics();
+            let metrics = self.core.metrics();
             // Leadership has moved; a retry would make the new leader transfer it again.
             if request.change == Change::TransferLeader(0)
                 && metrics.current_leader.zip(first_leader).is_some_and(|(now, first)| now != first)
             {
                 return Ok(());
             }
-            let error = match self.leader.current() {
+            let error = match self.core.current() {
                 Leader::Local(_) => self.change_as_leader(request.clone()).await.err(),
                 Leader::Remote(peer) => {
                     let MembershipRequest { change, by_operator, keep } = request.clone();
@@ -145,8 +141,8 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let MembershipRequest { change, by_operator, keep } = request.into();
         let _guard = self.lock_changes().await?;
-        let metrics = self.leader.metrics();
-        if metrics.current_leader != Some(self.me) {
+        let metrics = self.core.metrics();
+        if metrics.current_leader != Some(self.core.me) {
             return Err(Retryable("this replica is not the leader".to_owned()));
         }
         match change {
@@ -180,7 +176,7 @@ impl Members {
     /// Completes a joint configuration that an earlier leader left, if there is one.
     pub(super) async fn complete_joint_config(&self) -> Result<(), MembershipError> {
         let _guard = self.lock_changes().await?;
-        let metrics = self.leader.metrics();
+        let metrics = self.core.metrics();
         if metrics.membership_config.membership().get_joint_config().len() < 2 {
             return Ok(());
         }
@@ -198,7 +194,7 @@ impl Members {
         let change = if voters.contains(&id) {
             let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
             self.check_quorum(&left, &format!("without {name}")).await?;
-            if id == self.me {
+            if id == self.core.me {
                 self.transfer.transfer(Cause::Removal).await?;
                 let why = "leadership was transferred first; retry the removal";
                 return Err(Retryable(why.to_owned()));
@@ -221,7 +217,7 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let needed = voters.len() / 2 + 1;
         let up = self.count_responding(voters, needed).await;
-        if self.leader.metrics().current_leader != Some(self.me) {
+        if self.core.metrics().current_leader != Some(self.core.me) {
             return Err(Retryable("this replica is no longer the leader".to_owned()));
         }
         if up < needed {
@@ -239,12 +235,12 @@ impl Members {
     async fn count_responding(&self, voters: &[u64], needed: usize) -> usize {
         let start = Instant::now();
         loop {
-            let metrics = self.leader.metrics();
+            let metrics = self.core.metrics();
             let responds = |voter: u64| {
                 time_since_ack(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
                     && self.transfer.stall_of(voter).is_none()
             };
-            let up = voters.iter().filter(|id| **id == self.me || responds(**id)).count();
+            let up = voters.iter().filter(|id| **id == self.core.me || responds(**id)).count();
             if up >= needed || start.elapsed() >= ALIVE_FOR {
                 return up;
             }
@@ -258,14 +254,14 @@ impl Members {
         metrics: &Metrics,
         change: ChangeMembers<u64, Member>,
     ) -> Result<(), MembershipError> {
-        if !self.leader.has_quorum() {
+        if !self.core.has_quorum() {
             return Err(Retryable(TOO_FEW.to_owned()));
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
         let precondition = [Precondition::LastMembershipLogId { last_membership_log_id }];
         let span = Span::always_sampled("change members");
         span.set_text("quorumgate.change", &change);
-        let changed = self.leader.raft.change_membership_if(change, false, precondition);
+        let changed = self.core.raft.change_membership_if(change, false, precondition);
         let changed = timeout(CHANGE_TIMEOUT, changed).await;
         if let Ok(Ok(response)) = &changed
             && let Some(membership) = &response.membership

@@ -24,7 +24,7 @@ impl Members {
         &self,
         address: &str,
     ) -> Result<v1::Member, MembershipError> {
-        let peers = &self.leader.peers;
+        let peers = &self.core.peers;
         let call = peers.call(0, INVITE_TIMEOUT);
         let request = v1::IdentifyRequest::default();
         let response = peers.request(address, Lane::Control, |peer| peer.identify(call, request));
@@ -111,7 +111,7 @@ impl Members {
     /// cluster is full. Fails if a live member has the name, or if the cluster stays full.
     fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, MembershipError> {
         let membership = metrics.membership_config.membership();
-        let is_alive = |id: u64| id == self.me || is_member_alive(metrics, id);
+        let is_alive = |id: u64| id == self.core.me || is_member_alive(metrics, id);
         let namesakes = membership.nodes().filter(|(_, known)| known.name == name);
         let (live, dead): (Vec<u64>, Vec<u64>) =
             namesakes.map(|(other, _)| *other).partition(|other| is_alive(*other));

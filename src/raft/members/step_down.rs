@@ -4,11 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::runtime::ticks::Ticks;
 use crate::raft::timings::MONITOR_INTERVAL;
 
-use super::transfer::{Cause, LeaderTransfer};
+use super::changes::Members;
+use super::transfer::Cause;
 
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -16,8 +15,10 @@ const PAUSE: Duration = Duration::from_secs(5);
 const REPORT_DELAY: Duration = Duration::from_secs(2);
 
 /// Watches the leader's disk and links.
-pub(in crate::raft) async fn run(transfer: LeaderTransfer, space: Arc<DiskSpace>, ticks: Ticks) {
-    let mut ticks = ticks.every(MONITOR_INTERVAL);
+pub(in crate::raft) async fn run(members: Arc<Members>) {
+    let Members { core, transfer, .. } = &*members;
+    let space = &core.disk_space;
+    let mut ticks = core.ticks.every(MONITOR_INTERVAL);
     let mut waited = Duration::ZERO;
     loop {
         ticks.tick().await;

@@ -9,10 +9,8 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use crate::raft::fault::Fault;
-use crate::raft::leader::view::LeaderView;
-use crate::raft::log::disk_monitor::DiskMonitor;
+use crate::raft::peers::core::Core;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, time_since_ack};
-use crate::raft::peers::table::PeerTable;
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
 
@@ -49,24 +47,16 @@ impl Cause {
     }
 }
 
-/// Transfers this replica's leadership, and remembers the latest transfer. Cheap to clone.
-#[derive(Clone)]
+/// Transfers this replica's leadership, and remembers the latest transfer.
 pub(in crate::raft) struct LeaderTransfer {
-    pub(super) me: u64,
-    pub(super) leader: LeaderView,
-    disk: DiskMonitor,
-    peer_table: Arc<PeerTable>,
+    core: Arc<Core>,
     /// The last term whose leader transferred leadership, and why.
-    last: Arc<Mutex<Option<(u64, Cause)>>>,
+    last: Mutex<Option<(u64, Cause)>>,
 }
 
 impl LeaderTransfer {
-    pub(in crate::raft) fn new(
-        leader: LeaderView,
-        disk: DiskMonitor,
-        peer_table: Arc<PeerTable>,
-    ) -> Self {
-        LeaderTransfer { me: leader.peers.me(), leader, disk, peer_table, last: Arc::default() }
+    pub(super) fn new(core: Arc<Core>) -> Self {
+        LeaderTransfer { core, last: Mutex::default() }
     }
 
     /// Records that the leader of `term` is transferring leadership.
@@ -85,56 +75,59 @@ impl LeaderTransfer {
 
     /// Whether a member is low on disk space: as the leader it would reject pushes, or soon step down.
     fn is_low_on_disk(&self, id: u64) -> bool {
-        self.peer_table.report(id).is_ok_and(|report| report.disk_short)
+        self.core.peer_table.report(id).is_ok_and(|report| report.disk_short)
     }
 
     /// The stall of a member's disk, or of its link to this replica.
     pub(super) fn stall_of(&self, id: u64) -> Option<Fault> {
-        let fault = self.peer_table.fault_under(self.me, id);
+        let fault = self.core.peer_table.fault_under(self.core.me, id);
         fault.filter(|it| matches!(it, Fault::DiskWrites | Fault::DiskReads | Fault::Link))
     }
 
     /// Why this replica is a leader that should be replaced, if it is.
     pub(super) fn leader_fault(&self) -> Option<Fault> {
         let metrics =
-            Some(self.leader.metrics()).filter(|it| it.current_leader == Some(self.me))?;
-        let others = metrics.membership_config.voter_ids().filter(|id| *id != self.me);
-        let faults: Vec<_> = others.map(|id| self.peer_table.fault_under(self.me, id)).collect();
+            Some(self.core.metrics()).filter(|it| it.current_leader == Some(self.core.me))?;
+        let others = metrics.membership_config.voter_ids().filter(|id| *id != self.core.me);
+        let faults: Vec<_> =
+            others.map(|id| self.core.peer_table.fault_under(self.core.me, id)).collect();
         let has = |fault| faults.contains(&Some(fault)).then_some(fault);
         // Followers that are catching up would lag under any leader. Only the lag of all points here.
         let linked = faults.iter().filter(|it| matches!(it, None | Some(Fault::Lag))).count();
         let links = has(Fault::Link).filter(|_| linked < faults.len().div_ceil(2));
         let lag = has(Fault::Lag).filter(|_| !faults.contains(&None));
-        self.disk.fault().or(links).or(lag)
+        self.core.disk.fault().or(links).or(lag)
     }
 
     /// Ends the leadership of a replica that was elected during its own removal, once that is committed.
     pub(super) async fn step_down_if_removed(&self) {
-        let server = self.leader.raft.server_metrics().borrow_watched().clone();
+        let server = self.core.raft.server_metrics().borrow_watched().clone();
         let members = &server.membership_config;
-        let is_removed =
-            members.get_node(&self.me).is_none() && *members == server.committed_membership_config;
+        let is_removed = members.get_node(&self.core.me).is_none()
+            && *members == server.committed_membership_config;
         if is_removed && server.state.is_leader() {
             // This fails only if Raft has stopped.
-            drop(self.leader.raft.trigger().refresh_server_state(None, *members.log_id()).await);
+            drop(self.core.raft.trigger().refresh_server_state(None, *members.log_id()).await);
         }
     }
 
     /// The most up-to-date other voter that can exchange log entries with a quorum.
     pub(super) fn successor_with_quorum(&self) -> Option<u64> {
-        let voters: Vec<u64> = self.leader.metrics().membership_config.voter_ids().collect();
-        let fault = |id| if id == self.me { self.disk.fault() } else { self.peer_table.fault(id) };
+        let voters: Vec<u64> = self.core.metrics().membership_config.voter_ids().collect();
+        let fault = |id| {
+            if id == self.core.me { self.core.disk.fault() } else { self.core.peer_table.fault(id) }
+        };
         let writes = |id: &u64| matches!(fault(*id), None | Some(Fault::DiskReads));
         let writing: Vec<u64> = voters.iter().copied().filter(writes).collect();
         self.successor(|id| {
-            fault(id).is_none() && self.peer_table.links.reach(id, &writing) > voters.len() / 2
+            fault(id).is_none() && self.core.peer_table.links.reach(id, &writing) > voters.len() / 2
         })
     }
 
     /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
     /// with enough disk space.
     pub(in crate::raft) async fn transfer(&self, cause: Cause) -> Result<(), MembershipError> {
-        if self.leader.metrics().current_leader != Some(self.me) {
+        if self.core.metrics().current_leader != Some(self.core.me) {
             return Ok(());
         }
         let best = self.successor_with_space().or_else(|| {
@@ -151,18 +144,18 @@ impl LeaderTransfer {
     /// The most up-to-date other voter that is alive, ready and has enough disk space; `None` if there is
     /// none, or this replica is not the leader.
     pub(super) fn successor_with_space(&self) -> Option<u64> {
-        self.successor(|id| self.peer_table.can_accept_pushes(id))
+        self.successor(|id| self.core.peer_table.can_accept_pushes(id))
     }
 
     /// The most up-to-date other voter that is alive and satisfies `fits`.
     fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {
-        let metrics = self.leader.metrics();
+        let metrics = self.core.metrics();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         // Only a leader knows what is replicated.
         let matched = metrics.replication.iter().flatten();
         matched
             .filter(|(id, _)| {
-                **id != self.me && voters.contains(id) && is_member_alive(&metrics, **id)
+                **id != self.core.me && voters.contains(id) && is_member_alive(&metrics, **id)
             })
             .filter(|(id, _)| fits(**id))
             .max_by_key(|(_, matched)| matched.map(|id| id.index))
@@ -177,21 +170,21 @@ impl LeaderTransfer {
     ) -> Result<(), MembershipError> {
         let name = name_of(metrics, to);
         let can_catch_up =
-            to != self.me && !self.is_low_on_disk(to) && is_member_alive(metrics, to);
+            to != self.core.me && !self.is_low_on_disk(to) && is_member_alive(metrics, to);
         if let Some(lag) = lag_reason(metrics, to).filter(|_| can_catch_up) {
             return Err(Retryable(format!("{name} cannot become the leader yet: {lag}")));
         }
         self.transfer_to(to, Cause::Requested).await?;
-        let other = self.leader.metrics().current_leader.filter(|leader| *leader != to);
+        let other = self.core.metrics().current_leader.filter(|leader| *leader != to);
         let Some(other) = other else { return Ok(()) };
         Err(Retryable(format!("{} became the leader, not {name}", name_of(metrics, other))))
     }
 
     /// Transfers leadership to this voter. Also succeeds if another voter wins the election.
     pub(super) async fn transfer_to(&self, to: u64, cause: Cause) -> Result<(), MembershipError> {
-        let metrics = self.leader.metrics();
+        let metrics = self.core.metrics();
         let name = name_of(&metrics, to);
-        if to == self.me {
+        if to == self.core.me {
             return Ok(());
         }
         if !metrics.membership_config.membership().voter_ids().any(|id| id == to) {
@@ -199,7 +192,8 @@ impl LeaderTransfer {
         }
         if !is_member_alive(&metrics, to) {
             // A new leader has no acknowledgements yet, so it judges by its probes.
-            let failing_for = || self.peer_table.failing_since(to).map(|since| since.elapsed());
+            let failing_for =
+                || self.core.peer_table.failing_since(to).map(|since| since.elapsed());
             return Err(match time_since_ack(&metrics, to).or_else(failing_for) {
                 Some(silence) if silence >= ALIVE_FOR => {
                     Permanent(format!("{name} does not respond"))
@@ -228,23 +222,19 @@ impl LeaderTransfer {
 
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
-        self.leader
-            .raft
-            .trigger()
-            .transfer_leader(to)
-            .await
-            .map_err(|err| Retryable(err.to_string()))?;
-        self.leader.resign_after(TRANSFER_TIMEOUT / 2 + 3 * self.disk.latency());
+        let started = self.core.raft.trigger().transfer_leader(to).await;
+        started.map_err(|err| Retryable(err.to_string()))?;
+        self.core.resign_after(TRANSFER_TIMEOUT / 2 + 3 * self.core.disk.latency());
         let start = Instant::now();
         loop {
-            let leader = self.leader.metrics().current_leader;
-            if leader.is_some_and(|id| id != self.me) {
+            let leader = self.core.metrics().current_leader;
+            if leader.is_some_and(|id| id != self.core.me) {
                 return Ok(());
             }
-            if start.elapsed() >= TRANSFER_TIMEOUT + 3 * self.disk.latency() {
+            if start.elapsed() >= TRANSFER_TIMEOUT + 3 * self.core.disk.latency() {
                 return Err(Retryable(format!("{name} did not become the leader in time")));
             }
-            let _elapsed = timeout(POLL_INTERVAL, self.leader.wait_for_change(leader)).await;
+            let _elapsed = timeout(POLL_INTERVAL, self.core.wait_for_change(leader)).await;
         }
     }
 }

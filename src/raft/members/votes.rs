@@ -22,7 +22,7 @@ impl Members {
 
     /// Whether this replica, a learner, could be promoted if all voters were up.
     pub(in crate::raft) fn may_be_promoted(&self, membership: &Membership) -> bool {
-        let Some(me) = membership.get_node(&self.me) else { return false };
+        let Some(me) = membership.get_node(&self.core.me) else { return false };
         let voters = Voter::all(membership, |_| None);
         let slot = slot_for(&me.name, &voters, self.target_voters(membership), None);
         !matches!(slot, Err(PromotionBlocker::Full(_)))
@@ -102,7 +102,7 @@ impl Members {
     /// Stores the target voter count in the membership, if it has none yet.
     pub(super) async fn store_target_voters(&self) -> Result<(), MembershipError> {
         let _guard = self.lock_changes().await?;
-        let metrics = self.leader.metrics();
+        let metrics = self.core.metrics();
         let membership = metrics.membership_config.membership();
         match stored_target(membership) {
             0 => self.set_target_voters(&metrics, self.target_voters(membership), Vec::new()).await,
@@ -118,7 +118,7 @@ impl Members {
         slot: VoterSlot,
     ) -> Result<(), MembershipError> {
         let _guard = self.lock_changes().await?;
-        let metrics = self.leader.metrics();
+        let metrics = self.core.metrics();
         let is_back = matches!(slot, VoterSlot::Replacing(dead) if is_member_alive(&metrics, dead));
         if is_back || metrics.membership_config != observed.membership_config {
             return Ok(());

@@ -9,39 +9,20 @@ use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 
 use crate::limits::SNAPSHOT_TIMEOUT;
 use crate::raft::error::Error;
-use crate::raft::log::store::LogStore;
 use crate::raft::peers::network::Network;
 use crate::raft::state::store::{Raft, StateStore};
-use crate::raft::timings::DISK_TIMEOUT;
-
-/// The timing of leader failure detection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Timing {
-    /// The interval between the leader's heartbeats.
-    pub(crate) heartbeat: Duration,
-    /// The election timeout. A follower starts an election after a random 1.5 to 2 times this without
-    /// a heartbeat, so that followers do not all start at once.
-    pub(crate) election: Duration,
-}
-
-impl Timing {
-    /// How long a heartbeat keeps a follower from voting, and its acknowledgement lets the leader
-    /// append. It expires before the first candidate asks for votes. No read depends on it.
-    pub(in crate::raft) fn lease(self) -> Duration {
-        self.election * 7 / 5
-    }
-}
+use crate::raft::timings::{DISK_TIMEOUT, Timing};
 
 /// Starts openraft on this log and state.
 pub(super) async fn start(
     timing: Timing,
     network: Network,
-    log_store: LogStore,
     state_store: StateStore,
 ) -> Result<Raft, Error> {
     let config = Arc::new(config(timing).validate().map_err(raft_error)?);
     let metrics = Arc::clone(&network.metrics);
-    let raft = Raft::new(network.me, config, network, log_store, state_store).await;
+    let log_store = network.log.clone();
+    let raft = Raft::new(network.peers.me(), config, network, log_store, state_store).await;
     let raft = raft.map_err(raft_error)?;
     // Until openraft first publishes its metrics, they show no vote and no log.
     raft.metrics().changed().await.map_err(raft_error)?;

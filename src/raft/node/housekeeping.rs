@@ -9,18 +9,13 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
 use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::log::tail::LogTail;
-use crate::raft::log::votes::Votes;
-use crate::raft::peers::followers::{Followers, time_since_ack};
+use crate::raft::log::store::LogStore;
+use crate::raft::peers::core::Core;
+use crate::raft::peers::followers::time_since_ack;
 use crate::raft::peers::snapshot_transfer::transfer_time;
 use crate::raft::runtime::blocking;
-use crate::raft::runtime::ticks::Ticks;
-use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
-use crate::raft::state::store::Raft;
 use crate::raft::types::{Command, Metrics, TypeConfig};
-use crate::storage::RaftLog;
 use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -41,21 +36,16 @@ pub(crate) struct Policy {
 
 /// The components that the housekeeping task works on.
 pub(super) struct Housekeeper {
-    pub(super) raft: Raft,
-    pub(super) log: Arc<RaftLog>,
-    pub(super) votes: Votes,
+    pub(super) core: Arc<Core>,
+    pub(super) store: LogStore,
     pub(super) logged: Arc<AtomicU64>,
-    pub(super) tail: Arc<LogTail>,
     pub(super) snapshots: Arc<Snapshots>,
-    pub(super) machine: Arc<Machine>,
-    pub(super) disk_space: Arc<DiskSpace>,
     pub(super) policy: Policy,
-    pub(super) followers: Arc<Followers>,
 }
 
 impl Housekeeper {
-    pub(super) async fn run(self, ticks: Ticks) {
-        let mut ticks = ticks.every(INTERVAL);
+    pub(super) async fn run(self) {
+        let mut ticks = self.core.ticks.every(INTERVAL);
         let snapshot = self.snapshots.newest().map(|file| file.index);
         let mut state = SinceSnapshot { snapshot, ..SinceSnapshot::default() };
         let mut retention = Retention::default();
@@ -63,11 +53,12 @@ impl Housekeeper {
         loop {
             ticks.tick().await;
             self.watch_log(&mut reclaim_failing);
-            self.tail.evict_old();
+            self.store.tail.evict_old();
             let result = async {
                 let has_space = state.snapshot_if_due(&self).await?;
                 let needs_space = self.needs_space();
-                let is_oversized = self.snapshots.is_oversized(self.machine.view().state_bytes());
+                let is_oversized =
+                    self.snapshots.is_oversized(self.core.machine.view().state_bytes());
                 if needs_space || is_oversized && self.snapshot_fits() {
                     self.free_space(is_oversized).await?;
                 }
@@ -83,7 +74,7 @@ impl Housekeeper {
 
     /// Logs when deleting compacted log files starts or stops failing. `failing` is the last state.
     fn watch_log(&self, failing: &mut bool) {
-        let error = self.log.reclaim_error();
+        let error = self.store.log.reclaim_error();
         let was_failing = std::mem::replace(failing, error.is_some());
         match error {
             Some(err) if !was_failing => tracing::warn!(
@@ -98,43 +89,45 @@ impl Housekeeper {
     /// Whether a snapshot that frees space fits. It may use the disk reserve, because otherwise pushes
     /// would be rejected forever.
     fn snapshot_fits(&self) -> bool {
-        self.disk_space.free() >= Some(self.machine.view().state_bytes() + SNAPSHOT_MARGIN_BYTES)
+        self.core.disk_space.free()
+            >= Some(self.core.machine.view().state_bytes() + SNAPSHOT_MARGIN_BYTES)
     }
 
     /// Whether the log has (nearly) filled the disk and snapshots would free much of it.
     fn needs_space(&self) -> bool {
-        let reserve = self.disk_space.reserve();
-        let state = self.machine.view().state_bytes();
+        let reserve = self.core.disk_space.reserve();
+        let state = self.core.machine.view().state_bytes();
         let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
-        let log = || blocking::in_place(|| self.log.stats()).map_or(0, |log| log.bytes_on_disk);
-        self.disk_space.free().is_some_and(|free| free < short)
+        let log =
+            || blocking::in_place(|| self.store.log.stats()).map_or(0, |log| log.bytes_on_disk);
+        self.core.disk_space.free().is_some_and(|free| free < short)
             && self.snapshot_fits()
-            && self.log.reclaim_error().is_none()
+            && self.store.log.reclaim_error().is_none()
             && log() > LOG_FILE_BYTES.saturating_add(state)
     }
 
     /// Takes one step towards two snapshots at the end of the log, so that all of it can be purged.
     async fn free_space(&self, is_oversized: bool) -> Result<(), Fatal> {
-        let metrics = self.raft.metrics().borrow_watched().clone();
+        let metrics = self.core.raft.metrics().borrow_watched().clone();
         let (newest, older) = (metrics.snapshot.index(), self.snapshots.second_newest_index());
         if metrics.purged.index() < older || self.snapshots.is_postponed() {
             return Ok(());
         }
         if metrics.last_applied.index() > newest {
-            return self.raft.trigger().snapshot().await;
+            return self.core.raft.trigger().snapshot().await;
         }
         let is_idle =
             metrics.current_leader == Some(metrics.id) && metrics.last_log_index == newest;
         if is_idle && (is_oversized || newest > older.map(|older| older + 1)) {
             // Another snapshot needs another entry, and no push is coming, so write an empty batch.
-            let view = self.machine.view();
+            let view = self.core.machine.view();
             let format = view.newest_format().unwrap_or(BatchFormat::V1);
             let header =
                 BatchHeader { format, ..BatchHeader::new(view.last_at(), StateLimits::default()) };
             let batch = Batch { terms: header, mutations: Vec::new() };
             let empty = Command(batch.encode(), Context::default());
             // On failure, the next tick retries.
-            drop(tokio::time::timeout(INTERVAL, self.raft.client_write(empty)).await);
+            drop(tokio::time::timeout(INTERVAL, self.core.raft.client_write(empty)).await);
         }
         Ok(())
     }
@@ -143,10 +136,10 @@ impl Housekeeper {
     /// both one snapshot and the state database. Waits for lagging members if `has_space`.
     async fn purge(&self, retention: &mut Retention, has_space: bool) -> Result<(), Fatal> {
         // On a slow disk, a purge would put one more fsync before a new leader's first entries.
-        let upto =
-            self.snapshots.second_newest_index().filter(|_| !self.votes.is_election_pending());
+        let is_electing = self.store.votes.is_election_pending();
+        let upto = self.snapshots.second_newest_index().filter(|_| !is_electing);
         let Some(upto) = upto else { return Ok(()) };
-        let metrics = self.raft.metrics().borrow_watched().clone();
+        let metrics = self.core.raft.metrics().borrow_watched().clone();
         let purged = metrics.purged.index();
         if purged >= Some(upto) {
             *retention = Retention::default();
@@ -160,8 +153,8 @@ impl Housekeeper {
             return Ok(());
         }
         *retention = Retention::default();
-        self.raft.trigger().purge_log(upto).await?;
-        self.followers.set_purged_index(upto);
+        self.core.raft.trigger().purge_log(upto).await?;
+        self.core.followers.set_purged_index(upto);
         Ok(())
     }
 }
@@ -181,7 +174,7 @@ impl SinceSnapshot {
     /// Triggers a snapshot if one is due. Returns whether the disk has space for another one.
     async fn snapshot_if_due(&mut self, keeper: &Housekeeper) -> Result<bool, Fatal> {
         let (applied, snapshot) = {
-            let metrics = keeper.raft.metrics();
+            let metrics = keeper.core.raft.metrics();
             let metrics = metrics.borrow_watched();
             (metrics.last_applied.index(), metrics.snapshot.index())
         };
@@ -197,16 +190,16 @@ impl SinceSnapshot {
         let bytes = appended.saturating_sub(self.bytes_before);
         let due = entries > 0 && (entries >= keeper.policy.entries || bytes >= keeper.policy.bytes);
         // A snapshot is about the state's size.
-        let needed = keeper.machine.view().state_bytes().saturating_mul(2);
-        let needed = keeper.disk_space.reserve().saturating_add(needed);
-        let free = keeper.disk_space.free();
+        let needed = keeper.core.machine.view().state_bytes().saturating_mul(2);
+        let needed = keeper.core.disk_space.reserve().saturating_add(needed);
+        let free = keeper.core.disk_space.free();
         let has_space = free.is_none_or(|free| free >= needed);
         if keeper.snapshots.is_postponed() {
             // The reason has already been logged.
         } else if due && has_space {
             self.bytes_before = appended;
             self.requested = true;
-            keeper.raft.trigger().snapshot().await?;
+            keeper.core.raft.trigger().snapshot().await?;
         } else if due && !self.requested && !self.postponed {
             // A snapshot in progress uses space too, but must not cause this warning.
             self.postponed = true;

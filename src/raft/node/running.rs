@@ -1,11 +1,11 @@
 //! A running cluster member: Raft and the components built on it.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn};
@@ -17,30 +17,26 @@ use crate::raft::error::{Error, Unavailable};
 use crate::raft::fault::Fault;
 use crate::raft::leader::campaign::Campaign;
 use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
-use crate::raft::leader::election_timer::ElectionTimer;
 use crate::raft::leader::exit::ExitDetector;
 use crate::raft::leader::format::FormatSelector;
 use crate::raft::leader::heartbeat;
 use crate::raft::leader::stall::StallMonitor;
-use crate::raft::leader::view::LeaderView;
-use crate::raft::leader::window::{self, DowngradeWindow};
+use crate::raft::leader::window::DowngradeWindow;
 use crate::raft::log::disk_monitor::DiskMonitor;
 use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::log::store::LogStore;
-use crate::raft::log::tail::LogTail;
 use crate::raft::log::votes::Votes;
 use crate::raft::members::autopilot::{self, CleanUp};
 use crate::raft::members::changes::Members;
 use crate::raft::members::target::members_with_target;
-use crate::raft::members::transfer::LeaderTransfer;
 use crate::raft::members::{slots, step_down};
 use crate::raft::peers::connections::PeerPool;
+use crate::raft::peers::core::Core;
+use crate::raft::peers::election_timer::ElectionTimer;
 use crate::raft::peers::followers::{matched, quorum_age};
 use crate::raft::peers::incarnations::Incarnations;
 use crate::raft::peers::link_monitor;
 use crate::raft::peers::network::Network;
 use crate::raft::peers::table::PeerTable;
-use crate::raft::peers::time::AgreedTime;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::requests::committer::Committer;
 use crate::raft::requests::job_limits::{JobLimiter, QuotaLookup};
@@ -48,17 +44,16 @@ use crate::raft::requests::proposer::Proposer;
 use crate::raft::requests::reader::Reader;
 use crate::raft::requests::{expiry, upkeep};
 use crate::raft::runtime::{blocking, ticks::Ticks};
-use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
-use crate::raft::state::store::Raft;
 use crate::raft::state::writer::StateWriter;
+use crate::raft::timings::Timing;
 use crate::raft::transport::{Route, Transport};
-use crate::raft::types::{Member, Metrics, is_majority};
+use crate::raft::types::{Member, is_majority};
 use crate::storage::{DataDir, Identity, RaftLog};
 use crate::telemetry;
 use crate::time::clock::Clock;
 
-use super::engine::{self, Timing, raft_error};
+use super::engine::{self, raft_error};
 use super::housekeeping::{self, Housekeeper};
 
 /// Shutdown timeout for closing the log, which is the last step.
@@ -88,96 +83,60 @@ pub(crate) struct Options {
 /// One run of Raft, with its components and background tasks. Recreated when Raft restarts.
 pub(in crate::raft) struct Running {
     pub(in crate::raft) identity: Identity,
-    pub(in crate::raft) raft: Raft,
-    pub(in crate::raft) peers: Arc<PeerPool>,
+    pub(in crate::raft) core: Arc<Core>,
     pub(in crate::raft) proposer: Proposer,
     pub(in crate::raft) reader: Reader,
     pub(in crate::raft) members: Arc<Members>,
-    pub(in crate::raft) transfer: LeaderTransfer,
-    pub(in crate::raft) peer_table: Arc<PeerTable>,
     pub(in crate::raft) contact: ContactHistory,
     pub(in crate::raft) incarnations: Incarnations,
-    leader: LeaderView,
-    pub(in crate::raft) election_timer: ElectionTimer,
     pub(in crate::raft) exits: ExitDetector,
     pub(in crate::raft) votes: Votes,
-    pub(in crate::raft) disk: DiskMonitor,
     pub(in crate::raft) stall: StallMonitor,
-    pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) log: Arc<RaftLog>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
-    pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) formats: Arc<FormatSelector>,
     /// The number of leader changes observed.
     pub(in crate::raft) leader_changes: AtomicU64,
     pub(in crate::raft) started_at: Instant,
-    pub(in crate::raft) timing: Timing,
-    pub(in crate::raft) ticks: Ticks,
-    pub(in crate::raft) disk_space: Arc<DiskSpace>,
     housekeeping: Mutex<Option<JoinHandle<()>>>,
     tasks: [JoinHandle<()>; 9],
     /// Why the last request to join was rejected; empty if it was not.
-    join_error: Mutex<String>,
+    pub(in crate::raft) join_error: Mutex<String>,
     pub(in crate::raft) data_dir: Arc<DataDir>,
 }
 
-/// Starts Raft on a loaded disk. Also returns the in-memory log tail, and what elections need.
-async fn start_raft(
-    recovered: &Recovered,
-    options: &Options,
-    route: Route,
-    table: Arc<PeerTable>,
-) -> Result<(Campaign, Arc<LogTail>), Error> {
-    let (Recovered { identity, log, data_dir, .. }, timing) = (recovered, options.timing);
-    let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
-    let LogStore { tail, votes, .. } = log_store.clone();
-    let network = Network::new(
-        PeerPool::new(Arc::clone(&options.transport), route),
-        log_store.clone(),
-        timing.lease(),
-    );
-    let state_store = recovered.state_store(log_store.clone());
-    let raft = engine::start(timing, network.clone(), log_store, state_store).await?;
-    let timer = ElectionTimer::new(timing.election);
-    let disk = DiskMonitor::default();
-    let exits = ExitDetector::new(raft.clone(), Arc::clone(&network.peers), timing.election / 2);
-    Ok((Campaign { raft, timer, exits, votes, disk, table, network }, tail))
+impl Deref for Running {
+    type Target = Core;
+
+    fn deref(&self) -> &Core {
+        &self.core
+    }
 }
 
-/// Creates the committer, which writes batches to this Raft's log.
-fn new_committer(
+/// Starts Raft on a loaded disk.
+async fn start_core(
     recovered: &Recovered,
     options: &Options,
-    Campaign { raft, timer, table, network, .. }: &Campaign,
-    stored: window::StoredWindow,
-) -> Arc<Committer> {
-    let Recovered { identity, machine, .. } = recovered;
-    let time = AgreedTime {
-        raft: raft.clone(),
-        me: identity.node,
-        peer_table: Arc::clone(table),
-        clock: options.clock.clone(),
-    };
-    let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
-    Arc::new(Committer {
-        leader: LeaderView {
-            raft: raft.clone(),
-            peers: Arc::clone(&network.peers),
-            timer: timer.clone(),
-            lease: options.timing.lease(),
-        },
-        formats: Arc::new(FormatSelector::new(machine, &time, window, identity.cluster)),
-        machine: Arc::clone(machine),
-        time,
-        limits: options.limits.clone(),
-        job_limiter: JobLimiter::new(options.job_limits.clone()),
-        log: Arc::downgrade(&recovered.log),
+    network: &Network,
+    peer_table: Arc<PeerTable>,
+) -> Result<Arc<Core>, Error> {
+    let state_store = recovered.state_store(network.log.clone());
+    let raft = engine::start(options.timing, network.clone(), state_store).await?;
+    Ok(Arc::new(Core {
+        me: recovered.identity.node,
+        raft,
+        machine: Arc::clone(&recovered.machine),
+        peers: Arc::clone(&network.peers),
+        peer_table,
+        followers: Arc::clone(&network.followers),
+        election_timer: ElectionTimer::new(options.timing.election),
+        disk: DiskMonitor::default(),
         disk_space: Arc::new(DiskSpace::new(options.limits.disk_free_bytes)),
-        metrics: options.metrics.clone(),
-        log_access: RwLock::default(),
-        lacks_time_since: Mutex::default(),
-    })
+        clock: options.clock.clone(),
+        timing: options.timing,
+        ticks: Ticks::starting_now(),
+    }))
 }
 
 impl Running {
@@ -187,70 +146,61 @@ impl Running {
         route: Route,
         peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
-        let Options { timing: Timing { heartbeat, election }, voters, clean_up, .. } = options;
-        let stored = blocking::in_place(|| window::StoredWindow::read(&recovered))?;
-        let (campaign, tail) = start_raft(&recovered, &options, route, peer_table).await?;
-        let committer = new_committer(&recovered, &options, &campaign, stored);
-        let Campaign { raft, timer, exits, votes, disk, table, network } = campaign.clone();
-        let Recovered { identity, machine, log, logged, snapshots, writer, data_dir } = recovered;
-        let Committer { leader, formats, time, disk_space, .. } = &*committer;
-        let proposer = Proposer::start(Arc::clone(&committer));
-        let ticks = Ticks::starting_now();
+        let read_window = || DowngradeWindow::read(&recovered, options.downgrade_window);
+        let window = blocking::in_place(read_window)?;
+        let store = recovered.log_store();
+        let peers = PeerPool::new(Arc::clone(&options.transport), route);
+        let network = Network::new(peers, store.clone(), options.timing.lease());
+        let core = start_core(&recovered, &options, &network, peer_table).await?;
+        let Recovered { identity, log, logged, snapshots, writer, data_dir, .. } = recovered;
+        let formats = Arc::new(FormatSelector::new(core.clone(), window, identity.cluster));
+        let committer = Arc::new(Committer {
+            core: core.clone(),
+            formats: formats.clone(),
+            limits: options.limits,
+            job_limiter: JobLimiter::new(options.job_limits),
+            log: Arc::downgrade(&log),
+            metrics: options.metrics,
+            log_access: RwLock::default(),
+            lacks_time_since: Mutex::default(),
+        });
+        let proposer = Proposer::start(committer.clone());
         let stall = StallMonitor::default();
-        let transfer = LeaderTransfer::new(leader.clone(), disk.clone(), Arc::clone(&table));
-        let members = Arc::new(Members::new(transfer.clone(), proposer.clone(), voters));
+        let exits = ExitDetector::new(core.clone());
+        let votes = store.votes.clone();
+        let members = Arc::new(Members::new(core.clone(), proposer.clone(), options.voters));
         let tasks = [
-            spawn(disk.clone().run(Arc::clone(&log), Arc::clone(disk_space), ticks)),
-            spawn(link_monitor::run(raft.clone(), network, table.clone(), disk.clone(), ticks)),
-            spawn(autopilot::run(Arc::clone(&members), clean_up, ticks)),
-            spawn(step_down::run(transfer.clone(), Arc::clone(disk_space), ticks)),
-            spawn(heartbeat::run(campaign.clone(), formats.clone(), ticks, heartbeat, election)),
-            spawn(campaign.clone().run()),
-            spawn(stall.clone().run(raft.clone(), ticks)),
-            spawn(expiry::run(Arc::clone(&committer), proposer.clone(), ticks)),
-            spawn(upkeep::run(Arc::clone(&committer), proposer.clone(), ticks)),
+            spawn(core.disk.clone().run(log.clone(), core.disk_space.clone(), core.ticks)),
+            spawn(link_monitor::run(core.clone())),
+            spawn(autopilot::run(members.clone(), options.clean_up)),
+            spawn(step_down::run(members.clone())),
+            spawn(heartbeat::run(core.clone(), votes.clone(), formats.clone())),
+            spawn(Campaign { core: core.clone(), exits: exits.clone(), network }.run()),
+            spawn(stall.clone().run(core.clone())),
+            spawn(expiry::run(core.clone(), proposer.clone())),
+            spawn(upkeep::run(committer, proposer.clone())),
         ];
-        let housekeeper = Housekeeper {
-            raft: raft.clone(),
-            log: Arc::clone(&log),
-            votes: votes.clone(),
-            logged,
-            tail,
-            snapshots: Arc::clone(&snapshots),
-            machine: Arc::clone(&machine),
-            disk_space: Arc::clone(disk_space),
-            policy: options.snapshots,
-            followers: campaign.network.followers,
-        };
+        let policy = options.snapshots;
+        let housekeeper =
+            Housekeeper { core: core.clone(), store, logged, snapshots: snapshots.clone(), policy };
         Ok(Running {
             identity,
-            reader: Reader::start(leader.clone()),
-            raft,
-            peers: campaign.network.peers,
+            reader: Reader::start(core.clone()),
+            core,
             proposer,
             members,
-            transfer,
-            peer_table: table,
             contact: ContactHistory::default(),
             incarnations: Incarnations::default(),
-            leader: leader.clone(),
-            election_timer: timer,
             exits,
             votes,
-            disk,
             stall,
-            machine,
             log,
             snapshots,
             writer,
-            time: time.clone(),
-            formats: Arc::clone(formats),
+            formats,
             leader_changes: AtomicU64::new(0),
             started_at: Instant::now(),
-            timing: options.timing,
-            ticks,
-            disk_space: Arc::clone(disk_space),
-            housekeeping: Mutex::new(Some(spawn(housekeeper.run(ticks)))),
+            housekeeping: Mutex::new(Some(spawn(housekeeper.run()))),
             tasks,
             join_error: Mutex::default(),
             data_dir,
@@ -268,14 +218,6 @@ impl Running {
         fault_injection::at(FailPoint::InitializeAfter).map_err(raft_error)
     }
 
-    pub(in crate::raft) fn join_error(&self) -> String {
-        self.join_error.lock().clone()
-    }
-
-    pub(in crate::raft) fn set_join_error(&self, error: String) {
-        *self.join_error.lock() = error;
-    }
-
     pub(in crate::raft) fn is_only_voter(&self) -> bool {
         self.metrics().membership_config.membership().voter_ids().eq([self.identity.node])
     }
@@ -283,10 +225,6 @@ impl Running {
     /// Starts an election at once. The only voter need not wait for another leader's heartbeat.
     pub(in crate::raft) async fn lead_alone(&self) -> Result<(), Error> {
         self.raft.trigger().elect(false).await.map_err(raft_error)
-    }
-
-    pub(in crate::raft) fn metrics(&self) -> Metrics {
-        self.leader.metrics()
     }
 
     /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
@@ -299,11 +237,6 @@ impl Running {
     pub(in crate::raft) fn last_index(&self) -> u64 {
         let applied = self.machine.last_applied().index();
         self.log.last_index().max(applied).unwrap_or(0)
-    }
-
-    /// The term of the last entry in the log or the applied state.
-    pub(in crate::raft) fn last_term(&self) -> Option<u64> {
-        self.raft.data_metrics().borrow_watched().last_log.map(|id| id.leader_id.term)
     }
 
     /// The highest index that is both durable here and known to be committed. Later entries may still

@@ -14,16 +14,12 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connections::PeerPool;
+use super::core::Core;
 use super::followers::{is_member_alive, matched};
 use super::links::View;
-use super::network::Network;
 use super::snapshot_transfer::transfer_time;
-use super::table::PeerTable;
 use crate::pb::links::CheckRequest;
 use crate::raft::fault::Fault;
-use crate::raft::log::disk_monitor::DiskMonitor;
-use crate::raft::runtime::ticks::Ticks;
-use crate::raft::state::store::Raft;
 use crate::raft::timings::{
     LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
     SLOW_DISK_LAG_TIMEOUT,
@@ -110,15 +106,9 @@ impl Link {
 }
 
 /// Checks the links, and shares this replica's view of them.
-pub(in crate::raft) async fn run(
-    raft: Raft,
-    network: Network,
-    table: Arc<PeerTable>,
-    disk: DiskMonitor,
-    ticks: Ticks,
-) {
-    let Network { peers, followers, .. } = network;
-    let mut ticks = ticks.every(MONITOR_INTERVAL);
+pub(in crate::raft) async fn run(core: Arc<Core>) {
+    let Core { raft, peers, peer_table: table, followers, disk, .. } = &*core;
+    let mut ticks = core.ticks.every(MONITOR_INTERVAL);
     let mut links = BTreeMap::<u64, Link>::new();
     loop {
         let now = ticks.tick().await;
@@ -152,7 +142,7 @@ pub(in crate::raft) async fn run(
                 continue;
             };
             let is_retry = link.failure.is_some() && table.report(*id).is_ok();
-            let peers = Arc::clone(&peers);
+            let peers = Arc::clone(peers);
             let address = member.address.clone();
             let check = tokio::spawn(check(peers, *id, address, view.clone(), is_retry));
             (link.check, link.sent) =

@@ -6,6 +6,8 @@
 mod appends;
 mod commit_notices;
 pub(super) mod connections;
+pub(super) mod core;
+pub(super) mod election_timer;
 mod elections;
 pub(super) mod followers;
 mod health;
@@ -22,4 +24,4 @@ pub(super) mod round;
 mod rpc_errors;
 pub(super) mod snapshot_transfer;
 pub(super) mod table;
-pub(super) mod time;
+mod time;

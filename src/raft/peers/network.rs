@@ -43,12 +43,11 @@ const APPEND_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Creates openraft's connections to peers.
 #[derive(Clone)]
 pub(in crate::raft) struct Network {
-    pub(in crate::raft) me: u64,
     pub(in crate::raft) peers: Arc<PeerPool>,
     /// The metrics of the Raft instance that uses this network. Set once Raft has started.
     pub(in crate::raft) metrics: Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>,
     pub(in crate::raft) followers: Arc<Followers>,
-    log: LogStore,
+    pub(in crate::raft) log: LogStore,
     lease: Duration,
     elections: ElectionTracer,
 }
@@ -56,7 +55,7 @@ pub(in crate::raft) struct Network {
 impl Network {
     pub(in crate::raft) fn new(peers: PeerPool, log: LogStore, lease: Duration) -> Self {
         let (metrics, followers, elections) = Default::default();
-        Self { me: peers.me(), peers: Arc::new(peers), metrics, followers, log, lease, elections }
+        Self { peers: Arc::new(peers), metrics, followers, log, lease, elections }
     }
 
     /// Sends a vote request to the other voters, and ignores their responses.
@@ -65,7 +64,7 @@ impl Network {
         members: &Membership,
         request: &VoteRequest<TypeConfig>,
     ) {
-        let others = members.voter_ids().filter(|id| *id != self.me);
+        let others = members.voter_ids().filter(|id| *id != self.peers.me());
         for (id, member) in others.filter_map(|id| Some((id, members.get_node(&id)?))) {
             let connection = self.connection(id, member, Lane::Control);
             let request = request.clone();

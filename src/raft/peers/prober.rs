@@ -10,14 +10,12 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
-use crate::raft::state::machine::Machine;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
 use crate::raft::transport::resolver::{KnownAddresses, Resolver};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
 use crate::raft::types::{Membership, convert};
-use crate::time::clock::Clock;
 
-use super::connections::PeerPool;
+use super::core::Core;
 use super::info::{Contact, Mismatch, PeerInfo};
 use super::member::ProbeTime;
 use super::resolve::{Target, by_address, optional_addresses, resolve};
@@ -27,14 +25,6 @@ use super::table::PeerTable;
 /// Limit on probed non-member addresses. The other half of the connections is reserved for Raft.
 const ADDRESSES_MAX: usize = PEER_CONNECTIONS_MAX / 2;
 
-/// The parts of a running Raft that a probe uses.
-pub(in crate::raft) struct RaftParts<'a> {
-    pub(in crate::raft) connections: &'a PeerPool,
-    pub(in crate::raft) machine: &'a Machine,
-    pub(in crate::raft) clock: &'a Clock,
-    pub(in crate::raft) committed: u64,
-}
-
 /// The input for one round of probes.
 pub(in crate::raft) struct Probe<'a> {
     /// This replica's description: `sender` in wire form, `me` decoded.
@@ -42,7 +32,7 @@ pub(in crate::raft) struct Probe<'a> {
     pub(in crate::raft) me: PeerInfo,
     /// Whether to also resolve DNS names again and compare logs.
     pub(in crate::raft) is_full: bool,
-    pub(in crate::raft) raft: Option<RaftParts<'a>>,
+    pub(in crate::raft) raft: Option<&'a Core>,
 }
 
 /// The result of probing one address.
@@ -107,6 +97,7 @@ impl Prober {
 
     /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
     pub(in crate::raft) async fn probe(&mut self, probe: Probe<'_>) -> ProbeRound {
+        let committed = probe.raft.and_then(|raft| raft.metrics().local_committed);
         self.table.set_local(&probe.me);
         self.refresh_targets(&probe).await;
         let sample = probe.me.committed.filter(|_| probe.is_full);
@@ -123,7 +114,7 @@ impl Prober {
         };
         let started_at = Instant::now();
         let (members, others, unresolved) = join3(
-            self.probe_members(&probe, &request),
+            self.probe_members(&probe, &request, committed.map_or(0, |id| id.index)),
             self.probe_others(&probe, &request),
             self.probe_unresolved(&probe, &request),
         )
@@ -171,6 +162,7 @@ impl Prober {
         &self,
         probe: &Probe<'_>,
         request: &v1::IdentifyRequest,
+        committed: u64,
     ) -> Vec<ProbeResult> {
         let Some(raft) = &probe.raft else { return Vec::new() };
         self.table.retain_members(&probe.me.membership);
@@ -190,7 +182,7 @@ impl Prober {
                 (response, _) => response,
             };
             let failure = response.as_ref().err().cloned();
-            self.table.record_member(**id, &member.name, sent, response, raft.committed);
+            self.table.record_member(**id, &member.name, sent, response, committed);
             let (name, address) = (member.address.clone(), member.address.clone());
             let result = peer.ok_or_else(|| Cause::Call(failure.unwrap_or(CallError::Timeout)));
             ProbeResult { is_listed: self.join.contains(&name), name, address, result }
@@ -274,7 +266,7 @@ impl Prober {
         let route = Route { from, incarnation, process, ..Route::default() };
         if let Some(raft) = &probe.raft {
             let call = Call { route, timeout: PROBE_TIMEOUT };
-            let pool = raft.connections;
+            let pool = &raft.peers;
             return pool.request(socket, Lane::Control, |peer| peer.identify(call, request)).await;
         }
         let call = Call { route, timeout: ROUND_TRIP_TIMEOUT * self.transport.first_round_trips() };
@@ -315,15 +307,15 @@ impl Prober {
 /// Probes one member. Returns the replica that responded, and the response if that is the expected
 /// member. The response's `agrees` is set if either side could compare the two states.
 async fn probe_member(
-    raft: &RaftParts<'_>,
+    raft: &Core,
     me: &Arc<PeerInfo>,
     id: u64,
     address: &str,
     request: &v1::IdentifyRequest,
 ) -> (Option<PeerInfo>, Result<v1::IdentifyResponse, CallError>) {
-    let call = raft.connections.call(id, PROBE_TIMEOUT);
+    let call = raft.peers.call(id, PROBE_TIMEOUT);
     let found = Arc::new(OnceLock::new());
-    let call_result = raft.connections.request_node(id, address, Lane::Control, |peer| {
+    let call_result = raft.peers.request_node(id, address, Lane::Control, |peer| {
         let response = peer.identify(call, request.clone());
         let me = Arc::clone(me);
         let found = Arc::clone(&found);

@@ -7,23 +7,13 @@ use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
 
+use super::core::Core;
 use super::health::{CLOCK_TOLERANCE, distance};
-use super::table::PeerTable;
-use crate::raft::state::store::Raft;
-use crate::time::clock::{Clock, UnixNanos};
+use crate::time::clock::UnixNanos;
 
-/// Derives the cluster's time from the clocks of the voters. Cheap to clone.
-#[derive(Clone)]
-pub(in crate::raft) struct AgreedTime {
-    pub(in crate::raft) raft: Raft,
-    pub(in crate::raft) me: u64,
-    pub(in crate::raft) peer_table: Arc<PeerTable>,
-    pub(in crate::raft) clock: Clock,
-}
-
-impl AgreedTime {
+impl Core {
     /// A time that a quorum of clocks has certainly passed; `None` if too few clocks are known.
-    pub(in crate::raft) fn lower_bound(&self) -> Option<UnixNanos> {
+    pub(in crate::raft) fn time_lower_bound(&self) -> Option<UnixNanos> {
         let mut clocks = self.clocks(self.clock.now(), |(earliest, _)| earliest);
         // Unknown clocks (`None`) sort first, as the earliest.
         clocks.sort_unstable();
@@ -32,7 +22,7 @@ impl AgreedTime {
 
     /// The lower and upper median of the clocks, which differ only for an even count; `None` if too
     /// few are known. A median within `CLOCK_TOLERANCE` of the local time is replaced by that time.
-    pub(in crate::raft) fn medians(&self) -> Option<(UnixNanos, UnixNanos)> {
+    pub(in crate::raft) fn time_medians(&self) -> Option<(UnixNanos, UnixNanos)> {
         let now = self.clock.now();
         let clocks = self.clocks(now, |(_, latest)| latest);
         let mut known: Vec<_> = clocks.iter().flatten().copied().collect();

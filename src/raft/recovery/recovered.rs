@@ -103,6 +103,11 @@ impl Recovered {
         self.log.last_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
+    /// The log store for openraft.
+    pub(in crate::raft) fn log_store(&self) -> LogStore {
+        LogStore::new(Arc::clone(&self.log), Arc::clone(&self.data_dir), self.identity.clone())
+    }
+
     /// The state machine store for openraft.
     pub(in crate::raft) fn state_store(&self, log: LogStore) -> StateStore {
         StateStore {

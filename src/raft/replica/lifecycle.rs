@@ -74,7 +74,7 @@ impl Replica {
     /// other voters.
     pub(crate) async fn drain(&self) -> bool {
         if let Some(running) = self.maybe_running() {
-            self.inner.stopping_since.get_or_init(|| running.time.clock.now());
+            self.inner.stopping_since.get_or_init(|| running.clock.now());
         }
         self.inner.stopping.store(true, Ordering::Relaxed);
         self.transfer_leadership(Cause::Shutdown).await
@@ -85,7 +85,7 @@ impl Replica {
         let Some(running) = self.maybe_running().filter(|running| !running.is_only_voter()) else {
             return false;
         };
-        if let Err(err) = running.transfer.transfer(cause).await {
+        if let Err(err) = running.members.transfer.transfer(cause).await {
             tracing::warn!(err = %err, "leadership transfer failed");
         }
         true

@@ -18,7 +18,7 @@ impl Replica {
         let detail = "too few replicas have reported their time to this one";
         loop {
             let running = self.running()?;
-            match running.time.lower_bound() {
+            match running.time_lower_bound() {
                 Some(now) => return Ok(now),
                 None if running.peer_table.knows_of_format_below(BatchFormat::V3.number()) => {
                     return Err(Unavailable::NotUpgraded("members run an older version".into()));

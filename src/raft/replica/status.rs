@@ -213,7 +213,7 @@ pub(in crate::raft) fn gauges(running: &Running, troubles: &[Finding]) -> StateG
         uncommitted: running.stall.duration(),
         health_issues: troubles.iter().map(|finding| finding.issue).collect(),
         staleness: running.staleness(),
-        oldest_request_age: view.oldest_request_at().map(|at| running.time.clock.now().since(at)),
+        oldest_request_age: view.oldest_request_at().map(|at| running.clock.now().since(at)),
         groups: view.group_count(),
         series: view.series_count(),
         // The HTTP layer fills these in, up to its configured limit.
@@ -223,7 +223,7 @@ pub(in crate::raft) fn gauges(running: &Running, troubles: &[Finding]) -> StateG
         cache_bytes: view.cache_bytes(),
         log_bytes: log.as_ref().map_or(0, |log| log.bytes_on_disk),
         log_entries: log.as_ref().map_or(0, |log| log.entries),
-        snapshot_age: snapshot.as_ref().map(|file| running.time.clock.now().since(file.created)),
+        snapshot_age: snapshot.as_ref().map(|file| running.clock.now().since(file.created)),
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.disk_space.free(),
         disk_reserve_bytes: running.disk_space.reserve(),

@@ -24,12 +24,10 @@ use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
-use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
+use crate::raft::leader::view::{Leader, LeaderPeer};
 use crate::raft::log::backpressure::wait_for_capacity;
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::peers::time::AgreedTime;
+use crate::raft::peers::core::Core;
 use crate::raft::runtime::blocking;
-use crate::raft::state::machine::Machine;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
 use crate::storage::RaftLog;
@@ -48,14 +46,11 @@ const NO_QUORUM: &str = "the leader cannot reach a quorum";
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
-    pub(in crate::raft) leader: LeaderView,
+    pub(in crate::raft) core: Arc<Core>,
     pub(in crate::raft) formats: Arc<FormatSelector>,
-    pub(in crate::raft) machine: Arc<Machine>,
-    pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) job_limiter: JobLimiter,
     pub(in crate::raft) log: Weak<RaftLog>,
-    pub(in crate::raft) disk_space: Arc<DiskSpace>,
     pub(in crate::raft) metrics: telemetry::Metrics,
     /// Writers take this lock shared, except one that must know the exact state its entry applies to.
     pub(in crate::raft) log_access: RwLock<()>,
@@ -71,12 +66,12 @@ impl Committer {
         self.metrics.observe_batch(waiting.len());
         loop {
             waiting = without_expired(waiting, &detail);
-            if self.machine.newest_format() < Some(BatchFormat::V4) {
+            if self.core.machine.newest_format() < Some(BatchFormat::V4) {
                 for one in &mut waiting {
                     one.mutation.change.unpack();
                 }
             }
-            let leader = self.leader.current();
+            let leader = self.core.current();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
             if let FormatChoice::Older { format, why } = &choice {
                 let rewrite = |one| downgrade(one, *format, &leader, why);
@@ -110,7 +105,7 @@ impl Committer {
                 return;
             }
             waiting = retries;
-            self.leader.pause_before_retry(tried).await;
+            self.core.pause_before_retry(tried).await;
         }
     }
 
@@ -119,38 +114,38 @@ impl Committer {
         let (early, late) = self.now(waiting)?;
         // If the two medians differ, one that is behind the last entry is wrong. Otherwise the earlier dates
         // the push and the later its expiry, so that no alert fires late and no group expires early.
-        let is_behind = || self.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
+        let is_behind = || self.core.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
         let at = if early == late || is_behind() { late } else { early };
         let agreed_at = Some(late).filter(|late| *late != at && format >= BatchFormat::V3);
         let Limits { groups, series, state_bytes, .. } = self.limits;
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
-        let hash_key = self.machine.next_hash_key(format);
+        let hash_key = self.core.machine.next_hash_key(format);
         Some(BatchHeader { format, hash_key, at, agreed_at, limits })
     }
 
-    /// The [`AgreedTime::medians`]. They are unknown just after a start or a clock step, and changes wait.
+    /// The [`Core::time_medians`]. They are unknown just after a start or a clock step, and changes wait.
     /// If they stay unknown, changes that set or renew no expiry time use the local clock.
     fn now(&self, waiting: &[PendingChange]) -> Option<(UnixNanos, UnixNanos)> {
         let mut since = self.lacks_time_since.lock();
-        if let Some(agreed) = self.time.medians() {
+        if let Some(agreed) = self.core.time_medians() {
             *since = None;
             return Some(agreed);
         }
         let has_waited = since.get_or_insert_with(Instant::now).elapsed() > CLOCK_WAIT;
         let sets_deadlines = waiting.iter().any(|w| w.mutation.change.schedule().is_some())
-            || self.machine.next_deadline().is_some()
+            || self.core.machine.next_deadline().is_some()
             || !self.formats.is_current();
         // Versions before format 3 report no time.
-        let peers_report_no_time = self.machine.newest_format() < Some(BatchFormat::V3)
-            && self.time.peer_table.knows_of_format_below(BatchFormat::V3.number());
-        let local = self.time.clock.now();
+        let peers_report_no_time = self.core.machine.newest_format() < Some(BatchFormat::V3)
+            && self.core.peer_table.knows_of_format_below(BatchFormat::V3.number());
+        let local = self.core.clock.now();
         (peers_report_no_time || (has_waited && !sets_deadlines)).then_some((local, local))
     }
 
     /// Triggers a probe of the peers, and retries the batch: their clocks or versions are unknown.
     fn retry_after_probe(&self, count: usize) -> Attempt {
-        self.time.peer_table.request_probe();
+        self.core.peer_table.request_probe();
         let detail = "the leader is waiting for its peers to report their time and version";
         Attempt::retry(count, false, detail)
     }
@@ -168,7 +163,7 @@ impl Committer {
             Leader::Local(me) => tokio::select! {
                 biased;
                 attempt = Box::pin(self.write_what_fits(format, waiting, deadline)) => attempt,
-                () = self.leader.wait_for_change(Some(me)) => {
+                () = self.core.wait_for_change(Some(me)) => {
                     Attempt::retry(count, true, "this replica lost leadership")
                 }
             },
@@ -180,13 +175,13 @@ impl Committer {
             Leader::Remote(peer) => tokio::select! {
                 biased;
                 attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
-                () = self.leader.wait_for_change(Some(peer.id)) => {
+                () = self.core.wait_for_change(Some(peer.id)) => {
                     Attempt::retry(count, true, "the leader has changed")
                 }
             },
             Leader::Unknown => {
                 let timeout = deadline.saturating_duration_since(Instant::now());
-                self.leader.wait_for_leader(timeout).await;
+                self.core.wait_for_leader(timeout).await;
                 Attempt::retry(count, false, "no leader is known")
             }
         }
@@ -199,7 +194,7 @@ impl Committer {
         waiting: &[PendingChange],
         deadline: Instant,
     ) -> Attempt {
-        self.leader.wait_for_first_ack().await;
+        self.core.wait_for_first_ack().await;
         if let Some(log) = self.log.upgrade()
             && timeout_at(deadline, wait_for_capacity(&log)).await.is_err()
         {
@@ -209,10 +204,10 @@ impl Committer {
             return self.retry_after_probe(waiting.len());
         };
         let members =
-            Arc::clone(&self.leader.raft.server_metrics().borrow_watched().membership_config);
-        let is_full = self.time.peer_table.is_quorum_full(self.time.me, members.membership());
+            Arc::clone(&self.core.raft.server_metrics().borrow_watched().membership_config);
+        let is_full = self.core.peer_table.is_quorum_full(self.core.me, members.membership());
         let reservations =
-            waiting.iter().map(|w| self.disk_space.try_reserve_for(&w.mutation, is_full));
+            waiting.iter().map(|w| self.core.disk_space.try_reserve_for(&w.mutation, is_full));
         let reservations: Vec<_> = reservations.collect();
         let reserved =
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
@@ -230,7 +225,7 @@ impl Committer {
         let result_for = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
             // A voter that has space is down, and may return in time.
-            Err(_) if is_full && !self.time.peer_table.is_majority_full(members.membership()) => {
+            Err(_) if is_full && !self.core.peer_table.is_majority_full(members.membership()) => {
                 Some(MutationResult::Retry { proposed: false })
             }
             Err(full) => Some(MutationResult::Decided(Err(full))),
@@ -282,7 +277,7 @@ impl Committer {
         after: LogId,
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
-        let decide = || self.machine.import_in_older_format(header, one.mutation.id, import);
+        let decide = || self.core.machine.import_in_older_format(header, one.mutation.id, import);
         match blocking::in_place(decide) {
             Ok((header, mutations)) => {
                 let mutations: Vec<_> = mutations.iter().collect();
@@ -319,7 +314,7 @@ impl Committer {
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
         let count = mutations.len();
-        if !self.leader.has_quorum() {
+        if !self.core.has_quorum() {
             return (Attempt::retry(count, false, NO_QUORUM), None);
         }
         let mut batch = BatchSpan::new(waiting.iter().map(|w| &w.trace));
@@ -364,10 +359,10 @@ impl Committer {
         after: Option<LogId>,
     ) -> Result<ClientWriteResult<TypeConfig>, RaftError<TypeConfig>> {
         let Some(after) = after else {
-            return self.leader.raft.client_write(command).await.decompose();
+            return self.core.raft.client_write(command).await.decompose();
         };
         let (responder, response) = ProgressResponder::complete_only();
-        self.leader.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
+        self.core.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
         response.await.map_err(|_closed| Fatal::Stopped.into())
     }
 }

@@ -5,40 +5,40 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{committer::Committer, proposer::Proposer};
+use super::proposer::Proposer;
 use crate::group::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
-use crate::raft::runtime::ticks::Ticks;
+use crate::raft::peers::core::Core;
 use crate::time::clock::UnixNanos;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes the expiry of groups while this replica is the leader.
-pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer, ticks: Ticks) {
-    let mut ticks = ticks.every(INTERVAL);
+pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
+    let mut ticks = core.ticks.every(INTERVAL);
     loop {
-        let Some(until) = due(&committer) else {
+        let Some(until) = due(&core) else {
             ticks.tick().await;
             continue;
         };
         let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
         let result = proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await;
         // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
-        if result.is_err() || !is_due(&committer, until) {
+        if result.is_err() || !is_due(&core, until) {
             ticks.tick().await;
         }
     }
 }
 
 /// Whether any group has expired by `now`.
-fn is_due(committer: &Committer, now: UnixNanos) -> bool {
-    committer.machine.next_deadline().is_some_and(|at| at <= now)
+fn is_due(core: &Core, now: UnixNanos) -> bool {
+    core.machine.next_deadline().is_some_and(|at| at <= now)
 }
 
 /// The agreed time, if this replica is the leader and a group has expired.
-fn due(committer: &Committer) -> Option<UnixNanos> {
-    let now = committer.time.lower_bound().filter(|now| is_due(committer, *now))?;
-    matches!(committer.leader.current(), Leader::Local(_)).then_some(now)
+fn due(core: &Core) -> Option<UnixNanos> {
+    let now = core.time_lower_bound().filter(|now| is_due(core, *now))?;
+    matches!(core.current(), Leader::Local(_)).then_some(now)
 }

@@ -17,7 +17,8 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::READ_QUEUE_LEN;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
-use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
+use crate::raft::leader::view::{Leader, LeaderPeer};
+use crate::raft::peers::core::Core;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::Lane;
 use crate::raft::types::{TypeConfig, convert};
@@ -57,8 +58,8 @@ type LastError = Arc<Mutex<String>>;
 
 impl Reader {
     /// Spawns the task that fetches read indexes, which ends when the last clone of the reader is dropped.
-    pub(in crate::raft) fn start(leader: LeaderView) -> Reader {
-        Reader::with_fetch(move |deadline| fetch(leader.clone(), deadline))
+    pub(in crate::raft) fn start(core: Arc<Core>) -> Reader {
+        Reader::with_fetch(move |deadline| fetch(Arc::clone(&core), deadline))
     }
 
     fn with_fetch<A, F>(fetch: A) -> Reader
@@ -179,24 +180,24 @@ enum Attempt {
 }
 
 /// Makes one attempt, which ends by `deadline` plus a round-trip margin, and pauses if it needs a retry.
-async fn fetch(view: LeaderView, deadline: Instant) -> Result<Attempt, Unavailable> {
-    let leader = view.current();
+async fn fetch(core: Arc<Core>, deadline: Instant) -> Result<Attempt, Unavailable> {
+    let leader = core.current();
     let tried = leader.id();
     let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT_TIMEOUT);
     let attempt = match leader {
-        Leader::Local(_) => confirm_leadership(&view.raft, timeout).await?,
+        Leader::Local(_) => confirm_leadership(&core.raft, timeout).await?,
         Leader::Remote(peer) => tokio::select! {
             biased;
             attempt = fetch_from_leader(&peer, timeout) => attempt,
-            () = view.wait_for_change(tried) => Attempt::Retry("the leader has changed".to_owned()),
+            () = core.wait_for_change(tried) => Attempt::Retry("the leader has changed".to_owned()),
         },
         Leader::Unknown => {
-            view.wait_for_leader(timeout).await;
+            core.wait_for_leader(timeout).await;
             Attempt::Retry("no leader is known".to_owned())
         }
     };
     if matches!(attempt, Attempt::Retry(_)) {
-        view.pause_before_retry(tried).await;
+        core.pause_before_retry(tried).await;
     }
     Ok(attempt)
 }

@@ -8,23 +8,23 @@ use tokio::time::{Instant, sleep};
 use super::{committer::Committer, proposer::Proposer};
 use crate::group::{BatchFormat, Change};
 use crate::raft::leader::{upgrade::UpgradePhase, view::Leader};
-use crate::raft::runtime::{blocking, random::random, ticks::Ticks};
+use crate::raft::runtime::{blocking, random::random};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the state has the newest format and a hash key.
-pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer, ticks: Ticks) {
-    let machine = &committer.machine;
+pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer) {
+    let machine = &committer.core.machine;
     let next_round = async |change: Option<Change>| {
-        let is_leader = matches!(committer.leader.current(), Leader::Local(_));
+        let is_leader = matches!(committer.core.current(), Leader::Local(_));
         if let Some(change) = change.filter(|_| is_leader) {
             // A proposal that fails is made again in the next round.
             drop(proposer.propose_internal(change, Instant::now() + TIMEOUT).await);
         }
         sleep(INTERVAL).await;
     };
-    let mut ticks = ticks.every(INTERVAL);
+    let mut ticks = committer.core.ticks.every(INTERVAL);
     while machine.newest_format().is_none() && committer.formats.created_with_newest {
         ticks.tick().await;
     }
@@ -43,14 +43,14 @@ pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer, 
 /// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
 async fn upgrade(committer: &Committer) -> Option<Change> {
     let formats = &committer.formats;
-    formats.window.store().await;
+    formats.window.store(&committer.core).await;
     let is_due = formats.is_current() && formats.status().phase == UpgradePhase::Finished;
     is_due.then_some(Change::Upgrade)
 }
 
 /// The next step of setting the hash key: announce a key, or once prepared, write an entry to carry it.
 async fn rehash(committer: &Committer) -> Option<Change> {
-    let machine = Arc::clone(&committer.machine);
+    let machine = Arc::clone(&committer.core.machine);
     if machine.rehash().announced().is_none() {
         // A small state gets its key with the next entry.
         return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));

@@ -57,7 +57,10 @@ pub(in crate::raft) async fn vote(
     }
     if is_transfer {
         // The successor's vote request may arrive before the old leader's transfer request.
-        running.transfer.record(request.vote.leader_id.term.saturating_sub(1), Cause::Remote);
+        running
+            .members
+            .transfer
+            .record(request.vote.leader_id.term.saturating_sub(1), Cause::Remote);
     }
     // This only makes openraft skip its own lease, which is much longer: see `node::engine`.
     let request = VoteRequest { leadership_transfer_from: running.votes.newest(), ..request };
@@ -65,7 +68,7 @@ pub(in crate::raft) async fn vote(
 }
 
 fn denial(running: &Running) -> VoteResponse<TypeConfig> {
-    let last_log = running.raft.data_metrics().borrow_watched().last_log;
+    let last_log = running.last_log();
     VoteResponse::new(running.metrics().vote, last_log, false)
 }
 
@@ -89,7 +92,7 @@ pub(super) fn without_flush_wait(
     running: &Running,
     request: TransferLeaderRequest<TypeConfig>,
 ) -> TransferLeaderRequest<TypeConfig> {
-    let last_log = running.raft.data_metrics().borrow_watched().last_log;
+    let last_log = running.last_log();
     if request.last_log_id() > last_log.as_ref() {
         return request;
     }
@@ -160,7 +163,7 @@ async fn accept(running: &Running, route: Route, pb: v1::AppendRequest) -> Optio
     if bytes > 0 {
         wait_for_capacity(&running.log).await;
     } else if bug(Bug::HeartbeatWaitsForDisk) {
-        let last = running.raft.data_metrics().borrow_watched().last_log;
+        let last = running.last_log();
         let mut progress = running.raft.watch_log_progress();
         progress.wait_until(|it| it.as_ref().and_then(|it| it.last_log_id) >= last).await.ok()?;
     }
@@ -169,7 +172,7 @@ async fn accept(running: &Running, route: Route, pb: v1::AppendRequest) -> Optio
 
 /// The size of the batches that would be written. A new leader also sends some that the log has.
 fn new_bytes(running: &Running, request: &v1::AppendRequest) -> u64 {
-    let last = running.raft.data_metrics().borrow_watched().last_log;
+    let last = running.last_log();
     let new =
         request.entries.iter().filter(|it| it.log_id.as_ref().map(convert::log_id_from_pb) > last);
     new.flat_map(|entry| &entry.batch).map(|batch| batch.len() as u64).sum()

@@ -182,7 +182,7 @@ impl Service {
     ) -> Result<v1::TransferLeaderResponse, CallError> {
         let running = self.admit(route)?;
         let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
-        running.transfer.record(decoded.from_leader().leader_id.term, Cause::Remote);
+        running.members.transfer.record(decoded.from_leader().leader_id.term, Cause::Remote);
         // The successor first makes the leader's last entries durable.
         running
             .election_timer

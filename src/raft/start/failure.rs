@@ -79,7 +79,7 @@ fn record_leader_change(
     term: u64,
     previous_term: Option<u64>,
 ) {
-    let cause = previous_term.and_then(|term| running.transfer.cause_since(term));
+    let cause = previous_term.and_then(|term| running.members.transfer.cause_since(term));
     let reason =
         previous_term.map(|_| cause.map_or("no heartbeat from the previous leader", Cause::text));
     match leader {

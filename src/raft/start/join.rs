@@ -105,7 +105,8 @@ impl Joiner<'_> {
             let changed = running.members.change(change, Instant::now() + JOIN_TIMEOUT).await;
             let error = changed.err().map(|err| err.to_string()).unwrap_or_default();
             report(&self.me.address, &error);
-            return running.set_join_error(error);
+            *running.join_error.lock() = error;
+            return;
         }
         let mut has_response = false;
         for (address, label) in self.targets() {
@@ -121,7 +122,7 @@ impl Joiner<'_> {
             report(&address, &error);
             let is_done = error.is_empty();
             if is_informative {
-                running.set_join_error(error);
+                *running.join_error.lock() = error;
             }
             if is_done {
                 return;

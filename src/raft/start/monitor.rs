@@ -10,7 +10,7 @@ use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::node::{engine::raft_error, running::Running};
 use crate::raft::peers::info::PeerInfo;
-use crate::raft::peers::prober::{Probe, Prober, RaftParts};
+use crate::raft::peers::prober::{Probe, Prober};
 use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::recovered::{Recovered, unreadable_entry};
 use crate::raft::replica::Replica;
@@ -93,7 +93,7 @@ impl Monitor {
                 running.disk.try_read(move || Sample::newest(&log).ok()?).await.flatten();
         }
         let committed = me.committed;
-        let raft = running.map(raft_parts);
+        let raft = running.map(|running| &*running.core);
         let mut round = self.prober.probe(Probe { sender, me, is_full, raft }).await;
         if round.me.cluster != storage::NO_CLUSTER {
             self.prober.learn_addresses(&round, round.me.cluster);
@@ -193,15 +193,6 @@ impl Monitor {
             }
         };
         self.storing = Some(tokio::spawn(async { drop(blocking::spawn_blocking(store).await) }));
-    }
-}
-
-fn raft_parts(running: &Running) -> RaftParts<'_> {
-    RaftParts {
-        connections: &running.peers,
-        machine: &running.machine,
-        clock: &running.time.clock,
-        committed: running.metrics().local_committed.map_or(0, |id| id.index),
     }
 }
 

@@ -12,7 +12,6 @@ use crate::group::Outcome;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::health::members::Role;
 use crate::raft::members::slots::Policy as VoterPolicy;
-use crate::raft::node::engine::Timing;
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;
 use crate::raft::recovery::data_dir;
@@ -20,6 +19,7 @@ use crate::raft::replica::Replica;
 use crate::raft::replica::read::{Consistency, ReadResult};
 use crate::raft::service::Service;
 use crate::raft::start::options::Options;
+use crate::raft::timings::Timing;
 use crate::storage::DataDir;
 
 /// Timeout for every wait in these tests.

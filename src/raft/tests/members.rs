@@ -13,10 +13,10 @@ use crate::raft::health::members::{MemberStatus, Role};
 use crate::raft::members::autopilot::STABLE_FOR;
 use crate::raft::members::error::MembershipError;
 use crate::raft::members::lag::{LAG_MAX, lag_reason};
-use crate::raft::node::engine::Timing;
 use crate::raft::peers::followers;
 use crate::raft::replica::MemberChange;
 use crate::raft::replica::read::Consistency;
+use crate::raft::timings::Timing;
 
 /// The status of the member `name`, as reported by the replica `at`.
 fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {

@@ -26,13 +26,13 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::members::slots::Policy as VoterPolicy;
-use super::node::engine::Timing;
 use super::node::housekeeping::Policy;
 use super::node::running;
 use super::recovery::data_dir;
 use super::replica::Replica;
 use super::replica::read::{Consistency, ReadResult};
 use super::start::options::Options;
+use super::timings::Timing;
 use super::transport::Transport;
 use crate::group::{Change, GroupingKey, PushMode, PushRules, RequestId, prepare_push};
 use crate::limits::Limits;

@@ -6,9 +6,9 @@ use super::cluster::{Cluster, THREE, address, eventually};
 use super::{id, push, soon};
 use crate::group::GroupStore;
 use crate::raft::error::Unavailable;
-use crate::raft::node::engine::Timing;
 use crate::raft::replica::read::Consistency;
 use crate::raft::state::last_applied::LastApplied;
+use crate::raft::timings::Timing;
 use crate::raft::transport::Lane;
 
 /// The leader has a quorum, but cannot know the commit index until it commits an entry of its term.

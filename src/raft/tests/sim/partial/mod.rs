@@ -22,8 +22,8 @@ use super::{
     FORMING, POLL_INTERVAL, RunStats, assert_repeats, heal_and_check, is_healthy, monitor,
     simulated, try_seeds, until,
 };
-use crate::raft::node::engine::Timing;
 use crate::raft::replica::MemberChange;
+use crate::raft::timings::Timing;
 use crate::storage::power::CrashKind;
 
 /// The number of seeds to run by default.

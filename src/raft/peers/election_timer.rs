@@ -4,7 +4,6 @@
 //! never succeeds if responses take longer. This one waits as long for votes as for the leader, and
 //! backs off after two failed attempts.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,12 +16,11 @@ use crate::raft::types::Vote;
 /// recovers quickly from a partition.
 const QUICK_ATTEMPTS: u32 = 2;
 
-/// Decides when this replica starts an election. Cheap to clone.
-#[derive(Clone)]
+/// Decides when this replica starts an election.
 pub(in crate::raft) struct ElectionTimer {
     /// The election timeout: how long contact with a leader suppresses elections.
     timeout: Duration,
-    state: Arc<Mutex<TimerState>>,
+    state: Mutex<TimerState>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -41,16 +39,16 @@ impl ElectionTimer {
     pub(in crate::raft) fn new(timeout: Duration) -> ElectionTimer {
         let state =
             TimerState { until: Instant::now(), attempts: 0, leader: None, supported: None };
-        ElectionTimer { timeout, state: Arc::new(Mutex::new(state)) }
+        ElectionTimer { timeout, state: Mutex::new(state) }
     }
 
     /// How long each follower has for an election after the leader's exit, before the next one starts.
-    pub(super) fn turn(&self) -> Duration {
+    pub(in crate::raft) fn turn(&self) -> Duration {
         self.timeout / 10
     }
 
     /// Restarts the timeout, because there is a leader.
-    pub(super) fn reset(&self) {
+    pub(in crate::raft) fn reset(&self) {
         let mut state = self.state.lock();
         (state.until, state.attempts) = (Instant::now() + self.timeout, 0);
     }
@@ -76,12 +74,12 @@ impl ElectionTimer {
     }
 
     /// Whether the leader of the term before `term` has begun a transfer.
-    pub(super) fn is_transfer_to(&self, term: u64) -> bool {
+    pub(in crate::raft) fn is_transfer_to(&self, term: u64) -> bool {
         matches!(self.state.lock().leader, Some((from, None)) if from.leader_id.term + 1 == term)
     }
 
     /// The newest leader that has ever called.
-    pub(super) fn newest_leader(&self) -> Option<Vote> {
+    pub(in crate::raft) fn newest_leader(&self) -> Option<Vote> {
         self.state.lock().leader.map(|(leader, _)| leader)
     }
 
@@ -108,7 +106,7 @@ impl ElectionTimer {
     }
 
     /// Restarts the pause, and returns how many elections have been due in a row.
-    pub(super) fn on_election_due(&self) -> u32 {
+    pub(in crate::raft) fn on_election_due(&self) -> u32 {
         let mut state = self.state.lock();
         (state.until, state.attempts) = (Instant::now(), state.attempts.saturating_add(1));
         state.attempts
@@ -122,7 +120,7 @@ impl ElectionTimer {
     }
 
     /// Waits until the next election is due.
-    pub(super) async fn until_due(&self) {
+    pub(in crate::raft) async fn until_due(&self) {
         let jitter = random();
         while Instant::now() < self.due(jitter) {
             tokio::time::sleep_until(self.due(jitter)).await;
