@@ -29,12 +29,14 @@ pub(super) struct Histogram {
     sum: AtomicU64,
 }
 
-impl Histogram {
+impl Default for Histogram {
     /// A histogram of durations, exposed in seconds.
-    pub(super) fn for_durations() -> Self {
+    fn default() -> Self {
         Self::new(&DURATION_BOUNDS.map(|micros| micros * 1_000), NANOS_PER_SECOND)
     }
+}
 
+impl Histogram {
     /// A histogram of small counts, with buckets from 1 to 512.
     pub(super) fn for_counts() -> Self {
         Self::new(&COUNT_BOUNDS, 1)
@@ -104,7 +106,7 @@ mod tests {
 
     #[test]
     fn durations_are_exposed_in_seconds() {
-        let histogram = Histogram::for_durations();
+        let histogram = Histogram::default();
         histogram.observe_duration(Duration::from_micros(2500));
         histogram.observe_duration(Duration::from_hours(1));
         histogram.observe_duration(Duration::MAX);

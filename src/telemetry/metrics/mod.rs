@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use histogram::Histogram;
-use labels::Method;
 pub(crate) use labels::{Handler, HealthIssue, RejectReason};
+use labels::{Label as _, Method};
 use parking_lot::{Mutex, RwLock};
 use summary::Summary;
 pub use table::own_families;
@@ -125,7 +125,7 @@ pub(crate) struct Metrics {
     inner: Arc<Inner>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Inner {
     /// Only the first request with a key takes the write lock; later ones need the read lock.
     requests: RwLock<BTreeMap<RequestKey, AtomicU64>>,
@@ -163,7 +163,7 @@ type RequestKey = (u16, Handler, Method);
 /// The HTTP methods of a push, sorted by label value.
 const PUSH_METHODS: [Method; 2] = [Method::Post, Method::Put];
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct PushSummaries {
     size_bytes: Mutex<Summary>,
     duration_seconds: Mutex<Summary>,
@@ -172,32 +172,10 @@ struct PushSummaries {
 impl Metrics {
     /// Creates metrics with no observations.
     pub(crate) fn new() -> Self {
-        let now = Instant::now();
-        let summaries = || PushSummaries {
-            size_bytes: Mutex::new(Summary::new(now)),
-            duration_seconds: Mutex::new(Summary::new(now)),
-        };
         let inner = Inner {
-            requests: RwLock::default(),
-            pushes: [summaries(), summaries()],
-            in_flight: AtomicU64::new(0),
-            rejected: RejectReason::ALL.map(|_| AtomicU64::new(0)),
-            redirected_changes: AtomicU64::new(0),
-            repeated_additions: AtomicU64::new(0),
-            stripped_timestamps: AtomicU64::new(0),
-            expired: Mutex::default(),
-            failed_scrapes: AtomicU64::new(0),
-            denied: ValuesByLabel::default(),
-            otlp_points: ValuesByLabel::default(),
             log_append_entries: Histogram::for_counts(),
             proposal_mutations: Histogram::for_counts(),
-            log_fsync: Histogram::for_durations(),
-            proposal: Histogram::for_durations(),
-            apply: Histogram::for_durations(),
-            read_index: Histogram::for_durations(),
-            scrape: Histogram::for_durations(),
-            reloaded: ValuesByLabel::default(),
-            certificate_expiries: ValuesByLabel::default(),
+            ..Inner::default()
         };
         Metrics { inner: Arc::new(inner) }
     }

@@ -27,8 +27,14 @@ pub(super) struct Summary {
 /// The count and latest value of the observations in each bucket.
 type Buckets = BTreeMap<u16, (u64, f64)>;
 
+impl Default for Summary {
+    fn default() -> Self {
+        Summary::new(Instant::now())
+    }
+}
+
 impl Summary {
-    pub(super) fn new(now: Instant) -> Self {
+    fn new(now: Instant) -> Self {
         Summary { count: 0, sum: 0.0, slices: Default::default(), current: 0, current_since: now }
     }
 

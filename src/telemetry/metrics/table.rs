@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::histogram::Histogram;
-use super::labels::{HealthIssue, RejectReason};
-use super::process::ProcessStats;
+use super::labels::{HealthIssue, Label as _, RejectReason};
+use super::process::{ProcessStats, limit};
 use super::summary::Summary;
 use super::{Inner, JobStats, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
@@ -44,28 +44,26 @@ type Series = (Vec<LabelPair>, f64);
 
 /// All families, sorted by name.
 static TABLE: &[Family] = &[
-    counter("process_cpu_seconds_total", |s| float(s.process.cpu_seconds_total))
+    counter("process_cpu_seconds_total", |s| float(s.process.usage.cpu_seconds_total))
         .help("Total user and system CPU time spent in seconds."),
-    gauge("process_max_fds", |s| float(s.process.max_fds))
+    gauge("process_max_fds", |s| int(s.process.usage.max_fds.map(limit)))
         .help("Maximum number of open file descriptors."),
-    counter("process_network_receive_bytes_total", |s| {
-        float(s.process.network_receive_bytes_total)
-    })
-    .help("Number of bytes received by the process over the network."),
-    counter("process_network_transmit_bytes_total", |s| {
-        float(s.process.network_transmit_bytes_total)
-    })
-    .help("Number of bytes sent by the process over the network."),
-    gauge("process_open_fds", |s| float(s.process.open_fds))
+    counter("process_network_receive_bytes_total", |s| int(s.process.received_bytes))
+        .help("Number of bytes received by the process over the network."),
+    counter("process_network_transmit_bytes_total", |s| int(s.process.sent_bytes))
+        .help("Number of bytes sent by the process over the network."),
+    gauge("process_open_fds", |s| int(s.process.usage.open_fds))
         .help("Number of open file descriptors."),
-    gauge("process_resident_memory_bytes", |s| float(s.process.resident_memory_bytes))
+    gauge("process_resident_memory_bytes", |s| int(s.process.usage.resident_memory_bytes))
         .help("Resident memory size in bytes."),
-    gauge("process_start_time_seconds", |s| float(s.process.start_time_seconds))
+    gauge("process_start_time_seconds", |s| int(s.process.usage.start_time_seconds))
         .help("Start time of the process since unix epoch in seconds."),
-    gauge("process_virtual_memory_bytes", |s| float(s.process.virtual_memory_bytes))
+    gauge("process_virtual_memory_bytes", |s| int(s.process.usage.virtual_memory_bytes))
         .help("Virtual memory size in bytes."),
-    gauge("process_virtual_memory_max_bytes", |s| float(s.process.virtual_memory_max_bytes))
-        .help("Maximum amount of virtual memory available in bytes."),
+    gauge("process_virtual_memory_max_bytes", |s| {
+        int(s.process.usage.virtual_memory_max_bytes.map(limit))
+    })
+    .help("Maximum amount of virtual memory available in bytes."),
     gauge(build_info::FAMILY, |_| vec![(BuildInfo::current().labels(), 1.0)])
         .help(build_info::HELP),
     summary("pushgateway_http_push_duration_seconds", |p| &p.duration_seconds)
@@ -348,11 +346,11 @@ fn spans_dropped(_: &Source<'_>) -> Vec<Series> {
 }
 
 fn health_issues(source: &Source<'_>) -> Vec<Series> {
-    let all = HealthIssue::ALL.map(|issue| {
+    let all = HealthIssue::ALL.iter().map(|issue| {
         let labels = [("reason", issue.name()), ("severity", issue.severity())];
-        series(&labels, source.state.health_issues.contains(&issue).into())
+        series(&labels, source.state.health_issues.contains(issue).into())
     });
-    all.into()
+    all.collect()
 }
 
 fn series(labels: &[(&str, &str)], value: u64) -> Series {

@@ -26,7 +26,7 @@ fn populated() -> Metrics {
     let metrics = Metrics::new();
     for status in [400, 200, 202] {
         for method in ["PUT", "POST", "BREW", "GET"] {
-            for handler in Handler::ALL.into_iter().rev() {
+            for &handler in Handler::ALL.iter().rev() {
                 metrics.observe_request(handler, method, status);
             }
         }
@@ -171,8 +171,8 @@ fn requests_in_flight_end_with_their_guard() {
 
 #[test]
 fn variants_are_sorted_by_label_value() {
-    assert!(Handler::ALL.is_sorted() && Handler::ALL.map(Handler::name).is_sorted());
-    assert!(RejectReason::ALL.is_sorted() && RejectReason::ALL.map(RejectReason::name).is_sorted());
+    assert!(Handler::ALL.is_sorted() && Handler::ALL.is_sorted_by_key(|it| it.name()));
+    assert!(RejectReason::ALL.is_sorted() && RejectReason::ALL.is_sorted_by_key(|it| it.name()));
     let methods = ["DELETE", "GET", "OPTIONS", "POST", "PUT", "TRACE"].map(Method::parse);
     assert!(methods.is_sorted() && methods.map(Method::name).is_sorted());
     assert!(PUSH_METHODS.map(Method::name).is_sorted());
