@@ -126,7 +126,7 @@ impl Line {
     pub(super) fn list_group<'a>(&mut self, labels: impl Labels<'a>) -> usize {
         let mut single = Line::default();
         single.set_group(labels);
-        let group = single.group.unwrap_or_default();
+        let group = single.group.expect("the group was just set");
         let bytes = single.pairs_bytes + PUNCTUATION_BYTES * (2 * group.len() + 1);
         self.cut |= single.cut;
         self.groups.push(group);
@@ -172,12 +172,6 @@ impl Line {
         self.cut |= text.len() > AUDIT_TEXT_BYTES_MAX;
         text.split_at(text.floor_char_boundary(AUDIT_TEXT_BYTES_MAX)).0.to_owned()
     }
-}
-
-/// The line that replaces dropped lines and reports their number.
-#[derive(Serialize)]
-pub(super) struct Gap {
-    pub(super) lost: u64,
 }
 
 /// Serializes `fields` as one JSON line, preceded by the current time and the replica's name.

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use serde_json::json;
 use tokio::sync::Notify;
 
 use super::file::Destination;
-use super::line::{Gap, Line, render};
+use super::line::{Line, render};
 use crate::limits::AUDIT_QUEUE_BYTES_MAX;
 use crate::telemetry::line_queue::{LineQueue, wait_for_flush};
 
@@ -78,7 +79,7 @@ impl Queue {
             }
             return None;
         }
-        lines.push_gap(|lost| render(&self.replica, Gap { lost }));
+        lines.push_gap(|lost| render(&self.replica, json!({ "lost": lost })));
         self.has_work.notify_one();
         Some(lines.push(text))
     }
@@ -145,7 +146,7 @@ impl Queue {
     fn next_batch(&self, bytes_max: usize) -> Vec<u8> {
         let mut inner = self.inner.lock();
         self.has_work.wait_while(&mut inner, |inner| inner.lines.pending() == 0 && !inner.reopen);
-        inner.lines.push_gap(|lost| render(&self.replica, Gap { lost }));
+        inner.lines.push_gap(|lost| render(&self.replica, json!({ "lost": lost })));
         let mut batch = Vec::new();
         while let Some(line) =
             inner.lines.pop_if(|line| batch.is_empty() || batch.len() + line.len() <= bytes_max)

@@ -89,7 +89,7 @@ impl Line {
                 '\r' => self.text.push_str("\\r"),
                 '\t' => self.text.push_str("\\t"),
                 c if escape::is_control(c) => {
-                    write!(self.text, "\\u{:04x}", u32::from(c)).unwrap_or_default();
+                    write!(self.text, "\\u{:04x}", u32::from(c)).expect("a String grows");
                 }
                 c => self.text.push(c),
             }
@@ -148,7 +148,7 @@ impl Visit for Fields {
     fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
         let mut text = value.to_string();
         for source in std::iter::successors(value.source(), |&err| err.source()) {
-            write!(text, ": {source}").unwrap_or_default();
+            write!(text, ": {source}").expect("a String grows");
         }
         self.add(field, text, false);
     }

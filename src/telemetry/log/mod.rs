@@ -8,7 +8,6 @@ mod line;
 mod tests;
 mod writer;
 
-use std::fmt;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
@@ -19,9 +18,8 @@ use line::Fields;
 pub(super) use line::{Line, Value};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::format::Writer;
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::registry::LookupSpan;
 use writer::LogWriter;
 
@@ -271,29 +269,17 @@ where
         .with_default(library_level.filter())
         .with_target("openraft", openraft.filter())
         .with_target(CRATE_TARGET, config.level.filter());
-    let lines = tracing_subscriber::fmt::layer()
-        .event_format(PrometheusFormatter(config.format))
-        .with_writer(writer);
-    tracing_subscriber::registry().with(filter).with(lines)
+    tracing_subscriber::registry().with(filter).with(Lines(config.format, writer))
 }
 
-/// Formats `tracing` events as Prometheus-style log lines.
-struct PrometheusFormatter(LogFormat);
+/// Writes `tracing` events as Prometheus-style log lines.
+struct Lines<W>(LogFormat, W);
 
-impl<S, N> FormatEvent<S, N> for PrometheusFormatter
-where
-    S: tracing::Subscriber + for<'a> LookupSpan<'a>,
-    N: for<'a> FormatFields<'a> + 'static,
-{
-    fn format_event(
-        &self,
-        _: &FmtContext<'_, S, N>,
-        mut writer: Writer<'_>,
-        event: &tracing::Event<'_>,
-    ) -> fmt::Result {
+impl<S: tracing::Subscriber, W: for<'w> MakeWriter<'w> + 'static> Layer<S> for Lines<W> {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
         let metadata = event.metadata();
         if is_muted(metadata.target()) {
-            return Ok(());
+            return;
         }
         let mut fields = Fields::default();
         event.record(&mut fields);
@@ -307,7 +293,7 @@ where
             line.field("trace_id", Value::Text(&trace));
             line.field("span_id", Value::Text(&span));
         }
-        writer.write_str(&line.finish())
+        self.1.make_writer().write_all(line.finish().as_bytes()).unwrap_or(());
     }
 }
 
