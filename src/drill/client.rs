@@ -17,22 +17,14 @@ const METRIC: &str = "quorumgate_drill_push";
 /// The scrape that has every acknowledged push, whatever the server's `--read.consistency`.
 pub(super) const LINEARIZABLE_SCRAPE: &str = "/metrics?consistency=linearizable";
 
-/// Sends a GET request on a new connection. An error names the endpoint.
-pub(super) async fn fetch(
-    endpoint: &Endpoint,
-    path: &str,
-    timeout: Duration,
-) -> Result<Response, Error> {
-    client::fetch(endpoint, path, timeout).await.map_err(Error::client)
-}
-
-/// Like [`fetch`], for the `data` of an API response.
+/// Fetches the `data` of an API response on a new connection. An error names the endpoint.
 pub(super) async fn fetch_data<T: DeserializeOwned + Default>(
     endpoint: &Endpoint,
     path: &str,
     timeout: Duration,
 ) -> Result<T, Error> {
-    fetch(endpoint, path, timeout).await?.data().map_err(Error::client)
+    let response = client::fetch(endpoint, path, timeout).await.map_err(Error::Client)?;
+    response.data().map_err(Error::client)
 }
 
 /// Sends a request without a body, and returns the response, whatever its status.

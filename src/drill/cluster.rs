@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::client::{LINEARIZABLE_SCRAPE, fetch, fetch_data, scrape};
+use super::client::{LINEARIZABLE_SCRAPE, fetch_data, scrape};
 use super::error::Error;
 use crate::api::ServerStatus;
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::client::{Client, Endpoint, Response};
+use crate::client::{Client, Endpoint, Response, fetch};
 use crate::ctl::status::digest::{Samples, Verdict};
 use crate::ctl::table::or_dash;
 use crate::time::go_duration::parse_duration;
@@ -21,7 +21,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 const COMPARE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A healthy cluster: all members are reachable, and all endpoints agree on leader and term.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct HealthyCluster {
     pub(super) cluster_id: String,
     pub(super) leader: String,
@@ -86,7 +86,7 @@ pub(super) fn check_healthy(statuses: &[ClusterInfo]) -> Result<HealthyCluster, 
 /// Checks once that all endpoints are ready, and that the cluster is healthy.
 async fn poll_health(endpoints: &[Endpoint]) -> Result<HealthyCluster, Error> {
     for result in join_all(endpoints.iter().map(|e| fetch(e, "/-/ready", STATUS_TIMEOUT))).await {
-        let response = result?;
+        let response = result.map_err(Error::Client)?;
         if !response.status.is_success() {
             return Err(Error::NotReady { why: response.first_line(), url: response.endpoint });
         }
@@ -135,14 +135,14 @@ pub(super) async fn wait_for_new_leader(
     }
 }
 
-/// The result of comparing replicas: whether they are identical.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The result of comparing replicas, from the best to the worst.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Comparison {
     Identical,
-    /// They differ, as described.
-    Different(String),
     /// They could not be compared, for this reason.
     Unknown(String),
+    /// They differ, as described.
+    Different(String),
 }
 
 impl Default for Comparison {

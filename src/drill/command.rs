@@ -48,7 +48,11 @@ impl FaultCommands {
         let guard = self.acquire().await;
         let progress = self.progress;
         *self.pending_heal.lock() = heal;
-        run_blocking(Some(guard), move || run("fault", &mut fault, progress)).await
+        let injecting = move || {
+            let _guard = guard;
+            run("fault", &mut fault, progress)
+        };
+        spawn_blocking(injecting).await.map_err(io::Error::other)?
     }
 
     /// Runs the pending heal command, if any. A command that fails stays pending.
@@ -63,13 +67,11 @@ impl FaultCommands {
         heal.process_group(0);
         let commands = self.clone();
         let healing = move || {
+            let _guard = guard;
             let healed = run("heal", &mut heal, commands.progress);
-            if healed.is_err() {
-                *commands.pending_heal.lock() = Some(heal);
-            }
-            healed
+            healed.inspect_err(|_| *commands.pending_heal.lock() = Some(heal))
         };
-        run_blocking(guard, healing).await
+        spawn_blocking(healing).await.map_err(io::Error::other)?
     }
 
     /// Heals the active fault after the drill was aborted, waiting at most `wait` for each command.
@@ -81,19 +83,6 @@ impl FaultCommands {
         let healed = timeout(wait, self.heal_with_guard(guard)).await;
         hangs.into_iter().chain(healed.unwrap_or(Err(Error::CommandHangs(wait))).err()).collect()
     }
-}
-
-/// Runs `run` on a blocking thread, holding the lock until it ends even if the caller is cancelled.
-async fn run_blocking(
-    guard: Option<CommandGuard>,
-    run: impl FnOnce() -> Result<(), Error> + Send + 'static,
-) -> Result<(), Error> {
-    let running = spawn_blocking(move || {
-        let result = run();
-        drop(guard);
-        result
-    });
-    running.await.map_err(io::Error::other)?
 }
 
 /// Runs a command and prints its output, whether or not it succeeds.

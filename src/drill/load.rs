@@ -14,66 +14,15 @@ use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
 use crate::client::{Client, Endpoint};
 
-/// A running load generator.
+/// The load of one round.
 pub(super) struct Load {
-    workers: JoinSet<()>,
-    stop: CancellationToken,
-}
-
-/// Generates the load for one endpoint.
-#[derive(Clone)]
-struct Worker {
-    /// The index of `endpoint`.
-    index: usize,
-    endpoint: Endpoint,
-    run: Arc<str>,
-    settings: LoadSettings,
+    pub(super) run: String,
+    pub(super) settings: LoadSettings,
     /// How old the state in a stale read may be.
-    max_staleness: Duration,
-    ledger: Arc<Ledger>,
-    stop: CancellationToken,
-}
-
-impl Load {
-    /// Starts pushing and scraping, spread evenly over the endpoints.
-    pub(super) fn start(
-        endpoints: &[Endpoint],
-        run: &str,
-        settings: LoadSettings,
-        max_staleness: Duration,
-        ledger: &Arc<Ledger>,
-    ) -> Load {
-        let mut workers = JoinSet::new();
-        let stop = CancellationToken::new();
-        let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
-        let period = Duration::from_secs(1) * count / settings.rate;
-        for (index, endpoint) in endpoints.iter().enumerate() {
-            let worker = Worker {
-                index,
-                endpoint: endpoint.clone(),
-                run: Arc::from(run),
-                settings,
-                max_staleness,
-                ledger: Arc::clone(ledger),
-                stop: stop.clone(),
-            };
-            // Stagger the endpoints, so that their pushes interleave.
-            let offset = period * u32::try_from(index).unwrap_or(0) / count;
-            workers.spawn(worker.clone().push(ticks(offset, period)));
-            if settings.scrapes > 0 {
-                let period = Duration::from_secs(1) / settings.scrapes;
-                let offset = period * u32::try_from(index).unwrap_or(0) / count;
-                workers.spawn(worker.scrape(ticks(offset, period)));
-            }
-        }
-        Load { workers, stop }
-    }
-
-    /// Stops sending requests, and waits for those in flight.
-    pub(super) async fn stop(mut self) {
-        self.stop.cancel();
-        while self.workers.join_next().await.is_some() {}
-    }
+    pub(super) max_staleness: Duration,
+    pub(super) ledger: Arc<Ledger>,
+    /// Makes the workers send no more requests, and exit once those in flight have ended.
+    pub(super) stop: CancellationToken,
 }
 
 fn ticks(offset: Duration, period: Duration) -> Interval {
@@ -82,25 +31,35 @@ fn ticks(offset: Duration, period: Duration) -> Interval {
     ticks
 }
 
-impl Worker {
-    async fn push(self, mut ticks: Interval) {
+impl Load {
+    /// Starts workers that push and scrape, spread evenly over the endpoints.
+    pub(super) fn start(self: &Arc<Self>, endpoints: &[Endpoint]) -> JoinSet<()> {
+        let mut workers = JoinSet::new();
+        let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX);
+        for (index, endpoint) in endpoints.iter().enumerate() {
+            // Stagger the endpoints, so that their requests interleave.
+            let every = |period| ticks(period * u32::try_from(index).unwrap_or(0) / count, period);
+            let pushes = every(Duration::from_secs(1) * count / self.settings.rate);
+            workers.spawn(Arc::clone(self).push(index, endpoint.clone(), pushes));
+            if let Some(period) = Duration::from_secs(1).checked_div(self.settings.scrapes) {
+                workers.spawn(Arc::clone(self).scrape(index, endpoint.clone(), every(period)));
+            }
+        }
+        workers
+    }
+
+    async fn push(self: Arc<Self>, index: usize, endpoint: Endpoint, mut ticks: Interval) {
         let slots = Arc::new(Semaphore::new(self.settings.clients));
         let idle: Arc<Mutex<Vec<Client>>> = Arc::default();
         let mut in_flight = JoinSet::new();
-        loop {
-            let next = async {
-                let due = ticks.tick().await;
-                (due, Arc::clone(&slots).acquire_owned().await)
-            };
-            let (due, slot) = tokio::select! {
-                () = self.stop.cancelled() => break,
-                next = next => next,
-            };
-            let (worker, idle) = (self.clone(), Arc::clone(&idle));
+        while let Some(due) = self.stop.run_until_cancelled(ticks.tick()).await
+            && let Some(slot) = self.stop.run_until_cancelled(slots.clone().acquire_owned()).await
+        {
+            let mut client = idle.lock().pop().unwrap_or_else(|| Client::new(endpoint.clone()));
+            let load = Arc::clone(&self);
+            let idle = Arc::clone(&idle);
             in_flight.spawn(async move {
-                let client = idle.lock().pop();
-                let mut client = client.unwrap_or_else(|| Client::new(worker.endpoint.clone()));
-                worker.push_once(&mut client, due).await;
+                load.push_once(index, &mut client, due).await;
                 idle.lock().push(client);
                 drop(slot);
             });
@@ -109,28 +68,24 @@ impl Worker {
         while in_flight.join_next().await.is_some() {}
     }
 
-    async fn push_once(&self, client: &mut Client, due: Instant) {
+    async fn push_once(&self, endpoint: usize, client: &mut Client, due: Instant) {
         let group = self.ledger.take_group();
         let value = self.ledger.value(group);
         let path = group_path(&self.run, group);
         let (outcome, reason) = client::push(client, &path, value, self.settings.timeout).await;
         let (due, ended) = (self.ledger.elapsed_at(due), self.ledger.now());
-        let push = Push { endpoint: self.index, group, due, ended, outcome };
-        self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", self.endpoint.url)));
+        let push = Push { endpoint, group, due, ended, outcome };
+        self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", client.endpoint.url)));
     }
 
-    async fn scrape(self, mut ticks: Interval) {
-        let mut client = Client::new(self.endpoint.clone());
-        loop {
-            let due = tokio::select! {
-                () = self.stop.cancelled() => break,
-                due = ticks.tick() => due,
-            };
-            self.scrape_once(&mut client, due).await;
+    async fn scrape(self: Arc<Self>, index: usize, endpoint: Endpoint, mut ticks: Interval) {
+        let mut client = Client::new(endpoint);
+        while let Some(due) = self.stop.run_until_cancelled(ticks.tick()).await {
+            self.scrape_once(index, &mut client, due).await;
         }
     }
 
-    async fn scrape_once(&self, client: &mut Client, due: Instant) {
+    async fn scrape_once(&self, endpoint: usize, client: &mut Client, due: Instant) {
         let began = self.ledger.now();
         let scraped = client::scrape(client, "/metrics", self.settings.timeout).await;
         let ended = self.ledger.now();
@@ -140,8 +95,8 @@ impl Worker {
             self.ledger.count_missing(time, &parse_group_values(&response.body, &self.run))
         });
         let due = self.ledger.elapsed_at(due);
-        let scrape = Scrape { endpoint: self.index, due, ended, succeeded: scraped.is_ok(), stale };
-        let reason = scraped.err().map(|why| format!("{}: scrape: {why}", self.endpoint.url));
+        let scrape = Scrape { endpoint, due, ended, succeeded: scraped.is_ok(), stale };
+        let reason = scraped.err().map(|why| format!("{}: scrape: {why}", client.endpoint.url));
         self.ledger.record_scrape(scrape, reason);
     }
 }

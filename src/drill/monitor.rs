@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::Method;
-use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -25,29 +24,24 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Probes each endpoint in its own task, so a hung one does not delay the others. Stops on drop.
 pub(super) struct HealthMonitor {
-    shared: Arc<Shared>,
+    pub(super) observed: watch::Sender<Observed>,
+    /// The source of all times, which are relative to the start of the round.
+    ledger: Arc<Ledger>,
     _tasks: JoinSet<()>,
 }
 
-/// The state that the probe tasks share.
-struct Shared {
-    /// The cluster before the fault.
-    before: HealthyCluster,
-    /// The source of all times, which are relative to the start of the round.
-    ledger: Arc<Ledger>,
-    fault_detected: Notify,
-    inner: Mutex<Inner>,
-}
-
+/// What the probes have found so far.
 #[derive(Default)]
-struct Inner {
+pub(super) struct Observed {
     /// The latest probe of each endpoint.
     probes: Vec<Probe>,
     /// When the last probe started that found the cluster healthy and unchanged.
-    last_healthy: Duration,
+    pub(super) last_healthy: Duration,
     has_changed: bool,
-    down: BTreeSet<usize>,
-    signals: Vec<SignalEvent>,
+    /// The endpoint indexes of the replicas that were down at any time.
+    pub(super) down: BTreeSet<usize>,
+    /// The health signals that fired, in chronological order.
+    pub(super) signals: Vec<SignalEvent>,
 }
 
 /// The result of probing one replica.
@@ -67,77 +61,57 @@ impl HealthMonitor {
     ) -> HealthMonitor {
         let mut clients: Vec<Client> = endpoints.iter().cloned().map(Client::new).collect();
         let probes = join_all(clients.iter_mut().map(|client| probe(client, ledger))).await;
-        let shared = Arc::new(Shared {
-            before: before.clone(),
-            ledger: Arc::clone(ledger),
-            fault_detected: Notify::new(),
-            inner: Mutex::new(Inner { probes, last_healthy: ledger.now(), ..Inner::default() }),
-        });
+        let baseline = Observed { probes, last_healthy: ledger.now(), ..Observed::default() };
+        let observed = watch::Sender::new(baseline);
         let mut tasks = JoinSet::new();
-        for (endpoint, client) in clients.into_iter().enumerate() {
-            tasks.spawn(Arc::clone(&shared).probe_loop(endpoint, client));
+        for (endpoint, mut client) in clients.into_iter().enumerate() {
+            let observed = observed.clone();
+            let before = before.clone();
+            let ledger = Arc::clone(ledger);
+            tasks.spawn(async move {
+                loop {
+                    sleep(PROBE_INTERVAL).await;
+                    let probe = probe(&mut client, &ledger).await;
+                    observed.send_modify(|observed| observed.record(endpoint, probe, &before));
+                }
+            });
         }
-        HealthMonitor { shared, _tasks: tasks }
+        HealthMonitor { observed, ledger: Arc::clone(ledger), _tasks: tasks }
     }
 
     /// Waits until the cluster is unhealthy or in a new term, and then until every endpoint was
     /// probed again, so that a replica is recorded as down even if it is healed right away.
     pub(super) async fn wait_for_fault(&self) {
-        self.shared.fault_detected.notified().await;
-        let now = self.shared.ledger.now();
-        while self.shared.inner.lock().probes.iter().any(|probe| probe.start < now) {
-            sleep(PROBE_INTERVAL / 8).await;
-        }
-    }
-
-    /// The last time at which the cluster was seen healthy and unchanged.
-    pub(super) fn last_healthy(&self) -> Duration {
-        self.shared.inner.lock().last_healthy
-    }
-
-    /// The endpoint indexes of the replicas that were down at any time.
-    pub(super) fn down(&self) -> Vec<usize> {
-        self.shared.inner.lock().down.iter().copied().collect()
-    }
-
-    /// The health signals that fired, in chronological order.
-    pub(super) fn signals(&self) -> Vec<SignalEvent> {
-        let mut signals = self.shared.inner.lock().signals.clone();
-        signals.sort_by_key(|event| event.at);
-        signals
+        let mut observed = self.observed.subscribe();
+        drop(observed.wait_for(|it| it.has_changed).await);
+        let now = self.ledger.now();
+        drop(observed.wait_for(|it| it.probes.iter().all(|probe| probe.start >= now)).await);
     }
 }
 
-impl Shared {
-    async fn probe_loop(self: Arc<Self>, endpoint: usize, mut client: Client) {
-        loop {
-            sleep(PROBE_INTERVAL).await;
-            self.record(endpoint, probe(&mut client, &self.ledger).await);
-        }
-    }
-
-    fn record(&self, endpoint: usize, probe: Probe) {
-        let inner = &mut *self.inner.lock();
-        let Some(latest) = inner.probes.get_mut(endpoint) else { return };
+impl Observed {
+    /// `before` is the cluster before the fault.
+    fn record(&mut self, endpoint: usize, probe: Probe, before: &HealthyCluster) {
+        let Some(latest) = self.probes.get_mut(endpoint) else { return };
         for (at, signal) in &probe.signals {
             if latest.signals.iter().all(|(_, known)| known != signal) {
-                inner.signals.push(SignalEvent { endpoint, at: *at, signal: signal.clone() });
+                self.signals.push(SignalEvent { endpoint, at: *at, signal: signal.clone() });
             }
         }
+        self.signals.sort_by_key(|event| event.at);
         let start = probe.start;
         *latest = probe;
         // A single endpoint may be a load balancer, so it does not identify a replica.
-        if inner.probes.len() > 1 {
-            inner.down.extend(down_endpoints(&inner.probes, &self.before.names));
+        if self.probes.len() > 1 {
+            self.down.extend(down_endpoints(&self.probes, &before.names));
         }
         let statuses: Option<Vec<_>> =
-            inner.probes.iter().map(|probe| probe.status.clone()).collect();
+            self.probes.iter().map(|probe| probe.status.clone()).collect();
         let cluster = statuses.and_then(|statuses| check_healthy(&statuses).ok());
-        if cluster.is_none_or(|cluster| cluster.term != self.before.term) {
-            inner.has_changed = true;
-            self.fault_detected.notify_one();
-        } else if !inner.has_changed {
-            inner.last_healthy = start;
+        if cluster.is_none_or(|cluster| cluster.term != before.term) {
+            self.has_changed = true;
+        } else if !self.has_changed {
+            self.last_healthy = start;
         }
     }
 }

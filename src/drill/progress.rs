@@ -31,23 +31,11 @@ impl Progress {
     /// Prints the round's push counts every second, until the returned guard is dropped.
     pub(super) fn print_periodically(self, ledger: &Arc<Ledger>) -> AbortOnDropHandle<()> {
         let ledger = Arc::clone(ledger);
-        let task = tokio::spawn(async move {
+        AbortOnDropHandle::new(tokio::spawn(async move {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
-                self.print(&status_line(&ledger));
+                self.print(&ledger.status_line());
             }
-        });
-        AbortOnDropHandle::new(task)
+        }))
     }
-}
-
-fn status_line(ledger: &Ledger) -> String {
-    let ([acknowledged, failed, unknown], last) = ledger.counts();
-    let now = ledger.now();
-    format!(
-        "  {:4.0} s  acknowledged {acknowledged}, failed {failed}, unknown {unknown}; last success \
-         {:.1} s ago",
-        now.as_secs_f64(),
-        now.saturating_sub(last).as_secs_f64(),
-    )
 }

@@ -1,6 +1,7 @@
 //! Records the pushes and scrapes of a round, and tracks which values the cluster must hold.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -91,14 +92,9 @@ impl ExpectedState {
 pub(super) struct Ledger {
     start: Instant,
     round: u64,
-    inner: Mutex<Inner>,
-}
-
-#[derive(Debug, Default)]
-struct Inner {
-    next_group: u64,
+    next_group: AtomicU64,
     retired: BTreeSet<u64>,
-    requests: RequestLog,
+    requests: Mutex<RequestLog>,
 }
 
 /// The maximum number of distinct error messages recorded per round.
@@ -107,8 +103,8 @@ const REASONS_MAX: usize = 20;
 impl Ledger {
     /// Starts recording a round. It skips the `retired` groups, where a late push may still land.
     pub(super) fn new(round: u64, retired: BTreeSet<u64>) -> Ledger {
-        let inner = Inner { retired, ..Inner::default() };
-        Ledger { start: Instant::now(), round, inner: Mutex::new(inner) }
+        let next_group = AtomicU64::new(0);
+        Ledger { start: Instant::now(), round, next_group, retired, requests: Mutex::default() }
     }
 
     /// The time from the start of the round to `moment`.
@@ -123,13 +119,8 @@ impl Ledger {
 
     /// Allocates the group number for the next push.
     pub(super) fn take_group(&self) -> u64 {
-        let mut inner = self.inner.lock();
-        while inner.retired.contains(&inner.next_group) {
-            inner.next_group += 1;
-        }
-        let group = inner.next_group;
-        inner.next_group += 1;
-        group
+        let mut numbers = std::iter::repeat_with(|| self.next_group.fetch_add(1, Relaxed));
+        numbers.find(|group| !self.retired.contains(group)).expect("the numbers do not end")
     }
 
     /// The value to push to a group in this round.
@@ -138,43 +129,50 @@ impl Ledger {
     }
 
     pub(super) fn record_push(&self, push: Push, reason: Option<String>) {
-        let requests = &mut self.inner.lock().requests;
+        let mut requests = self.requests.lock();
         requests.pushes.push(push);
         requests.count_error(reason);
     }
 
     /// Whether each of the `endpoints` has acknowledged at least one push.
     pub(super) fn has_ack_from_each(&self, endpoints: usize) -> bool {
-        let pushes = &self.inner.lock().requests.pushes;
+        let pushes = &self.requests.lock().pushes;
         let at = |at| pushes.iter().any(|push| push.endpoint == at && push.is_acknowledged());
         (0..endpoints).all(at)
     }
 
     /// How many of the pushes that were acknowledged before `time` are missing from `values`.
     pub(super) fn count_missing(&self, time: Duration, values: &GroupValues) -> usize {
-        let pushes = &self.inner.lock().requests.pushes;
+        let pushes = &self.requests.lock().pushes;
         let due = pushes.iter().filter(|push| push.is_acknowledged() && push.ended < time);
         due.filter(|push| values.get(&push.group) != Some(&self.value(push.group))).count()
     }
 
     pub(super) fn record_scrape(&self, scrape: Scrape, reason: Option<String>) {
-        let requests = &mut self.inner.lock().requests;
+        let mut requests = self.requests.lock();
         requests.scrapes.push(scrape);
         requests.count_error(reason);
     }
 
     /// The counts of acknowledged, failed and unknown pushes, and the time of the last acknowledgement.
-    pub(super) fn counts(&self) -> ([usize; 3], Duration) {
-        let pushes = &self.inner.lock().requests.pushes;
+    pub(super) fn status_line(&self) -> String {
+        let pushes = &self.requests.lock().pushes;
         let count = |outcome| pushes.iter().filter(|push| push.outcome == outcome).count();
         let last = pushes.iter().rev().find(|push| push.is_acknowledged());
-        let counts = [Outcome::Acknowledged, Outcome::Failed, Outcome::Unknown].map(count);
-        (counts, last.map_or(Duration::ZERO, |push| push.ended))
+        let now = self.now();
+        format!(
+            "  {:4.0} s  acknowledged {}, failed {}, unknown {}; last success {:.1} s ago",
+            now.as_secs_f64(),
+            count(Outcome::Acknowledged),
+            count(Outcome::Failed),
+            count(Outcome::Unknown),
+            last.map_or(now, |push| now.saturating_sub(push.ended)).as_secs_f64()
+        )
     }
 
     /// Takes the recorded requests. Call it when none is in flight any more.
     pub(super) fn finish(&self) -> RequestLog {
-        std::mem::take(&mut self.inner.lock().requests)
+        std::mem::take(&mut self.requests.lock())
     }
 }
 

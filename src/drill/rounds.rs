@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 
 use super::client::{JOB, parse_group_values};
 use super::cluster::{
@@ -89,11 +90,6 @@ impl Round {
         };
         self.fault_at = start.filter(in_time).unwrap_or(self.fault_at);
     }
-
-    /// The error, if any, that prevents further rounds.
-    fn stop_reason(&self) -> Option<&String> {
-        self.fault_errors.first().or(self.verification.recovery_error.as_ref())
-    }
 }
 
 /// The result of verifying the cluster after a round.
@@ -121,10 +117,8 @@ pub(super) struct Verification {
 pub(super) struct DrillRecord {
     pub(super) run: String,
     pub(super) endpoints: Vec<String>,
-    /// The name of the replica behind each endpoint when the drill started.
-    pub(super) names: Vec<String>,
-    pub(super) cluster_id: String,
-    pub(super) version: String,
+    /// The cluster when the drill started.
+    pub(super) cluster: HealthyCluster,
     /// Whether anything was pushed, so that there may be groups to delete.
     pub(super) pushed: bool,
     pub(super) rounds: Vec<Round>,
@@ -154,13 +148,10 @@ pub(super) async fn run(
     if let Some(replicas) = settings.local {
         runner.start_local(replicas, record)?;
     }
-    let cluster = runner.wait_for_startup().await?;
+    record.cluster = runner.wait_for_startup().await?;
     // Check before pushing that `/metrics` works: the cleanup needs it to find the groups.
     delete_run(&runner.endpoints, &runner.run, settings.load.timeout, Duration::ZERO).await?;
     record.endpoints = runner.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect();
-    record.names = cluster.names;
-    record.cluster_id = cluster.cluster_id;
-    record.version = cluster.version;
     runner.run_rounds(record).await?;
     // Retry a heal command that failed earlier.
     record.errors.extend(commands.heal().await.err().map(|err| err.to_string()));
@@ -235,7 +226,8 @@ impl Runner {
             let round = self.run_round(&context, limit, &mut expected).await?;
             let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
             self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
-            let stop_reason = round.stop_reason().cloned();
+            let recovery_error = round.verification.recovery_error.as_ref();
+            let stop_reason = round.fault_errors.first().or(recovery_error).cloned();
             record.rounds.push(round);
             if let Some(why) = stop_reason {
                 self.progress.print(&format!("skipping the remaining rounds: {why}"));
@@ -252,8 +244,14 @@ impl Runner {
         expected: &mut ExpectedState,
     ) -> Result<Round, Error> {
         let ledger = Arc::new(Ledger::new(context.round, expected.retired.clone()));
-        let limit = max_staleness.unwrap_or_default();
-        let load = Load::start(&self.endpoints, &self.run, self.settings.load, limit, &ledger);
+        let load = Arc::new(Load {
+            run: self.run.clone(),
+            settings: self.settings.load,
+            max_staleness: max_staleness.unwrap_or_default(),
+            ledger: Arc::clone(&ledger),
+            stop: CancellationToken::new(),
+        });
+        let workers = load.start(&self.endpoints);
         let reporter = self.progress.print_periodically(&ledger);
         sleep(self.settings.duration / 5).await;
         self.wait_for_first_acks(&ledger).await;
@@ -262,7 +260,8 @@ impl Runner {
             sleep(self.settings.duration * 3 / 10).await;
         }
         let end = ledger.now();
-        load.stop().await;
+        load.stop.cancel();
+        workers.join_all().await;
         drop(reporter);
         let mut round = outcome?;
         round.end = end;
@@ -293,7 +292,8 @@ impl Runner {
         let monitor = HealthMonitor::start(&self.endpoints, context.before, ledger).await;
         let before = ledger.now();
         let mut result = self.inject(context, &monitor).await;
-        let fault_at = if context.fault == Fault::Manual { monitor.last_healthy() } else { before };
+        let last_healthy = monitor.observed.borrow().last_healthy;
+        let fault_at = if context.fault == Fault::Manual { last_healthy } else { before };
         let is_fatal = result.is_err() && context.round == 1;
         if result.is_ok() {
             result = self.hold_fault(context).await;
@@ -309,9 +309,10 @@ impl Runner {
         }
         let after = wait_until_healthy(&self.endpoints, self.settings.wait).await;
         let recovered_at = ledger.now();
+        let observed = monitor.observed.borrow();
         let down = match context.victim {
             Some(victim) => vec![victim],
-            None if context.fault.is_external() => monitor.down(),
+            None if context.fault.is_external() => observed.down.iter().copied().collect(),
             None => Vec::new(),
         };
         let new_leader = after.as_ref().map_or("-", |cluster| &cluster.leader).to_owned();
@@ -327,7 +328,7 @@ impl Runner {
             recovered_at,
             end: recovered_at,
             fault_errors: errors.iter().map(Error::to_string).collect(),
-            signals: monitor.signals(),
+            signals: observed.signals.clone(),
             requests: RequestLog::default(),
             verification: Verification { recovery_error, ..Verification::default() },
         })

@@ -58,15 +58,7 @@ impl Runner {
         match (context.fault, context.victim, &mut self.local) {
             (Fault::Transfer, ..) => self.transfer(context.before).await,
             (Fault::Manual, ..) => self.wait_for_operator(context, monitor).await,
-            (Fault::Command, ..) => match self.settings.fault_command.clone() {
-                Some(command) => {
-                    let heal = self.settings.heal_command.as_ref();
-                    let heal = heal.map(|heal| self.shell(context, heal));
-                    self.commands.inject(self.shell(context, &command), heal).await?;
-                    self.wait_for_detection(monitor).await
-                }
-                None => Ok(()),
-            },
+            (Fault::Command, ..) => self.run_command(context, monitor).await,
             (fault, Some(victim), Some(local)) => block_in_place(|| local.inject(fault, victim)),
             (fault, ..) => Err(Error::NoTarget(fault)),
         }
@@ -93,8 +85,15 @@ impl Runner {
         transferred.map_err(|err| Error::Transfer(err.into()))
     }
 
-    /// Waits until the fault command has a visible effect; its exit code alone proves nothing.
-    async fn wait_for_detection(&self, monitor: &HealthMonitor) -> Result<(), Error> {
+    /// Runs the fault command, and waits for a visible effect; its exit code alone proves nothing.
+    async fn run_command(
+        &self,
+        context: &RoundContext<'_>,
+        monitor: &HealthMonitor,
+    ) -> Result<(), Error> {
+        let fault = self.settings.fault_command.as_ref().expect("the flags were validated");
+        let heal = self.settings.heal_command.as_ref().map(|heal| self.shell(context, heal));
+        self.commands.inject(self.shell(context, fault), heal).await?;
         let wait = self.settings.wait;
         if self.settings.may_go_unnoticed {
             return Ok(());
@@ -160,49 +159,36 @@ pub(super) async fn delete_run(
     Err(Error::NoEndpoints)
 }
 
+/// The number of concurrent DELETE requests.
+const DELETE_CONCURRENCY: usize = 16;
+
 /// Scrapes and deletes the run's groups through one endpoint, until none is left.
 async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Result<usize, Error> {
+    let failed =
+        |request, err| Error::Cleanup { url: endpoint.url.clone(), request, source: Box::new(err) };
     let mut removed = 0;
     loop {
         let mut client = Client::new(endpoint.clone());
         let response = scrape(&mut client, LINEARIZABLE_SCRAPE, timeout).await;
-        let response =
-            response.map_err(|err| cleanup_error(endpoint, "GET /metrics".to_owned(), err))?;
+        let response = response.map_err(|err| failed("GET /metrics".to_owned(), err))?;
         let groups: Vec<u64> = parse_group_values(&response.body, run).into_keys().collect();
         if groups.is_empty() {
             return Ok(removed);
         }
         removed += groups.len();
-        delete_groups(endpoint, run, groups, timeout).await?;
+        let chunks = groups.chunks(groups.len().div_ceil(DELETE_CONCURRENCY));
+        let removing = chunks.map(|groups| async move {
+            let mut client = Client::new(endpoint.clone());
+            for path in groups.iter().map(|group| group_path(run, *group)) {
+                let err = match send(&mut client, Method::DELETE, &path, timeout).await {
+                    Ok(response) if response.status.is_success() => continue,
+                    Ok(response) => Error::Client(response.summary()),
+                    Err(err) => err,
+                };
+                return Err(failed(format!("DELETE {path}"), err));
+            }
+            Ok(())
+        });
+        futures_util::future::join_all(removing).await.into_iter().collect::<Result<(), _>>()?;
     }
-}
-
-fn cleanup_error(endpoint: &Endpoint, request: String, err: Error) -> Error {
-    Error::Cleanup { url: endpoint.url.clone(), request, source: err.into() }
-}
-
-/// The number of concurrent DELETE requests.
-const DELETE_CONCURRENCY: usize = 16;
-
-async fn delete_groups(
-    endpoint: &Endpoint,
-    run: &str,
-    groups: Vec<u64>,
-    timeout: Duration,
-) -> Result<(), Error> {
-    let chunk_size = groups.len().div_ceil(DELETE_CONCURRENCY).max(1);
-    let removing = groups.chunks(chunk_size).map(|groups| async move {
-        let mut client = Client::new(endpoint.clone());
-        for group in groups {
-            let path = group_path(run, *group);
-            let err = match send(&mut client, Method::DELETE, &path, timeout).await {
-                Ok(response) if response.status.is_success() => continue,
-                Ok(response) => Error::Client(response.summary()),
-                Err(err) => err,
-            };
-            return Err(cleanup_error(endpoint, format!("DELETE {path}"), err));
-        }
-        Ok(())
-    });
-    futures_util::future::join_all(removing).await.into_iter().collect()
 }

@@ -36,7 +36,7 @@ pub(super) fn longest_gap(
     longest
 }
 
-/// A summary of request latencies.
+/// A summary of request latencies, or of gaps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Latency {
     pub(super) count: usize,
@@ -60,16 +60,9 @@ impl Latency {
 }
 
 /// The nearest-rank percentile of sorted durations.
-pub(super) fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
+fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
-}
-
-/// The median of unsorted durations; for an even count, the lower of the middle two.
-pub(super) fn median(times: &[Duration]) -> Option<Duration> {
-    let mut times = times.to_vec();
-    times.sort_unstable();
-    percentile(&times, 50)
 }
 
 /// Converts to milliseconds, rounded to one decimal place.

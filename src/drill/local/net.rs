@@ -4,7 +4,6 @@ use std::path::Path;
 use std::process::Command;
 
 use super::super::error::Error;
-use super::super::fault::Fault;
 use super::tool::{require_root, run};
 
 /// An unused MAC address. Packets sent to it are silently dropped.
@@ -47,7 +46,7 @@ impl Net {
     }
 
     fn add_namespace(&mut self, index: usize) -> Result<(), Error> {
-        let netns = name(&index.to_string());
+        let netns = name(index);
         run("ip", &["netns", "add", &netns])?;
         self.namespaces.push(netns.clone());
         let (netns, bridge) = (netns.as_str(), self.bridge.as_str());
@@ -72,7 +71,7 @@ impl Net {
 
     /// A command that runs `program` in a replica's namespace, with no wrapper process in between.
     pub(super) fn command(&self, index: usize, program: &Path) -> Command {
-        let netns = self.namespaces.get(index).map_or("", String::as_str);
+        let netns = self.namespaces.get(index).expect("each replica has a namespace");
         // Not `ip netns exec`, which also creates a mount namespace.
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{netns}")).arg("--").arg(program);
@@ -81,30 +80,20 @@ impl Net {
 
     /// Drops all packets between a replica and its peers, in both directions.
     pub(super) fn isolate(&self, index: usize) -> Result<(), Error> {
-        self.for_each_link(index, |netns, host| {
-            let lost = ["lladdr", BLACKHOLE_MAC, "dev", "eth0", "nud", "permanent"];
-            run("ip", &[&["-n", netns, "neigh", "replace", host], &lost[..]].concat())
-        })
+        let lost = ["lladdr", BLACKHOLE_MAC, "dev", "eth0", "nud", "permanent"];
+        self.change_links(index, "replace", &lost)
     }
 
     /// Reconnects an isolated replica to its peers.
     pub(super) fn reconnect(&self, index: usize) -> Result<(), Error> {
-        self.for_each_link(index, |netns, host| {
-            run("ip", &["-n", netns, "neigh", "del", host, "dev", "eth0"])
-        })
+        self.change_links(index, "del", &["dev", "eth0"])
     }
 
-    /// Calls `change(namespace, peer IP)` for both directions of each link of this replica.
-    fn for_each_link(
-        &self,
-        index: usize,
-        change: impl Fn(&str, &str) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let here = self.namespaces.get(index).ok_or(Error::NotSetUp(Fault::Partition))?;
-        let others = self.namespaces.iter().enumerate().filter(|(other, _)| *other != index);
-        for (other, netns) in others {
-            change(here, &self.host(other))?;
-            change(netns, &self.host(index))?;
+    /// Runs `ip neigh` for both directions of each link of this replica.
+    fn change_links(&self, index: usize, verb: &str, args: &[&str]) -> Result<(), Error> {
+        let others = (0..self.namespaces.len()).filter(|other| *other != index);
+        for (from, to) in others.flat_map(|other| [(index, other), (other, index)]) {
+            run("ip", &[&["-n", &name(from), "neigh", verb, &self.host(to)], args].concat())?;
         }
         Ok(())
     }
@@ -123,6 +112,6 @@ impl Drop for Net {
 }
 
 /// A name for an interface or namespace, unique to this process. Linux allows 15 characters.
-fn name(suffix: &str) -> String {
+fn name(suffix: impl std::fmt::Display) -> String {
     format!("qgd{}{suffix}", std::process::id())
 }

@@ -1,26 +1,13 @@
 //! Detection time: which health signal fired first after each fault, and how soon.
 
-use std::time::Duration;
-
-use super::super::fault::Fault;
 use super::super::health::SignalEvent;
 use super::super::rounds::{DrillRecord, Round};
 use super::super::stats::format_ms;
+use super::group_by;
 use crate::ctl::table::cell;
 
 /// Shown for a round in which no health signal fired.
 const NO_SIGNAL: &str = "none fired";
-
-/// The rounds of one fault in which the same health signal fired first.
-struct Detection {
-    fault: Fault,
-    signal: String,
-    rounds: usize,
-    /// The longest time without an acknowledged push in these rounds.
-    gap: Duration,
-    /// The longest time from the fault to the signal; `None` if no signal fired.
-    within: Option<Duration>,
-}
 
 /// The column headers for [`detection_rows`].
 pub(super) const DETECTION_HEADER: [&str; 5] =
@@ -28,26 +15,18 @@ pub(super) const DETECTION_HEADER: [&str; 5] =
 
 /// The detection time table. Rounds with the same fault and first signal share a row.
 pub(super) fn detection_rows(rounds: &[Round]) -> Vec<Vec<String>> {
-    let mut all: Vec<Detection> = Vec::new();
-    for round in rounds {
-        let (fault, gap, first) =
-            (round.fault, round.gap().length(), round.signals_after_fault().next());
-        let within = first.map(|(after, _)| after);
-        let signal = first.map(|(_, event)| describe(event, replica_role(round, event)));
+    let groups = group_by(rounds, |round| {
+        let first = round.signals_after_fault().next();
+        (round.fault, first.map(|(_, event)| describe(event, replica_role(round, event))))
+    });
+    let rows = groups.into_iter().map(|((fault, signal), rounds)| {
+        let gap = rounds.iter().map(|round| round.gap().length()).max();
+        let within = rounds.iter().filter_map(|it| Some(it.signals_after_fault().next()?.0)).max();
+        let [gap, within] = [gap, within].map(|longest| cell(longest.map(format_ms)));
         let signal = signal.unwrap_or_else(|| NO_SIGNAL.to_owned());
-        if let Some(row) = all.iter_mut().find(|row| row.fault == fault && row.signal == signal) {
-            row.rounds += 1;
-            row.gap = row.gap.max(gap);
-            row.within = row.within.max(within);
-        } else {
-            all.push(Detection { fault, signal, rounds: 1, gap, within });
-        }
-    }
-    let row = |Detection { fault, signal, rounds, gap, within }| {
-        let within = cell(within.map(format_ms));
-        vec![fault.to_string(), rounds.to_string(), format_ms(gap), within, signal]
-    };
-    all.into_iter().map(row).collect()
+        vec![fault.to_string(), rounds.len().to_string(), gap, within, signal]
+    });
+    rows.collect()
 }
 
 fn describe(event: &SignalEvent, replica: &str) -> String {
@@ -92,7 +71,7 @@ impl DrillRecord {
 
     fn describe_with_name(&self, event: &SignalEvent) -> String {
         // A single endpoint may be a load balancer, so show its address instead of a replica name.
-        let names = if self.endpoints.len() > 1 { &self.names } else { &self.endpoints };
+        let names = if self.endpoints.len() > 1 { &self.cluster.names } else { &self.endpoints };
         describe(event, names.get(event.endpoint).map_or("-", String::as_str))
     }
 }

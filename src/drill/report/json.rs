@@ -22,8 +22,8 @@ impl Report {
             "run": self.record.run,
             "begun": self.start.as_seconds(),
             "kind": settings.kind(),
-            "cluster_id": self.record.cluster_id,
-            "version": self.record.version,
+            "cluster_id": self.record.cluster.cluster_id,
+            "version": self.record.cluster.version,
             "settings": {
                 "rate": settings.load.rate,
                 "clients": settings.load.clients,
@@ -80,8 +80,8 @@ fn fault(stats: &FaultStats) -> Value {
         "fault": stats.fault.to_string(),
         "rounds": stats.gaps.len(),
         "gap_ms": {
-            "median": ms(stats.median_gap()),
-            "max": ms(stats.max_gap()),
+            "median": ms(stats.gap.p50),
+            "max": ms(stats.gap.max),
             "all": stats.gaps.iter().map(|gap| ms(*gap)).collect::<Vec<_>>(),
         },
         "latency_ms": latencies,

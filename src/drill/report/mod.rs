@@ -4,7 +4,6 @@
 //! interval in which no survivor acknowledged a push.
 
 mod detection;
-mod html;
 mod json;
 mod svg;
 mod text;
@@ -13,15 +12,20 @@ mod verdict;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use askama::Template;
+
+use self::detection::detection_rows;
+use super::cluster::Comparison;
 use super::fault::Fault;
 use super::record::{Outcome, Push};
 use super::rounds::{DrillRecord, Round};
 use super::settings::Settings;
-use super::stats::{Latency, median};
-use crate::time::clock::UnixNanos;
+use super::stats::{Latency, format_ms};
+use crate::time::clock::{UnixNanos, timestamp};
 
 /// The statistics and verdict of a finished drill.
-#[derive(Debug)]
+#[derive(Debug, Template)]
+#[template(path = "drill.html")]
 pub(super) struct Report {
     settings: Settings,
     pub(super) record: DrillRecord,
@@ -65,20 +69,12 @@ struct FaultStats {
     fault: Fault,
     /// The gap of each round.
     gaps: Vec<Duration>,
+    /// The summary of `gaps`.
+    gap: Latency,
     /// The latency of acknowledged pushes at survivors, by phase.
     latency: [Option<Latency>; 3],
     at_survivors: Counts,
     missing: usize,
-}
-
-impl FaultStats {
-    fn median_gap(&self) -> Duration {
-        median(&self.gaps).unwrap_or_default()
-    }
-
-    fn max_gap(&self) -> Duration {
-        self.gaps.iter().max().copied().unwrap_or_default()
-    }
 }
 
 /// Statistics of one endpoint over all rounds.
@@ -115,6 +111,11 @@ impl Report {
         report
     }
 
+    /// Renders the report as a self-contained HTML page.
+    pub(super) fn html(&self) -> String {
+        self.to_string()
+    }
+
     pub(super) fn passed(&self) -> bool {
         self.reasons.is_empty()
     }
@@ -126,7 +127,7 @@ impl Report {
 
     /// The longest gap of all rounds.
     fn max_gap(&self) -> Duration {
-        self.faults.iter().map(FaultStats::max_gap).max().unwrap_or_default()
+        self.faults.iter().map(|stats| stats.gap.max).max().unwrap_or_default()
     }
 
     /// The round with the longest gap.
@@ -137,12 +138,9 @@ impl Report {
     /// Whether the replicas were identical after every round: by digest, and by scrape bytes.
     /// Each is `yes`, `no` or `not compared`.
     fn identical(&self) -> [&'static str; 2] {
-        let worst = |words: Vec<&'static str>| {
-            ["no", "not compared"].into_iter().find(|word| words.contains(word)).unwrap_or("yes")
-        };
         let checks = || self.record.rounds.iter().map(|round| &round.verification);
-        let digests = checks().map(|check| check.digests.label()).collect();
-        [worst(digests), worst(checks().map(|check| check.bytes.label()).collect())]
+        let worst = [checks().map(|it| &it.digests).max(), checks().map(|it| &it.bytes).max()];
+        worst.map(|worst| worst.map_or("yes", Comparison::label))
     }
 }
 
@@ -171,19 +169,27 @@ fn count_requests<'a>(
     sum
 }
 
-fn fault_stats(record: &DrillRecord) -> Vec<FaultStats> {
-    let mut faults: Vec<Fault> = Vec::new();
-    for round in &record.rounds {
-        if !faults.contains(&round.fault) {
-            faults.push(round.fault);
+/// Groups the rounds by `key`, in the order of each key's first round.
+fn group_by<K: PartialEq>(rounds: &[Round], key: impl Fn(&Round) -> K) -> Vec<(K, Vec<&Round>)> {
+    let mut groups: Vec<(K, Vec<&Round>)> = Vec::new();
+    for round in rounds {
+        let key = key(round);
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, group)) => group.push(round),
+            None => groups.push((key, vec![round])),
         }
     }
-    let stats = faults.into_iter().map(|fault| {
-        let rounds: Vec<&Round> =
-            record.rounds.iter().filter(|round| round.fault == fault).collect();
+    groups
+}
+
+fn fault_stats(record: &DrillRecord) -> Vec<FaultStats> {
+    let by_fault = group_by(&record.rounds, |round| round.fault);
+    let stats = by_fault.into_iter().map(|(fault, rounds)| {
+        let gaps: Vec<_> = rounds.iter().map(|round| round.gap().length()).collect();
         FaultStats {
             fault,
-            gaps: rounds.iter().map(|round| round.gap().length()).collect(),
+            gap: Latency::from_samples(gaps.iter().copied()).expect("a fault has a round"),
+            gaps,
             latency: [0, 1, 2].map(|phase| Latency::from_samples(latencies(&rounds, phase))),
             at_survivors: count_requests(rounds.iter().copied(), Round::is_survivor),
             missing: rounds.iter().map(|round| round.verification.missing).sum(),
@@ -216,7 +222,7 @@ fn phase_of(round: &Round, push: &Push) -> usize {
 
 fn endpoint_stats(record: &DrillRecord) -> Vec<EndpointStats> {
     let rounds = &record.rounds;
-    let endpoints = record.endpoints.iter().zip(&record.names).enumerate();
+    let endpoints = record.endpoints.iter().zip(&record.cluster.names).enumerate();
     let stats = endpoints.map(|(index, (url, name))| {
         let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
         let pushes = pushes.filter(|push| push.endpoint == index && push.is_acknowledged());

@@ -1,6 +1,8 @@
 //! SVG charts: the timeline of one round, and the gaps (times without a successful push) of all.
 //!
 //! Colours and fonts come from the page's CSS classes, so they follow its light or dark scheme.
+//! The page draws each chart at two widths, because scaling one down to a phone makes its text
+//! unreadable. Its CSS shows one of them, by its `class`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,9 +12,6 @@ use super::super::rounds::Round;
 use super::super::stats::{Gap, format_ms, ms};
 use super::{DrillRecord, Report};
 
-/// Each chart is drawn at two widths, because scaling one down to a phone makes its text unreadable.
-/// The page's CSS shows one of them, by its class.
-const WIDTHS: [(&str, f64); 2] = [("wide", 1000.0), ("narrow", 340.0)];
 /// The least distance between the ticks of an axis.
 const TICK_SPACE: f64 = 55.0;
 const LEFT: f64 = 48.0;
@@ -42,13 +41,12 @@ fn escape(text: &str) -> String {
 /// The layout of the timeline, which has one horizontal band per endpoint.
 struct Layout<'a> {
     round: &'a Round,
-    bands: usize,
     width: f64,
 }
 
 impl Layout<'_> {
     fn height(&self) -> f64 {
-        TOP + band_top(self.bands) - band_top(0) + BOTTOM
+        TOP + band_top(self.round.endpoints) - band_top(0) + BOTTOM
     }
 
     fn x(&self, at: Duration) -> f64 {
@@ -73,20 +71,14 @@ fn to_f64(number: usize) -> f64 {
 }
 
 /// Draws the timeline of a round: a band per endpoint, and a dot per push (x: start, y: latency).
-pub(super) fn timeline(record: &DrillRecord, round: &Round) -> String {
-    WIDTHS.map(|(class, width)| timeline_at(record, round, class, width)).join("\n")
-}
-
-fn timeline_at(record: &DrillRecord, round: &Round, class: &str, width: f64) -> String {
-    let layout = Layout { round, bands: record.endpoints.len(), width };
+pub(super) fn timeline(record: &DrillRecord, round: &Round, class: &str, width: f64) -> String {
+    let layout = Layout { round, width };
     let height = layout.height();
     let mut svg = vec![format!(
         r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="timeline of round {}">"#,
         round.number
     )];
-    for band in 0..layout.bands {
-        let name = record.names.get(band).map_or("", String::as_str);
-        let endpoint = record.endpoints.get(band).map_or("", String::as_str);
+    for (band, (name, endpoint)) in record.cluster.names.iter().zip(&record.endpoints).enumerate() {
         let suffix = if round.down.contains(&band) { " (down)" } else { "" };
         draw_band(&mut svg, &layout, band, &format!("{name}{suffix}  {endpoint}"));
     }
@@ -215,15 +207,12 @@ fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
         svg.push(format!(r#"<path class="tick" d="M{x:.1} {y:.1}v5"/>"#));
         svg.push(text(AXIS_LABEL, x, y + 17.0, label));
     };
-    let mut after = Duration::ZERO;
-    while round.fault_at + after <= round.end {
+    let offsets = || (0..u32::MAX).map(|count| step * count);
+    for after in offsets().take_while(|after| round.fault_at + *after <= round.end) {
         tick(round.fault_at + after, &after.as_secs().to_string());
-        after += step;
     }
-    let mut before = step;
-    while let Some(at) = round.fault_at.checked_sub(before) {
-        tick(at, &format!("\u{2212}{}", before.as_secs()));
-        before += step;
+    for before in offsets().skip(1).take_while(|before| *before <= round.fault_at) {
+        tick(round.fault_at.saturating_sub(before), &format!("\u{2212}{}", before.as_secs()));
     }
     svg.push(text(
         AXIS_LABEL,
@@ -238,11 +227,7 @@ const ROW: f64 = 44.0;
 const MARGIN: f64 = 24.0;
 
 /// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
-pub(super) fn gap_chart(report: &Report) -> String {
-    WIDTHS.map(|(class, width)| gap_chart_at(report, class, width)).join("\n")
-}
-
-fn gap_chart_at(report: &Report, class: &str, width: f64) -> String {
+pub(super) fn gap_chart(report: &Report, class: &str, width: f64) -> String {
     let scale_ms = (report.max_gap().as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| MARGIN + gap.as_secs_f64() * 1e3 / scale_ms * (width - 2.0 * MARGIN);
     let bottom = to_f64(report.faults.len()) * ROW + 16.0;
@@ -258,9 +243,9 @@ fn gap_chart_at(report: &Report, class: &str, width: f64) -> String {
             let cx = x(*gap);
             svg.push(format!(r#"<circle class="round" cx="{cx:.1}" cy="{y:.1}" r="5"/>"#));
         }
-        let (median, top) = (x(stats.median_gap()), y - 11.0);
+        let (median, top) = (x(stats.gap.p50), y - 11.0);
         svg.push(format!(r#"<path class="median" d="M{median:.1} {top:.1}v22"/>"#));
-        let label = format!("{:.0} / {}", ms(stats.median_gap()), format_ms(stats.max_gap()));
+        let label = format!("{:.0} / {}", ms(stats.gap.p50), format_ms(stats.gap.max));
         svg.push(text(r#"class="label end""#, right, y - 16.0, &label));
     }
     draw_gap_axis(&mut svg, bottom, scale_ms, x);

@@ -17,7 +17,7 @@ impl Report {
         );
         let summary = pairs(&[
             ("run", self.record.run.clone()),
-            ("cluster", self.record.cluster_id.clone()),
+            ("cluster", self.record.cluster.cluster_id.clone()),
             ("rounds", self.record.rounds.len().to_string()),
             ("pushes", outcomes(total)),
             ("at survivors", outcomes(survivors)),
@@ -49,8 +49,8 @@ impl Report {
             vec![
                 stats.fault.to_string(),
                 stats.gaps.len().to_string(),
-                format!("{} ms", ms(stats.median_gap())),
-                format!("{} ms", ms(stats.max_gap())),
+                format!("{} ms", ms(stats.gap.p50)),
+                format!("{} ms", ms(stats.gap.max)),
                 counts.unacknowledged().to_string(),
                 counts.tried.to_string(),
                 stats.missing.to_string(),

@@ -36,8 +36,8 @@ pub(super) fn reasons(report: &Report) -> Vec<String> {
 fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     let mut reasons = Vec::new();
     let name = stats.fault;
-    if stats.max_gap() > thresholds.gap {
-        let (gap, max) = (stats.max_gap().as_millis(), thresholds.gap);
+    if stats.gap.max > thresholds.gap {
+        let (gap, max) = (stats.gap.max.as_millis(), thresholds.gap);
         reasons.push(format!("{name}: no push was acknowledged for {gap} ms (--max-gap {max:?})"));
     }
     let [_, during, _] = stats.latency;

@@ -7,7 +7,7 @@ use http::StatusCode;
 use super::{ms, push};
 use crate::drill::client::{classify_error, parse_group_values};
 use crate::drill::record::{ExpectedState, Ledger, Outcome, Push, RequestLog, value};
-use crate::drill::stats::{Gap, Latency, longest_gap, median};
+use crate::drill::stats::{Gap, Latency, longest_gap};
 
 #[test]
 fn the_longest_gap_ignores_gaps_before_the_fault() {
@@ -34,7 +34,7 @@ fn percentiles_use_the_nearest_rank() {
     let one = Latency::from_samples([ms(7)].into_iter()).unwrap();
     assert_eq!((one.p50, one.p99, one.max), (ms(7), ms(7), ms(7)));
     assert_eq!(Latency::from_samples(std::iter::empty()), None);
-    assert_eq!(median(&[ms(3), ms(1), ms(2), ms(9)]), Some(ms(2)));
+    assert_eq!(Latency::from_samples([3, 1, 2, 9].map(ms).into_iter()).unwrap().p50, ms(2));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::ctl::Environment;
 use crate::drill::args::parse;
-use crate::drill::cluster::Comparison;
+use crate::drill::cluster::{Comparison, HealthyCluster};
 use crate::drill::fault::Fault;
 use crate::drill::health::{HealthSignal, SignalEvent, from_metrics, from_readiness};
 use crate::drill::record::{Outcome, Push, RequestLog, Scrape};
@@ -86,9 +86,12 @@ fn drill_record(rounds: Vec<Round>) -> DrillRecord {
     DrillRecord {
         run: "run".to_owned(),
         endpoints: vec!["http://a<&\">".to_owned(), "http://b".to_owned()],
-        names: vec!["a".to_owned(), "b".to_owned()],
-        cluster_id: "c".to_owned(),
-        version: "1".to_owned(),
+        cluster: HealthyCluster {
+            names: vec!["a".to_owned(), "b".to_owned()],
+            cluster_id: "c".to_owned(),
+            version: "1".to_owned(),
+            ..HealthyCluster::default()
+        },
         pushed: true,
         rounds,
         errors: Vec::new(),
