@@ -96,7 +96,8 @@ impl Endpoint {
     }
 
     pub(super) fn is_loopback(&self) -> bool {
-        let host = self.authority.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']']);
+        let (host, _) = self.authority.rsplit_once(':').expect("the authority has a port");
+        let host = host.trim_matches(['[', ']']);
         host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 

@@ -101,13 +101,11 @@ impl ResponseStream {
         let mut rest = Vec::new();
         while let Some(data) = self.next().await? {
             rest.extend_from_slice(&data);
-            let complete = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-            let mut lines =
-                rest.get(..complete).unwrap_or_default().split_inclusive(|b| *b == b'\n');
-            if lines.any(|line| matches(line.strip_suffix(b"\n").unwrap_or(line))) {
+            let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') else { continue };
+            if rest.split_at(end).0.split(|byte| *byte == b'\n').any(&mut matches) {
                 return Ok(true);
             }
-            rest.drain(..complete);
+            rest.drain(..=end);
         }
         Ok(!rest.is_empty() && matches(&rest))
     }

@@ -64,12 +64,12 @@ fn entry(arg: &Arg) -> Entry {
     let mut help = text(arg.get_help());
     if arg.get_action().takes_values() {
         if let Some(default) = arg.get_default_values().first() {
-            write!(help, " [default: {}]", default.display()).unwrap_or_default();
+            write!(help, " [default: {}]", default.display()).expect("a String grows");
         }
         let values = arg.get_possible_values();
         if !values.is_empty() && !arg.is_hide_possible_values_set() {
             let names: Vec<_> = values.iter().map(PossibleValue::get_name).collect();
-            write!(help, " [possible values: {}]", names.join(", ")).unwrap_or_default();
+            write!(help, " [possible values: {}]", names.join(", ")).expect("a String grows");
         }
     }
     (format!("{short}{arg}"), help)

@@ -47,7 +47,7 @@ pub(crate) fn footer(examples: &[&str], exit_codes: &[(u8, &str)]) -> String {
     text.extend(examples.iter().flat_map(|example| example.lines()).flat_map(|l| ["\n  ", l]));
     text.push_str("\n\nExit codes:");
     for (code, meaning) in exit_codes {
-        write!(text, "\n  {code}  {meaning}").unwrap_or_default();
+        write!(text, "\n  {code}  {meaning}").expect("a String grows");
     }
     text
 }

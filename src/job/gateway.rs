@@ -12,9 +12,13 @@ use tokio::time::Instant;
 
 use super::args::{GatewayArgs, Mode};
 use super::error::PushError;
-use super::retry::{self, Request};
+use super::retry;
+use crate::client::access::attach;
+use crate::client::container::ContainerServer;
 use crate::client::selection::Selection;
-use crate::client::{AGENT, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, Response, SetupError, TTL};
+use crate::client::{
+    AGENT, Client, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, Response, SetupError, TTL,
+};
 use crate::ctl::{Environment, one_line};
 use crate::exposition::name::path_label_name;
 use crate::time::period;
@@ -33,8 +37,16 @@ pub(super) struct Context {
 }
 
 impl Context {
+    /// An error does not show the URL, which may contain a password.
     pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, SetupError> {
-        Selection::new(&args.endpoints, &self.pid1_cmdline, &self.environment)
+        let endpoints = Endpoint::parse_list(&args.endpoints.join(",")).map_err(|why| {
+            SetupError::InvalidUrl(format!("invalid value for --endpoint: {why}"))
+        })?;
+        if !args.endpoints.is_empty() && endpoints.is_empty() {
+            return Err(SetupError::NoUrl);
+        }
+        let server = || ContainerServer::from_cmdline(&self.pid1_cmdline, &self.environment);
+        Selection::or_default(endpoints, server, &self.environment)
     }
 }
 
@@ -53,10 +65,11 @@ impl Gateway {
     pub(super) fn new(
         args: &GatewayArgs,
         mode: Mode,
-        selection: Selection,
+        Selection { mut endpoints, server }: Selection,
         context: &Context,
     ) -> Result<Gateway, SetupError> {
-        let endpoints = selection.with_credentials(&args.credentials, &context.environment)?;
+        let credentials = args.credentials.clone().into();
+        attach(&mut endpoints, &credentials, &context.environment, server.as_ref())?;
         let schedule =
             [("--ttl", TTL, args.ttl), ("--expect-every", EXPECT_EVERY, args.expect_every)];
         let schedule =
@@ -155,8 +168,10 @@ impl Gateway {
         let mut headers = vec![(CONTENT_TYPE, TEXT_FORMAT), (USER_AGENT, AGENT)];
         headers.extend(schedule.iter().map(|(name, value)| ((*name).clone(), value.as_str())));
         headers.push((IDEMPOTENCY_KEY, &key));
-        let request = Request { method, path: &self.path, headers: &headers, body };
-        retry::send(&self.endpoints, &request, deadline).await
+        let attempt = async |mut client: Client, until| {
+            client.exchange(method.clone(), &self.path, &headers, body.clone(), until).await
+        };
+        retry::send(&self.endpoints, &attempt, deadline).await
     }
 
     /// Stops sending the schedule, and warns unless it was `never`.

@@ -5,16 +5,15 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use http::header::RETRY_AFTER;
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, StatusCode};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::error::PushError;
-use crate::client::{Client, Endpoint, Headers, Response};
+use crate::client::{Client, Endpoint, RequestError, Response};
 use crate::time::clock::{self, Clock, UnixNanos};
 
 /// How long an endpoint may be silent before the next one joins.
@@ -24,18 +23,11 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
-/// A request whose headers have an idempotency key.
-pub(super) struct Request<'a> {
-    pub(super) method: &'a Method,
-    pub(super) path: &'a str,
-    pub(super) headers: Headers<'a>,
-    pub(super) body: &'a Bytes,
-}
-
-/// Returns the first final response, or else the last error of each endpoint.
+/// Returns the first final response, or else the last error of each endpoint. Every `attempt`
+/// must send the same idempotency key, and end by the given time.
 pub(super) async fn send(
     endpoints: &[Endpoint],
-    request: &Request<'_>,
+    attempt: &impl AsyncFn(Client, Instant) -> Result<Response, RequestError>,
     deadline: Instant,
 ) -> Result<Response, PushError> {
     // The last endpoint joins before half of the time has passed.
@@ -56,7 +48,7 @@ pub(super) async fn send(
                 std::future::pending().await
             };
             let result = tokio::select! {
-                result = retry(endpoint, request, deadline, || yields.cancel()) => result,
+                result = retry(endpoint, attempt, deadline, || yields.cancel()) => result,
                 never = head_start => never,
             };
             result.map_err(|why| format!("{}: {why}", endpoint.url))
@@ -76,18 +68,15 @@ pub(super) async fn send(
 /// Tries one endpoint until the deadline, calling `on_failure` after each failed attempt.
 async fn retry(
     endpoint: &Endpoint,
-    request: &Request<'_>,
+    attempt: &impl AsyncFn(Client, Instant) -> Result<Response, RequestError>,
     deadline: Instant,
     on_failure: impl Fn(),
 ) -> Result<Response, String> {
-    let Request { method, path, headers, body } = *request;
     let (mut timeout, mut backoff, mut last_error) = (ATTEMPT_TIMEOUT, BACKOFF_MIN, None);
     loop {
         let until = deadline.min(Instant::now() + timeout);
         // A new connection each time, so that a load balancer can choose another replica.
-        let mut client = Client::new(endpoint.clone());
-        let result = client.exchange(method.clone(), path, headers, body.clone(), until).await;
-        let (error, asked) = match result {
+        let (error, asked) = match attempt(Client::new(endpoint.clone()), until).await {
             Ok(response) if !is_transient(response.status) => return Ok(response),
             Ok(response) => {
                 (response.summary(), retry_after(&response.headers, Clock::System.now()))

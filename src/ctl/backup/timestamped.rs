@@ -4,9 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use jiff::Timestamp;
-
-use crate::time::clock::Clock;
+use crate::time::clock::{Clock, timestamp};
 
 const PREFIX: &str = "quorumgate-";
 const SUFFIX: &str = ".snapshot";
@@ -15,7 +13,7 @@ const TIME: &str = "0000-00-00T00-00-00Z";
 
 /// The file name for a snapshot taken now.
 pub(in crate::ctl) fn name() -> String {
-    let now = Timestamp::from_nanosecond(i128::from(Clock::System.now().0)).unwrap_or_default();
+    let now = timestamp(Clock::System.now());
     format!("{PREFIX}{}{SUFFIX}", now.strftime("%Y-%m-%dT%H-%M-%SZ"))
 }
 

@@ -21,7 +21,6 @@ pub(in crate::ctl) struct Cluster {
     pub(in crate::ctl) endpoint: String,
     /// The endpoints to call if the peer port is unreachable.
     pub(in crate::ctl) endpoints: Vec<Endpoint>,
-    id: [u8; 16],
     /// The peer addresses to try, the leader's first.
     peer_addrs: Vec<String>,
     credentials: Option<PeerCredentials>,
@@ -64,22 +63,14 @@ impl Cluster {
         endpoint: &Endpoint,
         timeout: Duration,
     ) -> Cluster {
-        let id = u128::from_str_radix(&info.cluster_id, 16).unwrap_or(0).to_be_bytes();
         let peer_addrs = match &info.socket {
             Some(socket) => vec![format!("unix:{socket}")],
             None => peer_addrs(&info),
         };
         let credentials = endpoint.access.peer_credentials.clone();
         let endpoints = vec![endpoint.clone()];
-        Cluster {
-            info,
-            endpoint: endpoint.url.clone(),
-            endpoints,
-            id,
-            peer_addrs,
-            credentials,
-            timeout,
-        }
+        let endpoint = endpoint.url.clone();
+        Cluster { info, endpoint, endpoints, peer_addrs, credentials, timeout }
     }
 
     /// Returns a connection to the peer port at `address`.
@@ -120,7 +111,8 @@ impl Cluster {
 
     /// The route and timeout for a call to any replica of this cluster.
     pub(in crate::ctl) fn call(&self) -> Call {
-        let route = Route { cluster: self.id, ..Route::default() };
+        let cluster = u128::from_str_radix(&self.info.cluster_id, 16).unwrap_or(0).to_be_bytes();
+        let route = Route { cluster, ..Route::default() };
         Call { route, timeout: self.timeout }
     }
 

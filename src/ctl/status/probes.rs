@@ -5,7 +5,7 @@ use std::io::Write;
 use bytes::Bytes;
 use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::api::ServerStatus;
 use crate::client::{self, Endpoint};
@@ -59,7 +59,11 @@ pub(in crate::ctl) async fn check(args: &Online) -> Result<Answer, Failure> {
     let group = format!("/metrics/job/{JOB}/instance/{escaped}");
     let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
     let server = server_status(&args.remote).await?;
-    let pushed = send_change(first, Method::PUT, &group, format!("{JOB} 1\n"), args).await;
+    let send = async |method, body: String| {
+        let stream = client::open(first, &method, &group, &[], body.into(), args.remote.timeout);
+        Ok::<_, Failure>(check_status(stream.await?).await?.read().await?)
+    };
+    let pushed = send(Method::PUT, format!("{JOB} 1\n")).await;
     let mut rows = Vec::new();
     if pushed.is_ok() {
         for endpoint in &args.remote.endpoints {
@@ -67,28 +71,18 @@ pub(in crate::ctl) async fn check(args: &Online) -> Result<Answer, Failure> {
         }
     }
     // Delete even if the push failed: without a response, it may have been applied.
-    let deleted = send_change(first, Method::DELETE, &group, String::new(), args).await;
+    let deleted = send(Method::DELETE, String::new()).await;
     pushed.and(deleted)?;
     Ok(render_output(args, &rows))
 }
 
-async fn send_change(
-    endpoint: &Endpoint,
-    method: Method,
-    group: &str,
-    body: String,
-    args: &Online,
-) -> Result<(), Failure> {
-    let stream = client::open(endpoint, &method, group, &[], body.into(), args.remote.timeout);
-    check_status(stream.await?).await?.read().await?;
-    Ok(())
-}
-
 /// The result of reading the test push back from one endpoint.
+#[derive(serde::Serialize)]
 struct ReadBack {
     endpoint: String,
     replica: String,
     /// `None` if the push was found.
+    #[serde(rename = "fault")]
     error: Option<String>,
 }
 
@@ -113,10 +107,7 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Online)
 
 fn render_output(args: &Online, rows: &[ReadBack]) -> Answer {
     let out = if args.output.json {
-        let rows = rows.iter().map(|result| {
-            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.error })
-        });
-        table::json(&Value::Array(rows.collect()))
+        table::json(&json!(rows))
     } else {
         let row = |result: &ReadBack| {
             let error = result.error.clone().unwrap_or_else(|| "ok".to_owned());

@@ -28,13 +28,13 @@ const TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::Allo
 /// The groups to import that no scrape of the cluster has found so far, by label set.
 pub(super) struct MissingGroups {
     series: BTreeSet<Arc<str>>,
-    /// The time and duration of the last scrape.
-    last_scrape: Option<(Instant, Duration)>,
+    /// Until when the last scrape is reused.
+    fresh_until: Instant,
 }
 
 impl MissingGroups {
     pub(super) fn new(series: impl Iterator<Item = Arc<str>>) -> MissingGroups {
-        MissingGroups { series: series.collect(), last_scrape: None }
+        MissingGroups { series: series.collect(), fresh_until: Instant::now() }
     }
 
     pub(super) fn contains(&self, series: &str) -> bool {
@@ -47,10 +47,7 @@ impl MissingGroups {
         remote: &Remote,
         server: &ServerStatus,
     ) -> Result<(), Failure> {
-        let is_fresh = |(at, took): (Instant, Duration)| {
-            at.elapsed() < SCRAPE_INTERVAL_MIN.max(took.saturating_mul(SCRAPE_INTERVAL_FACTOR))
-        };
-        if self.last_scrape.is_some_and(is_fresh) {
+        if Instant::now() < self.fresh_until {
             return Ok(());
         }
         let deadline = Instant::now() + remote.timeout;
@@ -58,7 +55,8 @@ impl MissingGroups {
             let start = Instant::now();
             match self.scrape(remote, server).await {
                 Ok(()) => {
-                    self.last_scrape = Some((Instant::now(), start.elapsed()));
+                    let reuse = SCRAPE_INTERVAL_MIN.max(start.elapsed() * SCRAPE_INTERVAL_FACTOR);
+                    self.fresh_until = Instant::now() + reuse;
                     return Ok(());
                 }
                 Err(failure) if Instant::now() + RETRY_PAUSE >= deadline => return Err(failure),

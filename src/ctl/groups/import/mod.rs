@@ -13,7 +13,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use self::missing::{MissingGroups, scraped_labels};
 use self::pusher::Pusher;
@@ -24,7 +24,7 @@ use crate::ctl::status::probes::server_status;
 use crate::ctl::table::columns;
 use crate::ctl::{Answer, Failure, local_path, table};
 use crate::exposition::name::is_legacy_label_name;
-use crate::group::{Group, GroupingKey};
+use crate::group::Group;
 use crate::os::terminal;
 use crate::raft::offline::StoredGroups;
 
@@ -206,9 +206,6 @@ fn row(item: &Item<'_>, imported: &str) -> Option<Vec<String>> {
 fn document(item: &Item<'_>) -> Option<Value> {
     let (result, why) = result_and_reason(item.outcome.as_ref()?, "taken");
     let why = Some(why).filter(|why| !why.is_empty());
-    Some(json!({ "labels": labels(item.group.key()), "result": result, "reason": why }))
-}
-
-fn labels(key: &GroupingKey) -> Map<String, Value> {
-    key.labels().map(|(name, value)| (name.to_owned(), json!(value))).collect()
+    let labels: Value = item.group.key().labels().collect();
+    Some(json!({ "labels": labels, "result": result, "reason": why }))
 }

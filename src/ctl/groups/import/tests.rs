@@ -5,8 +5,8 @@ use super::pusher::encode_body;
 use super::*;
 use crate::exposition::{ParseRules, parse_protobuf, parse_text};
 use crate::group::{
-    Batch, Change, GroupStore, Mutation, PushMode, PushRules, RequestId, StateLimits, View,
-    prepare_push,
+    Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits,
+    View, prepare_push,
 };
 use crate::pb::client::MetricFamily;
 use crate::time::clock::UnixNanos;
