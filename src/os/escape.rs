@@ -27,7 +27,7 @@ fn replace(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         if is_escaped(c) {
-            write!(escaped, "\\u{:04x}", u32::from(c)).unwrap_or_default();
+            write!(escaped, "\\u{:04x}", u32::from(c)).expect("a String grows");
         } else {
             escaped.push(c);
         }

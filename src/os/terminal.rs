@@ -2,38 +2,31 @@
 //! sequences.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use rustix::fs::{FileType, fstat};
 
 use super::escape;
 
-/// What the standard streams are connected to.
-struct Streams {
-    is_stdout_terminal: bool,
-    can_redraw_stderr: bool,
-}
-
-static STREAMS: OnceLock<Streams> = OnceLock::new();
+static IS_STDOUT_TERMINAL: AtomicBool = AtomicBool::new(false);
+static CAN_REDRAW_STDERR: AtomicBool = AtomicBool::new(false);
 
 /// Lets the tools show progress and summaries on those standard streams that are terminals. Without
 /// this call, as in a program that embeds them, their output is that for a pipe.
 pub fn detect() {
     let has_cursor =
         std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
-    STREAMS.get_or_init(|| Streams {
-        is_stdout_terminal: io::stdout().is_terminal(),
-        can_redraw_stderr: has_cursor && io::stderr().is_terminal(),
-    });
+    IS_STDOUT_TERMINAL.store(io::stdout().is_terminal(), Relaxed);
+    CAN_REDRAW_STDERR.store(has_cursor && io::stderr().is_terminal(), Relaxed);
 }
 
 pub(crate) fn is_stdout_terminal() -> bool {
-    STREAMS.get().is_some_and(|streams| streams.is_stdout_terminal)
+    IS_STDOUT_TERMINAL.load(Relaxed)
 }
 
 /// Whether standard error is a terminal that can erase a line.
 pub(crate) fn can_redraw_stderr() -> bool {
-    STREAMS.get().is_some_and(|streams| streams.can_redraw_stderr)
+    CAN_REDRAW_STDERR.load(Relaxed)
 }
 
 pub(crate) fn is_stdout_pipe() -> bool {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 pub(crate) use sources::{Cause, FileError, Sources, decode_text, with_path};
-use watcher::{Event, FileWatcher};
+use watcher::FileWatcher;
 pub(crate) use yaml::list;
 
 use crate::limits::RELOAD_INTERVAL;
@@ -77,12 +77,12 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
                 let Some(this) = shared.upgrade().map(Reloaded) else { return };
                 match watcher.poll(&this.current()) {
                     None => {}
-                    Some(Event::Reloaded(value)) => {
+                    Some(Ok(value)) => {
                         this.activate(value, watcher.active());
                         on_load(&this.current(), &gauges);
                         gauges.set_reloaded(config, watcher.active().errors().is_empty());
                     }
-                    Some(Event::Failed(err)) => {
+                    Some(Err(err)) => {
                         gauges.set_reloaded(config, false);
                         tracing::error!(
                             config,

@@ -21,12 +21,12 @@ impl WatchedFile {
         WatchedFile { dir, path, watcher }
     }
 
-    fn poll(&mut self, times: u128) -> Vec<Event<String>> {
+    fn poll(&mut self, times: u128) -> Vec<Result<String, String>> {
         (0..times).filter_map(|_| self.watcher.poll(&String::new())).collect()
     }
 
     /// Writes `text` to the file, then polls `polls` times.
-    fn write(&mut self, text: &str, polls: u128) -> Vec<Event<String>> {
+    fn write(&mut self, text: &str, polls: u128) -> Vec<Result<String, String>> {
         fs::write(&self.path, text).unwrap();
         self.poll(polls)
     }
@@ -34,8 +34,8 @@ impl WatchedFile {
 
 const DOUBT_POLLS: u128 = RELOAD_DOUBT.as_millis() / RELOAD_INTERVAL.as_millis();
 
-fn reloaded(text: &str) -> [Event<String>; 1] {
-    [Event::Reloaded(text.to_owned())]
+fn reloaded(text: &str) -> [Result<String, String>; 1] {
+    [Ok(text.to_owned())]
 }
 
 #[test]
@@ -63,10 +63,10 @@ fn constant_rewriting_does_not_prevent_a_reload() {
 fn reports_a_failure_once_and_keeps_the_old_value() {
     let mut file = WatchedFile::new("a");
     for bad in ["", "a\0\0", "\n"] {
-        assert!(matches!(file.write(bad, 3 * DOUBT_POLLS)[..], [Event::Failed(_)]), "{bad}");
+        assert!(matches!(file.write(bad, 3 * DOUBT_POLLS)[..], [Err(_)]), "{bad}");
     }
     fs::remove_file(&file.path).unwrap();
-    assert!(matches!(file.poll(DOUBT_POLLS)[..], [Event::Failed(_)]));
+    assert!(matches!(file.poll(DOUBT_POLLS)[..], [Err(_)]));
     assert_eq!(file.write("a", 3), reloaded("a"));
 }
 

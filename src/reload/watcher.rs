@@ -8,13 +8,6 @@ use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 /// Loads a value. On a reload it also gets the active value, to fall back on its parts.
 type Load<T> = Box<dyn Fn(&mut Sources, Option<&T>) -> Result<T, Cause> + Send + Sync>;
 
-/// A new result of polling. The same result is not reported twice in a row.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Event<T> {
-    Reloaded(T),
-    Failed(String),
-}
-
 /// Polls the files of one configuration value. It compares contents, so rewriting a file with the
 /// same bytes neither causes nor delays a reload.
 pub(super) struct FileWatcher<T> {
@@ -47,7 +40,8 @@ impl<T> FileWatcher<T> {
     }
 
     /// Checks the files and reloads them if due. Call it once per [`RELOAD_INTERVAL`].
-    pub(super) fn poll(&mut self, current: &T) -> Option<Event<T>> {
+    /// The same result is not reported twice in a row.
+    pub(super) fn poll(&mut self, current: &T) -> Option<Result<T, String>> {
         let last_error = self.last_error.take();
         // Retry after an error, which may pass by itself (a certificate that is not valid yet).
         let is_healthy = self.reported_error.is_none() && self.active.errors().is_empty();
@@ -57,7 +51,7 @@ impl<T> FileWatcher<T> {
         }
         let mut sources = self.active.for_reload();
         match (self.load)(&mut sources, Some(current)).map_err(|error| error.to_string()) {
-            Ok(value) => self.activate_if_due(sources).then_some(Event::Reloaded(value)),
+            Ok(value) => self.activate_if_due(sources).then_some(Ok(value)),
             Err(error) => {
                 // A single failure may be a write in progress.
                 self.last_error = Some(error.clone());
@@ -65,7 +59,7 @@ impl<T> FileWatcher<T> {
                     return None;
                 }
                 self.reported_error = last_error;
-                Some(Event::Failed(error))
+                Some(Err(error))
             }
         }
     }

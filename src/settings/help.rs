@@ -162,6 +162,5 @@ fn push_wrapped(text: &mut String, indent: usize, words: &str) {
 }
 
 fn push(text: &mut String, args: std::fmt::Arguments<'_>) {
-    // Writing to a string cannot fail.
-    text.write_fmt(args).unwrap_or_default();
+    text.write_fmt(args).expect("a String grows");
 }

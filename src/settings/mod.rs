@@ -111,7 +111,7 @@ fn parse_command(
         if let ParsedFlag::Flag(flag, value) = arg {
             let first = given.insert(flag.name);
             let mut slot = (flag.slot)(&mut settings);
-            if !first && !slot.is_repeatable() {
+            if !first && !matches!(slot, value::Slot::Texts(_)) {
                 return Err(Error::Repeated(flag.name));
             }
             slot.set(flag.name, value, first)?;

@@ -10,9 +10,8 @@ use super::table::{Cluster, FLAGS, PERSISTENCE_INTERVAL, Settings};
 /// Validates the settings and brings them into the form that the server uses.
 pub(super) fn validate(settings: &mut Settings, storage_path_given: bool) -> Result<(), Error> {
     check_listen_addresses(settings)?;
-    // This cannot fail: the URL was validated when the flag was parsed.
-    let external_path =
-        url_path(settings.external_url.as_deref().unwrap_or("")).map_err(Error::Url)?;
+    let external_url = settings.external_url.as_deref().unwrap_or("");
+    let external_path = url_path(external_url).expect("the flag's parser has validated the URL");
     let prefix = route_prefix(&settings.route_prefix, &external_path);
     if !prefix.is_empty() {
         check_path(&prefix).map_err(|why| Error::RoutePrefix(prefix.clone(), why))?;

@@ -66,11 +66,6 @@ const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 const PERIOD_MAX: Duration = Duration::from_hours(365 * 24);
 
 impl Slot<'_> {
-    /// Whether the flag may be given more than once.
-    pub(super) fn is_repeatable(&self) -> bool {
-        matches!(self, Slot::Texts(_))
-    }
-
     /// Parses `value` into the setting. `first` is false if the flag has occurred before.
     pub(super) fn set(&mut self, flag: &str, value: &str, first: bool) -> Result<(), Error> {
         let invalid = |why: String| Error::invalid(flag, value, &why);

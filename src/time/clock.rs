@@ -41,9 +41,9 @@ pub(crate) fn rfc3339(at: UnixNanos) -> String {
     timestamp(at).to_string()
 }
 
-/// Converts a time for formatting. This cannot fail: jiff's range covers every `UnixNanos`.
+/// Converts a time for formatting.
 pub(crate) fn timestamp(at: UnixNanos) -> jiff::Timestamp {
-    jiff::Timestamp::from_nanosecond(at.0.into()).unwrap_or_default()
+    jiff::Timestamp::from_nanosecond(at.0.into()).expect("jiff covers every `UnixNanos`")
 }
 
 /// A source of wall-clock time.

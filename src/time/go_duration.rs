@@ -2,6 +2,7 @@
 //! flags and status page.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 /// Go's `time.Duration`: signed nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,7 +106,7 @@ fn go_quote(text: &str) -> String {
         match byte {
             b'"' | b'\\' => quoted.extend(['\\', char::from(byte)]),
             b' '..=b'~' => quoted.push(char::from(byte)),
-            _ => write!(quoted, "\\x{byte:02x}").unwrap_or_default(),
+            _ => write!(quoted, "\\x{byte:02x}").expect("a String grows"),
         }
     }
     quoted.push('"');
@@ -114,36 +115,19 @@ fn go_quote(text: &str) -> String {
 
 /// Formats a duration as Go does: `1h0m0s`, `1.5s`, `250ms`.
 pub(crate) fn format_duration(GoDuration(nanos): GoDuration) -> String {
+    const MINUTE: u64 = 60_000_000_000;
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
-    let small = |unit: u64, name: &str| format!("{sign}{}{name}", format_decimal(nanos, unit));
-    match nanos {
-        0 => "0s".to_owned(),
-        1..1_000 => small(1, "ns"),
-        1_000..1_000_000 => small(1_000, "\u{b5}s"),
-        1_000_000..1_000_000_000 => small(1_000_000, "ms"),
-        _ => {
-            const MINUTE: u64 = 60_000_000_000;
-            let seconds = format_decimal(nanos % MINUTE, 1_000_000_000);
-            let minutes = nanos / MINUTE;
-            match (minutes / 60, minutes % 60) {
-                (0, 0) => format!("{sign}{seconds}s"),
-                (0, minutes) => format!("{sign}{minutes}m{seconds}s"),
-                (hours, minutes) => format!("{sign}{hours}h{minutes}m{seconds}s"),
-            }
-        }
+    let minutes = nanos / MINUTE;
+    let rest = Duration::from_nanos(nanos % MINUTE);
+    // Printed exactly: the quotient is rounded once, and has at most 11 digits.
+    let seconds = rest.div_duration_f64(Duration::from_secs(1));
+    match (minutes / 60, minutes % 60) {
+        _ if nanos == 0 => "0s".to_owned(),
+        (0, 0) => format!("{sign}{rest:?}"),
+        (0, minutes) => format!("{sign}{minutes}m{seconds}s"),
+        (hours, minutes) => format!("{sign}{hours}h{minutes}m{seconds}s"),
     }
-}
-
-/// Formats `nanos / unit` as a decimal without trailing zeros.
-fn format_decimal(nanos: u64, unit: u64) -> String {
-    let fraction = nanos % unit;
-    if fraction == 0 {
-        return (nanos / unit).to_string();
-    }
-    let width = unit.ilog10() as usize;
-    let digits = format!("{fraction:0width$}");
-    format!("{}.{}", nanos / unit, digits.trim_end_matches('0'))
 }
 
 #[cfg(test)]

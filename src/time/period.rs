@@ -76,7 +76,7 @@ pub(crate) fn format(period: Duration) -> String {
         let count = rest / u128::from(unit);
         rest %= u128::from(unit);
         if count > 0 {
-            write!(text, "{count}{name}").unwrap_or_default();
+            write!(text, "{count}{name}").expect("a String grows");
         }
     }
     if text.is_empty() { "0s".to_owned() } else { text }

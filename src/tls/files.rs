@@ -22,18 +22,6 @@ pub(crate) fn certificates(
     pem(files, path)?.certificates().map_err(with_path(path))
 }
 
-/// Loads a CA file, and warns of parts that are ignored.
-pub(super) fn authorities(
-    files: &mut Sources,
-    path: &Path,
-) -> Result<Vec<CertificateDer<'static>>, FileError> {
-    let (authorities, warning) = pem(files, path)?.authorities().map_err(with_path(path))?;
-    if let Some(warning) = warning {
-        files.warn(with_path(path)(warning));
-    }
-    Ok(authorities)
-}
-
 /// Loads a certificate chain and its private key.
 pub(super) fn identity(
     files: &mut Sources,

@@ -56,7 +56,11 @@ impl Trust {
             }
             PeerCredentials::Certificate { cert, key, ca, names } => {
                 let identity = files::identity(sources, cert, key);
-                let authorities = files::authorities(sources, ca)?;
+                let ca_pem = files::pem(sources, ca)?;
+                let (authorities, warning) = ca_pem.authorities().map_err(with_path(ca))?;
+                if let Some(warning) = warning {
+                    sources.warn(with_path(ca)(warning));
+                }
                 let pair_with = |identity| verifier_for(identity, &authorities, names, [cert, ca]);
                 let loaded = identity.and_then(|identity| {
                     let (verifier, identity) = pair_with(identity)?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rustls::crypto::{CryptoProvider, SupportedKxGroup};
+use rustls::crypto::CryptoProvider;
 use rustls::version::{TLS12, TLS13};
 use rustls::{ConfigBuilder, NamedGroup, ServerConfig, SupportedCipherSuite, WantsVerifier};
 
@@ -26,27 +26,16 @@ pub(super) enum Version {
     Tls13,
 }
 
+/// The numbers are those of the TLS registry.
 #[derive(Clone, Copy, PartialEq, serde::Deserialize)]
 pub(super) enum Curve {
     #[serde(rename = "CurveP256")]
-    P256,
+    P256 = 23,
     #[serde(rename = "CurveP384")]
-    P384,
+    P384 = 24,
     #[serde(rename = "CurveP521")]
-    P521,
-    X25519,
-}
-
-impl Curve {
-    fn matches(self, group: &dyn SupportedKxGroup) -> bool {
-        let name = match self {
-            Curve::P256 => NamedGroup::secp256r1,
-            Curve::P384 => NamedGroup::secp384r1,
-            Curve::P521 => NamedGroup::secp521r1,
-            Curve::X25519 => NamedGroup::X25519,
-        };
-        group.name() == name
-    }
+    P521 = 25,
+    X25519 = 29,
 }
 
 /// Starts a server configuration with only the versions, suites and curves that `section` allows.
@@ -72,7 +61,8 @@ pub(super) fn config_builder(
         keep_suites(&mut provider.cipher_suites, names, warnings)?;
     }
     if let Some(curves @ [_, ..]) = section.curve_preferences.as_deref() {
-        provider.kx_groups.retain(|group| curves.iter().any(|curve| curve.matches(*group)));
+        let allowed: Vec<_> = curves.iter().map(|curve| NamedGroup::from(*curve as u16)).collect();
+        provider.kx_groups.retain(|group| allowed.contains(&group.name()));
         if provider.kx_groups.is_empty() {
             return Err(Setting(
                 "curve_preferences: CurveP521 is not supported; add another curve",
