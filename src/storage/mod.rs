@@ -80,8 +80,8 @@ pub(crate) use raft_log::{
 pub(crate) use raft_log::{ManualHooks, ManualWriter};
 pub(crate) use removal::removal_detected;
 pub(crate) use snapshots::{
-    IncomingSnapshot, NewestSnapshot, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, encode_snapshot,
-    is_snapshot_end, is_snapshot_start,
+    NewestSnapshot, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, encode_snapshot, is_snapshot_end,
+    is_snapshot_start,
 };
 pub(crate) use state_db::{Change, Item, OpenOutcome, StateDb};
 pub(crate) use temp_copy::{TempCopy, lock_shared, remove_temp_copies};

@@ -63,7 +63,10 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
     let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !is_leader) {
-        Some(leader) => running.peer_table.leader_stall(leader),
+        Some(leader) => {
+            let report = running.peer_table.report(leader).unwrap_or_default();
+            (Duration::from_millis(report.uncommitted_ms.into()), report.commits_slowly)
+        }
         None => (running.stall.duration(), running.stall.is_slow()),
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);

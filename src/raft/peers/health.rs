@@ -120,12 +120,6 @@ impl PeerTable {
         self.lock().members.get(&node)?.failing_since
     }
 
-    /// How long the leader has had pending entries without a commit, and whether it commits slowly.
-    pub(in crate::raft) fn leader_stall(&self, leader: u64) -> (Duration, bool) {
-        let report = self.report(leader).unwrap_or_default();
-        (Duration::from_millis(report.uncommitted_ms.into()), report.commits_slowly)
-    }
-
     /// The members whose state recently matched this replica's at the same log index.
     pub(in crate::raft) fn agreeing(&self) -> BTreeSet<u64> {
         self.members_by_agreement(true)

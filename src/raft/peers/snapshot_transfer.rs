@@ -13,9 +13,10 @@ use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
 use crate::pb::v1;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::blocking;
-use crate::raft::state::snapshots::{SnapshotData, Snapshots};
+use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::transport::{CallError, RequestStream};
 use crate::raft::types::{Vote, convert};
+use crate::storage::Snapshots;
 
 /// Chunks read ahead of the network.
 const CHUNKS_AHEAD: usize = 4;

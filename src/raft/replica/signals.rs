@@ -93,7 +93,7 @@ impl Replica {
     }
 
     /// Whether `running` is still the current Raft instance.
-    fn is_current(&self, running: &Arc<Running>) -> bool {
+    pub(in crate::raft) fn is_current(&self, running: &Arc<Running>) -> bool {
         self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
     }
 

@@ -37,7 +37,7 @@ pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer) 
     while !machine.has_hash_key() {
         next_round(rehash(&committer).await).await;
     }
-    machine.rehash().discard();
+    machine.rehash.discard();
 }
 
 /// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
@@ -51,10 +51,10 @@ async fn upgrade(committer: &Committer) -> Option<Change> {
 /// The next step of setting the hash key: announce a key, or once prepared, write an entry to carry it.
 async fn rehash(committer: &Committer) -> Option<Change> {
     let machine = Arc::clone(&committer.core.machine);
-    if machine.rehash().announced().is_none() {
+    if machine.rehash.announced().is_none() {
         // A small state gets its key with the next entry.
         return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));
     }
-    let ready = blocking::spawn_blocking(move || machine.rehash().prepare(|| machine.view()));
+    let ready = blocking::spawn_blocking(move || machine.rehash.prepare(|| machine.view()));
     ready.await.ok()?.map(Change::AnnounceHashKey)
 }

@@ -164,8 +164,9 @@ impl Service {
         if running.is_only_voter() {
             return Err(CallError::Refused("this replica is the only voter of its log".to_owned()));
         }
+        let directory = &running.snapshots.directory;
         let (vote, file) =
-            snapshot_transfer::receive(&running.snapshots, chunks, &running.disk_space).await?;
+            snapshot_transfer::receive(directory, chunks, &running.disk_space).await?;
         let index = file.index;
         Span::current().set_log_id(index, file.term).set_number(key::BYTES, file.bytes);
         let snapshot = snapshots::describe(file).map_err(invalid_request)?;

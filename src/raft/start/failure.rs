@@ -24,7 +24,7 @@ pub(super) fn spawn_watcher(replica: &Replica) {
         let Ok(running) = replica.running() else { return };
         let why = wait_for_failure(&running).await;
         // A rejoining replica stops Raft and moves its data on purpose, which is no failure.
-        if replica.running().is_ok_and(|current| Arc::ptr_eq(&current, &running)) {
+        if replica.is_current(&running) {
             replica.fail(&why);
         }
     });

@@ -31,7 +31,7 @@ pub(in crate::raft) struct Machine {
     state: Mutex<State>,
     /// Held while the store is out of `state`, or to keep it there. Taken before `state`.
     store_lent: Mutex<()>,
-    rehash: Rehash,
+    pub(in crate::raft) rehash: Rehash,
     /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
     /// The newest log format in the state, or 0. This and the next two fields mirror the state, for
@@ -265,10 +265,6 @@ impl Machine {
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         let _guard = self.store_lent.lock();
         self.lock().store.get_mut().import_in_older_format(header, id, import)
-    }
-
-    pub(in crate::raft) fn rehash(&self) -> &Rehash {
-        &self.rehash
     }
 
     /// The hash key for the next entry to carry, if the state has none: a random one while the state is

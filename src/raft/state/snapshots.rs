@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::group::{GroupStore, Restore, View};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::raft::types::{SnapshotMeta, TypeConfig};
-use crate::storage::{self, IncomingSnapshot, SnapshotFile, Snapshots as SnapshotDir};
+use crate::storage::{self, SnapshotFile, Snapshots as SnapshotDir};
 use crate::time::clock::UnixNanos;
 
 use super::last_applied::LastApplied;
@@ -24,7 +24,7 @@ pub(in crate::raft) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Snap
 
 /// The snapshots on disk, and which of them are known to be intact.
 pub(in crate::raft) struct Snapshots {
-    directory: SnapshotDir,
+    pub(in crate::raft) directory: SnapshotDir,
     cluster: [u8; 16],
     /// Oldest first; only files that this process has written or verified.
     intact: Mutex<Vec<SnapshotData>>,
@@ -125,11 +125,6 @@ impl Snapshots {
     pub(in crate::raft) fn is_postponed(&self) -> bool {
         let until = *self.retry_at.lock();
         until.is_some_and(|until| Instant::now() < until)
-    }
-
-    /// Starts receiving a snapshot from another replica.
-    pub(in crate::raft) fn receive(&self) -> Result<IncomingSnapshot, storage::Error> {
-        self.directory.receive()
     }
 
     /// Registers an intact snapshot, and removes files older than the [`KEPT`] newest. While fewer are known

@@ -43,7 +43,7 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
     std::thread::scope(|scope| {
         // This thread holds the rehash lock that the entry needs, until the test releases it.
         scope.spawn(move || {
-            machine.rehash().prepare(|| {
+            machine.rehash.prepare(|| {
                 has_started.send(()).unwrap();
                 released.recv().unwrap_err();
                 machine.view()
@@ -88,7 +88,7 @@ async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agre
         replayed.apply(&crate::raft::types::convert::decode_entry(record.bytes).unwrap()).unwrap();
     }
     assert_eq!(replayed.digest(), (last, digest));
-    eventually("the announcement", || replayed.rehash().announced()).await;
+    eventually("the announcement", || replayed.rehash.announced()).await;
     drop(running);
     shut_down(replica, &dir).await;
 }

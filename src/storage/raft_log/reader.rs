@@ -41,12 +41,39 @@ impl Reader {
 
     /// Reads existing entries in order, up to `bytes_max` but at least one.
     pub(super) fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
-        self.call(move |engine| read(engine, range, bytes_max))?
+        self.call(move |engine| {
+            let mut records = Vec::new();
+            let mut bytes = 0;
+            for index in range {
+                let record =
+                    read_with_retry(|| engine.read(index)).map_err(|why| in_entry(index, why))?;
+                bytes += record.bytes.len();
+                if bytes > bytes_max && !records.is_empty() {
+                    break;
+                }
+                records.push(record);
+            }
+            Ok(records)
+        })?
     }
 
     /// Verifies every entry in `range`, and returns the span of those that are corrupt.
     pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
-        self.call(|engine| verify(engine, range))?
+        self.call(|engine| {
+            let mut found = None;
+            for index in range {
+                match read_with_retry(|| engine.read(index)) {
+                    Ok(_) => {}
+                    Err(why) if why.kind == Kind::Io => return Err(in_entry(index, why)),
+                    Err(Error { detail, .. }) => {
+                        found
+                            .get_or_insert(CorruptEntries { first: index, last: index, detail })
+                            .last = index;
+                    }
+                }
+            }
+            Ok(found)
+        })?
     }
 
     /// Whether the newest file can be read.
@@ -70,35 +97,6 @@ impl Reader {
     }
 }
 
-fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
-    let mut records = Vec::new();
-    let mut bytes = 0;
-    for index in range {
-        let record = read_with_retry(|| engine.read(index)).map_err(|why| in_entry(index, why))?;
-        bytes += record.bytes.len();
-        if bytes > bytes_max && !records.is_empty() {
-            break;
-        }
-        records.push(record);
-    }
-    Ok(records)
-}
-
 fn in_entry(index: u64, error: Error) -> Error {
     Error { detail: format!("entry {index}: {}", error.detail), ..error }
-}
-
-fn verify(engine: &LogEngine, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
-    let mut found = None;
-    for index in range {
-        match read_with_retry(|| engine.read(index)) {
-            Ok(_) => {}
-            Err(why) if why.kind == Kind::Io => return Err(in_entry(index, why)),
-            Err(Error { detail, .. }) => {
-                found.get_or_insert(CorruptEntries { first: index, last: index, detail }).last =
-                    index;
-            }
-        }
-    }
-    Ok(found)
 }

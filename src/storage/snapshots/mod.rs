@@ -29,7 +29,7 @@ use std::{fs, io};
 use bytes::Bytes;
 
 pub(crate) use self::format::{SNAPSHOT_END_BYTES, is_snapshot_end, is_snapshot_start};
-pub(crate) use self::writer::{IncomingSnapshot, encode_snapshot};
+pub(crate) use self::writer::encode_snapshot;
 use super::error::{Action, Error, Subject};
 use super::{fsutil, read_with_retry, removal};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};

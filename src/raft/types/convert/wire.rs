@@ -4,12 +4,12 @@ use std::io;
 use std::time::Duration;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendError, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 
 use crate::pb::v1;
-use crate::raft::types::{AppendResult, LogId, TypeConfig, Vote, traces};
+use crate::raft::types::{AppendRequest, AppendResult, TypeConfig, Vote, traces};
 use crate::telemetry::trace::Context;
 
 use super::disk::{
@@ -19,10 +19,6 @@ use super::disk::{
 
 fn required_vote(pb: Option<&v1::Vote>) -> io::Result<Vote> {
     pb.map(vote_from_pb).ok_or_else(|| invalid_data("message", "it has no vote"))
-}
-
-fn optional_log_id(pb: Option<&v1::LogId>) -> Option<LogId> {
-    pb.map(log_id_from_pb)
 }
 
 pub(in crate::raft) fn vote_request_to_pb(
@@ -41,7 +37,8 @@ pub(in crate::raft) fn vote_request_to_pb(
 pub(in crate::raft) fn vote_request_from_pb(
     pb: &v1::VoteRequest,
 ) -> io::Result<VoteRequest<TypeConfig>> {
-    Ok(VoteRequest::new(required_vote(pb.vote.as_ref())?, optional_log_id(pb.last_log_id.as_ref())))
+    let vote = required_vote(pb.vote.as_ref())?;
+    Ok(VoteRequest::new(vote, pb.last_log_id.as_ref().map(log_id_from_pb)))
 }
 
 pub(in crate::raft) fn vote_reply_to_pb(reply: &VoteResponse<TypeConfig>) -> v1::VoteResponse {
@@ -58,13 +55,11 @@ pub(in crate::raft) fn vote_reply_from_pb(
     Ok(VoteResponse {
         vote: required_vote(pb.vote.as_ref())?,
         vote_granted: pb.granted,
-        last_log_id: optional_log_id(pb.last_log_id.as_ref()),
+        last_log_id: pb.last_log_id.as_ref().map(log_id_from_pb),
     })
 }
 
-pub(in crate::raft) fn append_to_pb(
-    request: &AppendEntriesRequest<TypeConfig>,
-) -> v1::AppendRequest {
+pub(in crate::raft) fn append_to_pb(request: &AppendRequest) -> v1::AppendRequest {
     v1::AppendRequest {
         vote: Some(vote_to_pb(&request.vote)),
         prev_log_id: request.prev_log_id.as_ref().map(log_id_to_pb),
@@ -75,17 +70,15 @@ pub(in crate::raft) fn append_to_pb(
     }
 }
 
-pub(in crate::raft) fn append_from_pb(
-    pb: v1::AppendRequest,
-) -> io::Result<AppendEntriesRequest<TypeConfig>> {
+pub(in crate::raft) fn append_from_pb(pb: v1::AppendRequest) -> io::Result<AppendRequest> {
     let entries = pb.entries.into_iter().enumerate().map(|(position, entry)| {
         Ok(traces::with_context(entry_from_pb(entry)?, Context::from_pb(&pb.traces, position)))
     });
-    Ok(AppendEntriesRequest {
+    Ok(AppendRequest {
         vote: required_vote(pb.vote.as_ref())?,
-        prev_log_id: optional_log_id(pb.prev_log_id.as_ref()),
+        prev_log_id: pb.prev_log_id.as_ref().map(log_id_from_pb),
         entries: entries.collect::<io::Result<_>>()?,
-        leader_commit: optional_log_id(pb.leader_commit.as_ref()),
+        leader_commit: pb.leader_commit.as_ref().map(log_id_from_pb),
     })
 }
 
@@ -102,7 +95,7 @@ pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendR
 pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
     use v1::append_response::Result as Pb;
     Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
-        Pb::Matched(matched) => Ok(optional_log_id(matched.log_id.as_ref())),
+        Pb::Matched(matched) => Ok(matched.log_id.as_ref().map(log_id_from_pb)),
         Pb::Conflict(log_id) => {
             Err(AppendError::Conflict { log_id: log_id_from_pb(log_id), hint: None })
         }
@@ -124,7 +117,7 @@ pub(in crate::raft) fn transfer_from_pb(
     pb: &v1::TransferLeaderRequest,
 ) -> io::Result<TransferLeaderRequest<TypeConfig>> {
     let vote = required_vote(pb.from_leader.as_ref())?;
-    Ok(TransferLeaderRequest::new(vote, pb.to_node_id, optional_log_id(pb.last_log_id.as_ref())))
+    Ok(TransferLeaderRequest::new(vote, pb.to_node_id, pb.last_log_id.as_ref().map(log_id_from_pb)))
 }
 
 pub(in crate::raft) fn transfer_reply_to_pb(
@@ -155,7 +148,7 @@ pub(in crate::raft) fn transfer_reply_from_pb(
         },
         None => TransferLeaderError::LogNotFlushed {
             expected: request.last_log_id().copied(),
-            actual: optional_log_id(pb.last_log_id.as_ref()),
+            actual: pb.last_log_id.as_ref().map(log_id_from_pb),
         },
     })
 }
