@@ -8,7 +8,7 @@ use prost_types::Timestamp;
 use crate::exposition::float::{write_float_signed_zero, write_integer, write_signed_integer};
 use crate::exposition::name::Escaping;
 use crate::pb::client::{
-    Bucket, BucketSpan, Exemplar, Histogram, LabelPair, Metric, MetricType, Summary,
+    Bucket, BucketSpan, Counter, Exemplar, Histogram, LabelPair, Metric, MetricType, Summary,
 };
 
 /// How the fields of a message are laid out.
@@ -45,13 +45,13 @@ pub fn write_header(
     if !header.help.is_empty() {
         writer.text("help", header.help);
     }
-    writer.word("type", header.kind.as_str_name());
+    writer.field("type", Some(header.kind.as_str_name()), Writer::put);
 }
 
 /// Writes one stored metric of the family whose header was written before.
 pub fn write_metric(out: &mut Vec<u8>, layout: Layout, metric: &Metric, escaping: Escaping) {
     let mut writer = Writer { is_first: false, ..Writer::new(out, layout, escaping) };
-    writer.message("metric", |writer| writer.metric(metric));
+    writer.message("metric", Some(metric), Writer::metric);
 }
 
 /// Formats a metric for an error message: `{ label:{name:"job"  value:"j"}  untyped:{value:2}}`.
@@ -87,8 +87,12 @@ impl<'a> Writer<'a> {
         self.bytes_max.saturating_sub(self.out.len())
     }
 
+    fn put(&mut self, text: &str) {
+        self.out.extend_from_slice(text.as_bytes());
+    }
+
     /// Calls `write` for each part, until `bytes_max` is reached.
-    fn each<T>(&mut self, parts: &[T], mut write: impl FnMut(&mut Writer<'a>, &T)) {
+    fn each<T>(&mut self, parts: &[T], write: impl Fn(&mut Self, &T)) {
         for part in parts {
             if self.remaining() == 0 {
                 return;
@@ -97,27 +101,23 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Starts a field: writes the indentation or separator, the name and the colon.
-    fn begin(&mut self, field: &str) {
-        let separator: &[u8] = match self.layout {
-            Layout::Multiline => {
-                self.indent();
-                b""
-            }
-            _ if self.is_first => b"",
-            Layout::Compact => b" ",
-            Layout::Wide => b"  ",
-        };
-        self.out.extend_from_slice(separator);
-        self.out.extend_from_slice(field.as_bytes());
-        self.out.push(b':');
-        if self.layout == Layout::Multiline {
-            self.out.push(b' ');
+    /// Writes a field if it is set. `write` writes its value.
+    fn field<T>(&mut self, name: &str, value: Option<T>, write: impl Fn(&mut Self, T)) {
+        let Some(value) = value else { return };
+        match self.layout {
+            Layout::Multiline => self.indent(),
+            _ if self.is_first => {}
+            Layout::Compact => self.put(" "),
+            Layout::Wide => self.put("  "),
         }
+        self.put(name);
+        self.put(if self.layout == Layout::Multiline { ": " } else { ":" });
+        write(self, value);
+        self.end_line();
         self.is_first = false;
     }
 
-    fn end(&mut self) {
+    fn end_line(&mut self) {
         if self.layout == Layout::Multiline {
             self.out.push(b'\n');
         }
@@ -127,204 +127,153 @@ impl<'a> Writer<'a> {
         self.out.extend(std::iter::repeat_n(b' ', 2 * self.depth));
     }
 
-    fn message(&mut self, field: &str, write: impl FnOnce(&mut Writer<'_>)) {
-        self.begin(field);
-        self.out.push(b'{');
-        let opened_at = self.out.len();
-        self.end();
-        let content_at = self.out.len();
-        let (layout, escaping, depth) = (self.layout, self.escaping, self.depth + 1);
-        let (out, bytes_max) = (&mut *self.out, self.bytes_max);
-        write(&mut Writer { out, layout, escaping, depth, is_first: true, bytes_max });
-        if self.out.len() == content_at {
-            self.out.truncate(opened_at);
-        } else if self.layout == Layout::Multiline {
-            self.indent();
+    fn message<T>(&mut self, name: &str, message: Option<T>, write: impl Fn(&mut Self, T)) {
+        self.field(name, message, |writer, message| {
+            writer.put("{");
+            let opened_at = writer.out.len();
+            writer.end_line();
+            writer.is_first = true;
+            writer.depth += 1;
+            write(writer, message);
+            writer.depth -= 1;
+            if writer.is_first {
+                writer.out.truncate(opened_at);
+            } else if writer.layout == Layout::Multiline {
+                writer.indent();
+            }
+            writer.put("}");
+        });
+    }
+
+    fn messages<T>(&mut self, name: &str, list: &[T], write: impl Fn(&mut Self, &T)) {
+        self.each(list, |writer, message| writer.message(name, Some(message), &write));
+    }
+
+    fn text(&mut self, name: &str, text: &str) {
+        self.field(name, Some(text), |writer, text| {
+            // Escaping never shortens a character, so truncating first is safe.
+            let (shown, _) = text.split_at(text.floor_char_boundary(writer.remaining()));
+            writer.quoted(shown);
+        });
+    }
+
+    /// Writes a quoted string: control characters escaped, other text as it is.
+    fn quoted(&mut self, text: &str) {
+        self.put("\"");
+        for character in text.chars() {
+            let code = u32::from(character);
+            match character {
+                '"' => self.put("\\\""),
+                '\\' => self.put("\\\\"),
+                '\n' => self.put("\\n"),
+                '\r' => self.put("\\r"),
+                '\t' => self.put("\\t"),
+                '\0'..='\x1f' | '\x7f' => self.put(&format!("\\x{code:02x}")),
+                '\u{80}'..='\u{9f}' => self.put(&format!("\\u{code:04x}")),
+                _ => self.put(character.encode_utf8(&mut [0; 4])),
+            }
         }
-        self.out.push(b'}');
-        self.end();
+        self.put("\"");
     }
 
-    /// Writes a field with an unquoted value, such as an enum variant.
-    fn word(&mut self, field: &str, word: &str) {
-        self.begin(field);
-        self.out.extend_from_slice(word.as_bytes());
-        self.end();
+    fn double(&mut self, name: &str, value: Option<f64>) {
+        self.field(name, value, |writer, value| match value {
+            f64::INFINITY => writer.put("inf"),
+            f64::NEG_INFINITY => writer.put("-inf"),
+            _ if value.is_nan() => writer.put("nan"),
+            _ => write_float_signed_zero(writer.out, value),
+        });
     }
 
-    fn text(&mut self, field: &str, text: &str) {
-        self.begin(field);
-        // Escaping never shortens a character, so truncating first is safe.
-        let end = text.floor_char_boundary(self.remaining().min(text.len()));
-        write_string(self.out, text.get(..end).unwrap_or_default());
-        self.end();
+    fn unsigned(&mut self, name: &str, value: Option<u64>) {
+        self.field(name, value, |writer, value| write_integer(writer.out, value));
     }
 
-    fn double(&mut self, field: &str, value: Option<f64>) {
-        let Some(value) = value else { return };
-        self.begin(field);
-        if value.is_nan() {
-            self.out.extend_from_slice(b"nan");
-        } else if value.is_infinite() {
-            self.out.extend_from_slice(if value > 0.0 { b"inf" } else { b"-inf" });
-        } else {
-            write_float_signed_zero(self.out, value);
-        }
-        self.end();
-    }
-
-    fn unsigned(&mut self, field: &str, value: Option<u64>) {
-        let Some(value) = value else { return };
-        self.begin(field);
-        write_integer(self.out, value);
-        self.end();
-    }
-
-    fn signed(&mut self, field: &str, value: Option<i64>) {
-        let Some(value) = value else { return };
-        self.begin(field);
-        write_signed_integer(self.out, value);
-        self.end();
+    fn signed(&mut self, name: &str, value: Option<i64>) {
+        self.field(name, value, |writer, value| write_signed_integer(writer.out, value));
     }
 
     // Fields are written in the order of the `.proto` definition, as Go prints them.
 
     fn metric(&mut self, metric: &Metric) {
-        let escaping = self.escaping;
-        self.each(&metric.label, |writer, label| {
-            writer.message("label", |writer| writer.label(label, escaping));
-        });
-        if let Some(gauge) = &metric.gauge {
-            self.message("gauge", |writer| writer.double("value", gauge.value));
-        }
-        if let Some(counter) = &metric.counter {
-            self.message("counter", |writer| {
-                writer.double("value", counter.value);
-                if let Some(exemplar) = counter.exemplar.as_ref() {
-                    writer.message("exemplar", |writer| writer.exemplar(exemplar));
-                }
-                writer.time("created_timestamp", counter.created_timestamp.as_ref());
-            });
-        }
-        if let Some(summary) = &metric.summary {
-            self.message("summary", |writer| writer.summary(summary));
-        }
-        if let Some(untyped) = &metric.untyped {
-            self.message("untyped", |writer| writer.double("value", untyped.value));
-        }
-        if let Some(histogram) = &metric.histogram {
-            self.message("histogram", |writer| writer.histogram(histogram));
-        }
+        self.labels(&metric.label, self.escaping);
+        self.message("gauge", metric.gauge, |writer, gauge| writer.double("value", gauge.value));
+        self.message("counter", metric.counter.as_ref(), Self::counter);
+        self.message("summary", metric.summary.as_deref(), Self::summary);
+        self.message("untyped", metric.untyped, |writer, it| writer.double("value", it.value));
+        self.message("histogram", metric.histogram.as_deref(), Self::histogram);
         self.signed("timestamp_ms", metric.timestamp_ms);
     }
 
-    fn label(&mut self, label: &LabelPair, escaping: Escaping) {
-        if let Some(name) = &label.name {
-            self.text("name", &escaping.escape_label(name));
-        }
-        if let Some(value) = &label.value {
-            self.text("value", value);
-        }
+    fn labels(&mut self, labels: &[LabelPair], escaping: Escaping) {
+        self.messages("label", labels, |writer, label| {
+            if let Some(name) = &label.name {
+                writer.text("name", &escaping.escape_label(name));
+            }
+            if let Some(value) = &label.value {
+                writer.text("value", value);
+            }
+        });
+    }
+
+    fn counter(&mut self, counter: &Counter) {
+        self.double("value", counter.value);
+        self.message("exemplar", counter.exemplar.as_deref(), Self::exemplar);
+        self.message("created_timestamp", counter.created_timestamp, Self::time);
     }
 
     fn summary(&mut self, summary: &Summary) {
         self.unsigned("sample_count", summary.sample_count);
         self.double("sample_sum", summary.sample_sum);
-        self.each(&summary.quantile, |writer, quantile| {
-            writer.message("quantile", |writer| {
-                writer.double("quantile", quantile.quantile);
-                writer.double("value", quantile.value);
-            });
+        self.messages("quantile", &summary.quantile, |writer, quantile| {
+            writer.double("quantile", quantile.quantile);
+            writer.double("value", quantile.value);
         });
-        self.time("created_timestamp", summary.created_timestamp.as_ref());
+        self.message("created_timestamp", summary.created_timestamp, Self::time);
     }
 
     fn histogram(&mut self, histogram: &Histogram) {
         self.unsigned("sample_count", histogram.sample_count);
         self.double("sample_count_float", histogram.sample_count_float);
         self.double("sample_sum", histogram.sample_sum);
-        self.each(&histogram.bucket, |writer, bucket| {
-            writer.message("bucket", |writer| writer.bucket(bucket));
-        });
-        self.time("created_timestamp", histogram.created_timestamp.as_ref());
+        self.messages("bucket", &histogram.bucket, Self::bucket);
+        self.message("created_timestamp", histogram.created_timestamp, Self::time);
         self.signed("schema", histogram.schema.map(i64::from));
         self.double("zero_threshold", histogram.zero_threshold);
         self.unsigned("zero_count", histogram.zero_count);
         self.double("zero_count_float", histogram.zero_count_float);
-        self.spans("negative_span", &histogram.negative_span);
-        self.each(&histogram.negative_delta, |writer, delta| {
-            writer.signed("negative_delta", Some(*delta));
-        });
-        self.each(&histogram.negative_count, |writer, count| {
-            writer.double("negative_count", Some(*count));
-        });
-        self.spans("positive_span", &histogram.positive_span);
-        self.each(&histogram.positive_delta, |writer, delta| {
-            writer.signed("positive_delta", Some(*delta));
-        });
-        self.each(&histogram.positive_count, |writer, count| {
-            writer.double("positive_count", Some(*count));
-        });
-        self.each(&histogram.exemplars, |writer, exemplar| {
-            writer.message("exemplars", |writer| writer.exemplar(exemplar));
-        });
+        self.messages("negative_span", &histogram.negative_span, Self::span);
+        self.each(&histogram.negative_delta, |out, it| out.signed("negative_delta", Some(*it)));
+        self.each(&histogram.negative_count, |out, it| out.double("negative_count", Some(*it)));
+        self.messages("positive_span", &histogram.positive_span, Self::span);
+        self.each(&histogram.positive_delta, |out, it| out.signed("positive_delta", Some(*it)));
+        self.each(&histogram.positive_count, |out, it| out.double("positive_count", Some(*it)));
+        self.messages("exemplars", &histogram.exemplars, Self::exemplar);
     }
 
     fn bucket(&mut self, bucket: &Bucket) {
         self.unsigned("cumulative_count", bucket.cumulative_count);
         self.double("cumulative_count_float", bucket.cumulative_count_float);
         self.double("upper_bound", bucket.upper_bound);
-        if let Some(exemplar) = bucket.exemplar.as_ref() {
-            self.message("exemplar", |writer| writer.exemplar(exemplar));
-        }
+        self.message("exemplar", bucket.exemplar.as_deref(), Self::exemplar);
     }
 
-    fn spans(&mut self, field: &str, spans: &[BucketSpan]) {
-        self.each(spans, |writer, span| {
-            writer.message(field, |writer| {
-                writer.signed("offset", span.offset.map(i64::from));
-                writer.unsigned("length", span.length.map(u64::from));
-            });
-        });
+    fn span(&mut self, span: &BucketSpan) {
+        self.signed("offset", span.offset.map(i64::from));
+        self.unsigned("length", span.length.map(u64::from));
     }
 
     fn exemplar(&mut self, exemplar: &Exemplar) {
-        self.each(&exemplar.label, |writer, label| {
-            writer.message("label", |writer| writer.label(label, Escaping::AllowUtf8));
-        });
+        self.labels(&exemplar.label, Escaping::AllowUtf8);
         self.double("value", exemplar.value);
-        self.time("timestamp", exemplar.timestamp.as_ref());
+        self.message("timestamp", exemplar.timestamp, Self::time);
     }
 
-    fn time(&mut self, field: &str, time: Option<&Timestamp>) {
-        let Some(time) = time else { return };
-        self.message(field, |writer| {
-            // Both are proto3 fields, so zero is omitted.
-            writer.signed("seconds", Some(time.seconds).filter(|seconds| *seconds != 0));
-            writer.signed("nanos", Some(i64::from(time.nanos)).filter(|nanos| *nanos != 0));
-        });
+    fn time(&mut self, time: Timestamp) {
+        // Both are proto3 fields, so zero is omitted.
+        self.signed("seconds", Some(time.seconds).filter(|seconds| *seconds != 0));
+        self.signed("nanos", Some(i64::from(time.nanos)).filter(|nanos| *nanos != 0));
     }
-}
-
-/// Writes a quoted string: control characters escaped, other text as it is.
-fn write_string(out: &mut Vec<u8>, text: &str) {
-    out.push(b'"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => out.extend_from_slice(&[b'\\', u8::try_from(character).unwrap_or(b'?')]),
-            '\n' => out.extend_from_slice(b"\\n"),
-            '\r' => out.extend_from_slice(b"\\r"),
-            '\t' => out.extend_from_slice(b"\\t"),
-            '\0'..='\x1f' | '\x7f' => write_hex(out, "\\x", u32::from(character), 2),
-            '\u{80}'..='\u{9f}' => write_hex(out, "\\u", u32::from(character), 4),
-            _ => out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
-        }
-    }
-    out.push(b'"');
-}
-
-fn write_hex(out: &mut Vec<u8>, prefix: &str, code: u32, digits: usize) {
-    out.extend_from_slice(format!("{prefix}{code:0digits$x}").as_bytes());
 }
 
 #[cfg(test)]
