@@ -49,18 +49,16 @@ impl Parser<'_, '_> {
         let is_long = texts.flat_map(str::chars).count() > LABEL_CHARACTERS_MAX;
         let timestamp = seconds.and_then(timestamp_of);
         let is_bucket = matches!(target.role, Role::Value | Role::Bucket) && self.bound.is_some();
-        let store = |metric: &mut Metric| match exemplar_slot(metric, is_bucket) {
-            None => Some(Alteration::MisplacedExemplar),
-            Some(_) if is_long => Some(Alteration::LongExemplar),
-            Some(_) if has_time && timestamp.is_none() => Some(Alteration::ExemplarTime),
+        let alteration = match exemplar_slot(self.families.metric_mut(position)?, is_bucket) {
+            None => Alteration::MisplacedExemplar,
+            Some(_) if is_long => Alteration::LongExemplar,
+            Some(_) if has_time && timestamp.is_none() => Alteration::ExemplarTime,
             Some(slot) => {
                 *slot = Some(Box::new(Exemplar { label, value, timestamp }));
-                None
+                return Ok(true);
             }
         };
-        if let Some(alteration) = self.families.change(position, store)?.flatten() {
-            self.families.alter(target.family, alteration);
-        }
+        self.families.alter(target.family, alteration);
         Ok(true)
     }
 

@@ -13,13 +13,15 @@ use super::lexer::LineResult;
 use super::value::{Number, Role, make_uniform, set_part, suffix_role};
 use crate::exposition::alterations::Alteration;
 use crate::exposition::builder::{Builder, GROWTH};
-use crate::exposition::flat::{Family, FlatBody, Label, Series, Value, to_text};
+use crate::exposition::flat::{Family, FlatBody, Label, Series, Value};
 use crate::exposition::meter::{FOLDED_BYTES, PART_BYTES};
 use crate::exposition::name::bound_label;
 use crate::pb::client::{Metric, MetricType};
 
 /// The memory of a series in the index by labels.
 pub(super) const INDEXED_BYTES: usize = 3 * size_of::<(u64, Position)>();
+
+const STABLE: &str = "a family or series keeps its index until the body is parsed";
 
 /// What a metric name resolves to: a family, and the role of the line's value in it.
 #[derive(Debug, Clone, Copy)]
@@ -77,66 +79,42 @@ impl<'a, 'r> Families<'a, 'r> {
         let stem = name.strip_suffix("_count").or_else(|| name.strip_suffix("_sum"));
         let (stem, suffix) = name.split_at(stem.or_else(|| name.strip_suffix("_bucket"))?.len());
         let family = self.out.find(stem)?;
-        Some(Target { family, role: suffix_role(self.kind(family)?, suffix)? })
+        Some(Target { family, role: suffix_role(self.get(family).kind?, suffix)? })
     }
 
-    pub(super) fn get(&self, family: usize) -> Option<&Family<'a>> {
-        self.out.body.families.get(family)
+    pub(super) fn get(&self, family: usize) -> &Family<'a> {
+        self.out.body.families.get(family).expect(STABLE)
     }
 
-    pub(super) fn name(&self, family: usize) -> &str {
-        self.get(family).map_or("", |family| family.name)
-    }
-
-    pub(super) fn kind(&self, family: usize) -> Option<MetricType> {
-        self.get(family)?.kind
+    pub(super) fn get_mut(&mut self, family: usize) -> &mut Family<'a> {
+        self.out.body.families.get_mut(family).expect(STABLE)
     }
 
     /// Gives the family a type if no TYPE line of its own preceded its first sample.
     #[inline]
     pub(super) fn infer_kind(&mut self, family: usize) {
-        let Some(Family { kind: None, name, .. }) = self.get(family) else { return };
+        let Family { kind: None, name, .. } = self.get(family) else { return };
         let (declaring, kind) = self.declaring_family(name).unzip();
         self.declared_by.extend(declaring.map(|declaring| [family, declaring]));
-        self.set_kind(family, kind.unwrap_or(MetricType::Untyped));
+        self.get_mut(family).kind = Some(kind.unwrap_or(MetricType::Untyped));
     }
 
-    pub(super) fn set_kind(&mut self, family: usize, kind: MetricType) {
-        if let Some(family) = self.out.body.families.get_mut(family) {
-            family.kind = Some(kind);
-        }
+    pub(super) fn series(&self, at: Position) -> &Series {
+        self.get(at.family).series.get(at.series).expect(STABLE)
     }
 
-    pub(super) fn set_help(&mut self, family: usize, help: &'a [u8]) {
-        if let Some(family) = self.out.body.families.get_mut(family) {
-            family.help = Some(to_text(help, self.out.texts));
-        }
-    }
-
-    pub(super) fn series(&self, at: Position) -> Option<&Series> {
-        self.get(at.family)?.series.get(at.series)
-    }
-
-    /// Changes more of a series than its number.
-    pub(super) fn change<T>(
-        &mut self,
-        at: Position,
-        change: impl FnOnce(&mut Metric) -> T,
-    ) -> LineResult<Option<T>> {
-        if self.series(at).is_some_and(|series| series.value.metric().is_none()) {
+    /// The metric of a series, to change more than its number.
+    pub(super) fn metric_mut(&mut self, at: Position) -> LineResult<&mut Metric> {
+        if self.series(at).value.metric().is_none() {
             self.out.charge(size_of::<Metric>())?;
         }
-        let family = self.out.body.families.get_mut(at.family);
-        let series = family.and_then(|family| family.series.get_mut(at.series));
-        Ok(series.map(|series| change(series.value.metric_mut())))
+        Ok(self.get_mut(at.family).series.get_mut(at.series).expect(STABLE).value.metric_mut())
     }
 
     /// Records an alteration of the family.
     pub(super) fn alter(&mut self, family: usize, alteration: Alteration) {
-        let FlatBody { families, alterations, .. } = &mut self.out.body;
-        if let Some(family) = families.get(family) {
-            alterations.add(alteration, family.name);
-        }
+        let name = self.get(family).name;
+        self.out.body.alterations.add(alteration, name);
     }
 
     /// Adds a sample to its family. Its labels end the body's list, from `first_label` on.
@@ -147,7 +125,7 @@ impl<'a, 'r> Families<'a, 'r> {
         first_label: usize,
         number: Number,
     ) -> LineResult<Position> {
-        let kind = self.kind(family).unwrap_or(MetricType::Untyped);
+        let kind = self.get(family).kind();
         if bound_label(kind).is_none() {
             return self.add_series(family, first_label, Value::Number(kind, number.value), 0);
         }
@@ -156,9 +134,7 @@ impl<'a, 'r> Families<'a, 'r> {
             metric.timestamp_ms.is_some()
                 && altered::of_sample(metric, kind, number) == Some(Alteration::RepeatedPart)
         };
-        let continues = |at: &Position| {
-            !self.series(*at).and_then(|it| it.value.metric()).is_some_and(is_history)
-        };
+        let continues = |at: &Position| !self.series(*at).value.metric().is_some_and(is_history);
         let found = self.find_series(family, self.out.body.labels.split_at(first_label).1);
         let at = if let Some(at) = found.filter(continues) {
             self.out.body.labels.truncate(first_label);
@@ -186,9 +162,7 @@ impl<'a, 'r> Families<'a, 'r> {
         let series = Series { labels: first_label..self.out.body.labels.len(), value };
         self.out.charge_series(&series, value_bytes)?;
         let capacity = self.out.series_capacity(family);
-        let Some(Family { series: list, .. }) = self.out.body.families.get_mut(family) else {
-            return Err("invalid metric name".to_owned().into());
-        };
+        let list = &mut self.get_mut(family).series;
         if list.is_empty() {
             list.reserve_exact(capacity);
         }
@@ -202,28 +176,25 @@ impl<'a, 'r> Families<'a, 'r> {
         self.out.count_parts(1)?;
         self.out.charge(GROWTH * PART_BYTES)?;
         let FlatBody { families, alterations, .. } = &mut self.out.body;
-        let Some(Family { name, kind: Some(kind), series, .. }) = families.get_mut(at.family)
-        else {
-            return Ok(());
-        };
-        let Some(series) = series.get_mut(at.series) else { return Ok(()) };
-        let metric = series.value.metric_mut();
-        if let Some(alteration) = altered::of_sample(metric, *kind, number) {
-            alterations.add(alteration, name);
+        let family = families.get_mut(at.family).expect(STABLE);
+        let kind = family.kind();
+        let metric = family.series.get_mut(at.series).expect(STABLE).value.metric_mut();
+        if let Some(alteration) = altered::of_sample(metric, kind, number) {
+            alterations.add(alteration, family.name);
             if matches!((number.role, number.bound), (Role::Bucket, None)) {
-                alterations.lost_bucket.get_or_insert_with(|| (*name).to_owned());
+                alterations.lost_bucket.get_or_insert_with(|| family.name.to_owned());
             }
         }
-        set_part(metric, *kind, number, name)?;
+        set_part(metric, kind, number, family.name)?;
         Ok(self.out.rules.check_buckets(count_buckets(metric))?)
     }
 
     /// Finds an indexed series that has these labels, in any order.
     pub(super) fn find_series(&self, family: usize, labels: &[Label<'_>]) -> Option<Position> {
-        let labels_at = |at| self.series(at).map(|series| self.out.body.labels_of(series));
+        let labels_at = |at| self.out.body.labels_of(self.series(at));
         // The lines of one metric are usually adjacent, with labels in the same order.
-        let last = Position { family, series: self.get(family)?.series.len().checked_sub(1)? };
-        if self.kind(family).and_then(bound_label).is_some() && labels_at(last) == Some(labels) {
+        let last = Position { family, series: self.get(family).series.len().checked_sub(1)? };
+        if self.get(family).kind.and_then(bound_label).is_some() && labels_at(last) == labels {
             return Some(last);
         }
         // No series has a name twice, so one direction is enough.
@@ -231,15 +202,13 @@ impl<'a, 'r> Families<'a, 'r> {
             other == labels
                 || other.len() == labels.len() && labels.iter().all(|it| other.contains(it))
         };
-        let is_match =
-            |(_, at): &(u64, Position)| at.family == family && labels_at(*at).is_some_and(is_equal);
+        let is_match = |(_, at): &(u64, Position)| at.family == family && is_equal(labels_at(*at));
         self.by_labels.find(self.hash(family, labels), is_match).map(|(_, at)| *at)
     }
 
     /// Indexes a series by its labels, which no indexed series of its family has.
     pub(super) fn index(&mut self, at: Position) {
-        let Some(series) = self.series(at) else { return };
-        let hash = self.hash(at.family, self.out.body.labels_of(series));
+        let hash = self.hash(at.family, self.out.body.labels_of(self.series(at)));
         self.by_labels.insert_unique(hash, (hash, at), |(hash, _)| *hash);
     }
 

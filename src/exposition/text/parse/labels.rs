@@ -160,7 +160,7 @@ impl<'a> Parser<'a, '_> {
 
     /// The label that holds a bound in this family.
     fn bound_label(&self, target: Target) -> Option<&'static [u8]> {
-        bound_label(self.families.kind(target.family)?).map(str::as_bytes)
+        bound_label(self.families.get(target.family).kind?).map(str::as_bytes)
     }
 
     /// Moves the bound out of the labels that were parsed before the metric name was known.

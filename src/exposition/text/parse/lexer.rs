@@ -54,24 +54,6 @@ pub(super) enum NameKind {
     Label,
 }
 
-impl NameKind {
-    /// The name of this kind in error messages.
-    fn in_errors(self) -> &'static str {
-        match self {
-            NameKind::Metric => "metric name",
-            NameKind::Label => "label name",
-        }
-    }
-
-    /// The bits of [`CLASSES`] that are valid in a name of this kind.
-    fn class(self) -> u8 {
-        match self {
-            NameKind::Metric => WORD | COLON,
-            NameKind::Label => WORD,
-        }
-    }
-}
-
 const WORD: u8 = 1;
 const COLON: u8 = 2;
 /// Stands for itself between quotes.
@@ -153,7 +135,7 @@ impl<'a> Lexer<'a> {
 
     /// The bytes that were consumed since the cursor was at `earlier`.
     pub(super) fn since(&self, earlier: &Lexer<'a>) -> &'a [u8] {
-        earlier.rest.get(..earlier.rest.len() - self.rest.len()).unwrap_or_default()
+        earlier.rest.split_at(earlier.rest.len() - self.rest.len()).0
     }
 
     pub(super) fn bump(&mut self) {
@@ -242,7 +224,7 @@ impl<'a> Lexer<'a> {
         let found = chunks.find_map(|(at, chunk)| Some(at * 8 + chunk.iter().position(is_other)?));
         let after = || tail.iter().skip_while(|byte| !is_other(byte)).count();
         let len = found.unwrap_or_else(|| self.rest.len() - after());
-        let (token, rest) = self.rest.split_at_checked(len).unwrap_or_default();
+        let (token, rest) = self.rest.split_at(len);
         self.rest = rest;
         token
     }
@@ -297,19 +279,13 @@ impl<'a> Lexer<'a> {
         Ok(unescaped)
     }
 
-    /// Consumes and returns the bytes that an unquoted name may contain, even a leading digit.
-    #[inline(always)]
-    fn word(&mut self, kind: NameKind) -> &'a [u8] {
-        self.take_class(kind.class())
-    }
-
     /// Reads a quoted or unquoted name; empty if no name starts at the cursor.
     #[inline(always)]
     pub(super) fn name(&mut self, kind: NameKind) -> LineResult<Name<'a>> {
         if self.peek()?.is_ascii_digit() {
             return Ok(Name { bytes: &[], is_plain: true });
         }
-        let token = self.word(kind);
+        let token = self.take_class(if kind == NameKind::Metric { WORD | COLON } else { WORD });
         if self.peek()? == b'"' {
             return Ok(Name { bytes: self.name_with_quotes(token, kind)?, is_plain: false });
         }
@@ -321,7 +297,8 @@ impl<'a> Lexer<'a> {
     #[cold]
     fn name_with_quotes(&mut self, plain: &[u8], kind: NameKind) -> LineResult<&'a [u8]> {
         self.bump();
-        let name = self.rest_of_quotes(plain, kind.in_errors(), UnknownEscape::Invalid)?;
+        let what = if kind == NameKind::Metric { "metric name" } else { "label name" };
+        let name = self.rest_of_quotes(plain, what, UnknownEscape::Invalid)?;
         self.peek().map(|_| name)
     }
 }

@@ -26,7 +26,7 @@ use self::lexer::{Keyword, Lexer, LineError, LineResult, Name, NameKind, Unknown
 use self::repeat::{BoundLine, Braces};
 use self::value::{Number, parse_kind};
 use crate::exposition::builder::Builder;
-use crate::exposition::flat::FlatBody;
+use crate::exposition::flat::{FlatBody, to_text};
 use crate::exposition::float::parse_float_bytes;
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::ReserveMemory;
@@ -149,13 +149,15 @@ impl<'a> Parser<'a, '_> {
 
     /// Whether the line names the family itself, and not a part such as its `_sum`.
     fn names_family(&self, target: Target) -> bool {
-        self.last_name == self.families.name(target.family).as_bytes()
+        self.last_name == self.families.get(target.family).name.as_bytes()
     }
 
     fn help(&mut self, target: Target) -> LineResult<()> {
         let help = self.lexer.help(self.unknown_escape);
-        let Some(first) = self.families.get(target.family).and_then(|it| it.help) else {
-            return help.map(|help| self.families.set_help(target.family, help));
+        let Some(first) = self.families.get(target.family).help else {
+            self.families.get_mut(target.family).help =
+                Some(to_text(help?, self.families.out.texts));
+            return Ok(());
         };
         let is_equal = help.is_ok_and(|help| String::from_utf8_lossy(help) == first);
         if is_equal && self.names_family(target) {
@@ -166,9 +168,9 @@ impl<'a> Parser<'a, '_> {
 
     fn kind(&mut self, target: Target) -> LineResult<()> {
         let declared = self.declared_kind();
-        let Some(first) = self.families.kind(target.family) else {
+        let Some(first) = self.families.get(target.family).kind else {
             let (kind, is_info) = declared?;
-            self.families.set_kind(target.family, kind);
+            self.families.get_mut(target.family).kind = Some(kind);
             if is_info {
                 self.families.infos.insert(target.family);
             }
@@ -178,7 +180,7 @@ impl<'a> Parser<'a, '_> {
         if declared.is_ok_and(|declared| declared == first) && self.names_family(target) {
             return Ok(());
         }
-        let name = quote(self.families.name(target.family).as_bytes());
+        let name = quote(self.families.get(target.family).name.as_bytes());
         let text = format!("second TYPE line for metric name {name}");
         Err((text + ", or TYPE reported after samples").into())
     }
@@ -267,7 +269,7 @@ impl<'a> Parser<'a, '_> {
         let Some(timestamp_ms) = self.timestamp(token) else {
             return Err(format!("expected integer as timestamp, got {}", quote(token)).into());
         };
-        self.families.change(position, |metric| metric.timestamp_ms = Some(timestamp_ms))?;
+        self.families.metric_mut(position)?.timestamp_ms = Some(timestamp_ms);
         if self.exemplar(target, position)? {
             return Ok(());
         }
@@ -289,7 +291,7 @@ impl<'a> Parser<'a, '_> {
 
     /// Builds an error that names this line's family, or the previous one if it is not known yet.
     fn family_error(&self, what: &str) -> LineError {
-        let name = self.current.map_or("", |target| self.families.name(target.family));
+        let name = self.current.map_or("", |target| self.families.get(target.family).name);
         format!("{what} {}", quote(name.as_bytes())).into()
     }
 }

@@ -5,13 +5,12 @@
 //! format lacks, need `--push.openmetrics`.
 
 use prost_types::Timestamp;
-use smallvec::SmallVec;
 
 use super::families::{Families, INDEXED_BYTES, Position, Target};
 use super::lexer::LineResult;
 use super::value::Role;
 use crate::exposition::alterations::Alteration;
-use crate::exposition::flat::{Family, Series};
+use crate::exposition::flat::Series;
 use crate::pb::client::{Metric, MetricType};
 
 /// Whether the last line of a body is `# EOF`.
@@ -33,7 +32,7 @@ pub(super) fn timestamp_of(seconds: f64) -> Option<Timestamp> {
 impl Families<'_, '_> {
     /// The family with this name, if it has this type.
     fn find_of_kind(&self, name: &str, kind: MetricType) -> Option<usize> {
-        self.out.find(name).filter(|family| self.kind(*family) == Some(kind))
+        self.out.find(name).filter(|family| self.get(*family).kind == Some(kind))
     }
 
     /// The family whose TYPE and HELP lines describe the samples `name`, which have none.
@@ -67,14 +66,13 @@ impl Families<'_, '_> {
             }
         }
         for index in 0..self.out.body.families.len() {
-            let is_untyped =
-                |it: &Family<'_>| it.kind() == MetricType::Untyped && !it.series.is_empty();
-            if !self.get(index).is_some_and(is_untyped) {
+            let family = self.get(index);
+            if family.kind() != MetricType::Untyped || family.series.is_empty() {
                 continue;
             }
-            if let Some(owner) = self.owner_of_created(self.name(index)) {
+            if let Some(owner) = self.owner_of_created(family.name) {
                 self.move_created(index, owner)?;
-            } else if let Some(alteration) = self.lost_meaning(self.name(index)) {
+            } else if let Some(alteration) = self.lost_meaning(family.name) {
                 self.alter(index, alteration);
             }
         }
@@ -85,7 +83,7 @@ impl Families<'_, '_> {
     fn owner_of_created(&self, name: &str) -> Option<usize> {
         let stem = name.strip_suffix("_created").filter(|_| self.openmetrics)?;
         let owner = self.out.find(stem)?;
-        match self.kind(owner)? {
+        match self.get(owner).kind? {
             MetricType::Counter => Some(self.out.find(&format!("{stem}_total")).unwrap_or(owner)),
             MetricType::Summary | MetricType::Histogram => Some(owner),
             _ => None,
@@ -97,26 +95,20 @@ impl Families<'_, '_> {
         let find = |families: &Self, like: &Series| {
             families.find_series(owner, families.out.body.labels_of(like))
         };
-        for series in 0..self.get(owner).map_or(0, |owner| owner.series.len()) {
+        for series in 0..self.get(owner).series.len() {
             let at = Position { family: owner, series };
             // Duplicates, which are rejected later, would make the index slow.
-            if self.series(at).is_some_and(|series| find(self, series).is_none()) {
+            if find(self, self.series(at)).is_none() {
                 self.out.charge(INDEXED_BYTES)?;
                 self.index(at);
             }
         }
-        let family = self.out.body.families.get_mut(created);
-        let mut kept = SmallVec::new();
-        for sample in family.map(|family| std::mem::take(&mut family.series)).unwrap_or_default() {
-            let set =
-                |metric: &mut Metric| set_created(metric, &sample.value.clone().into_metric());
-            let result = find(self, &sample).map(|at| self.change(at, set)).transpose()?;
-            if result.flatten().flatten().is_none() {
-                kept.push(sample);
+        for sample in std::mem::take(&mut self.get_mut(created).series) {
+            let metric = find(self, &sample).map(|at| self.metric_mut(at)).transpose()?;
+            let moved = metric.and_then(|it| set_created(it, &sample.value.clone().into_metric()));
+            if moved.is_none() {
+                self.get_mut(created).series.push(sample);
             }
-        }
-        if let Some(family) = self.out.body.families.get_mut(created) {
-            family.series = kept;
         }
         Ok(())
     }
