@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use crate::exposition::alterations::Alterations;
 use crate::exposition::name::{is_legacy_label_name, is_legacy_metric_name};
+use crate::exposition::wire::value_field;
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType, Untyped};
 
 /// The length of an encoded [`Value::Number`].
@@ -184,22 +185,10 @@ impl Value {
     }
 }
 
-/// The encoded key of the field of `Metric` that holds a value of this type.
-#[inline]
-pub(crate) fn value_key(kind: MetricType) -> u8 {
-    match kind {
-        MetricType::Gauge => 0x12,
-        MetricType::Counter => 0x1a,
-        MetricType::Summary => 0x22,
-        MetricType::Untyped => 0x2a,
-        MetricType::Histogram | MetricType::GaugeHistogram => 0x3a,
-    }
-}
-
 /// Encodes a [`Value::Number`] as a field of `Metric`: a message of 9 bytes, whose field 1 is a double.
 #[inline]
 pub(crate) fn encode_number(kind: MetricType, number: f64) -> [u8; NUMBER_BYTES] {
-    let mut field = [value_key(kind), 9, 0x09, 0, 0, 0, 0, 0, 0, 0, 0];
+    let mut field = [value_field(kind) << 3 | 2, 9, 0x09, 0, 0, 0, 0, 0, 0, 0, 0];
     let [_, _, _, bits @ ..] = &mut field;
     *bits = number.to_le_bytes();
     field

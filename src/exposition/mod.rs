@@ -27,6 +27,7 @@ pub mod wire;
 
 pub(crate) use lenient::normalize::{ends_within_sample, normalize};
 pub(crate) use lenient::parse_push;
+pub(crate) use lenient::protocol::unsupported_protocol;
 pub use lenient::{ParsedBody, parse_lenient};
 pub(crate) use meter::Meter;
 pub use meter::ReserveMemory;

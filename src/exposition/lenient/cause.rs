@@ -6,7 +6,7 @@ use memchr::memmem;
 
 use super::protocol;
 use crate::exposition::media::{PROTOBUF_MESSAGE, PROTOBUF_TYPE};
-use crate::exposition::wire::{Fields, Wire};
+use crate::exposition::wire::{Fields, Wire, take_delimited};
 use crate::exposition::{ParseRules, parse_text};
 
 /// Magic bytes of compressed formats. gzip matches only a body that was already decompressed once.
@@ -84,9 +84,8 @@ fn compression(body: &[u8]) -> Option<String> {
 
 /// Whether the body starts with a complete delimited message that has a name and then a type.
 fn is_protobuf(body: &[u8]) -> bool {
-    let mut stream = Fields::new(body);
-    let message = stream.varint().and_then(|length| Fields::take(&mut stream, length));
-    let mut fields = Fields::new(message.unwrap_or_default());
+    let Some((message, _)) = take_delimited(body) else { return false };
+    let mut fields = Fields::new(message);
     matches!(fields.next(), Some((1, Wire::Bytes(_))))
         && fields.any(|field| matches!(field, (3, Wire::Varint(0..=5))))
 }

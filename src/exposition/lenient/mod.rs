@@ -5,7 +5,7 @@
 
 mod cause;
 pub(super) mod normalize;
-mod protocol;
+pub(super) mod protocol;
 
 use std::borrow::Cow;
 
@@ -15,7 +15,7 @@ use crate::exposition::flat::{Copies, Family, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::meter::{Meter, ReserveMemory};
 use crate::exposition::protobuf::parse_protobuf_metered;
-use crate::exposition::text::parse::{ParseFailure, parse_text_metered};
+use crate::exposition::text::parse::parse_text_metered;
 use crate::exposition::{ParseError, ParseOptions, ParseRules};
 use crate::pb::client::MetricFamily;
 
@@ -89,7 +89,7 @@ fn parse_any_text<'a>(
     reserve: ReserveMemory<'_>,
     copies: &'a Copies,
 ) -> Result<FlatBody<'a>, ParseError> {
-    let failure = match parse_text_metered(body, &copies.texts, rules, options, reserve) {
+    let first = match parse_text_metered(body, &copies.texts, rules, options, reserve) {
         Ok(parsed) if !parsed.families.iter().any(has_cr_after_help) => {
             return Ok(with_warning(parsed, body, false));
         }
@@ -97,21 +97,11 @@ fn parse_any_text<'a>(
         Err(failure) if matches!(failure.error, ParseError::Syntax(_)) => Some(failure),
         Err(failure) => return Err(failure.error),
     };
-    if let (Some(failure), Some(cause)) = (&failure, cause::diagnose_format(body)) {
-        return Err(failure.error.clone().with_cause(|| Some(cause)));
-    }
-    parse_normalized(body, failure, rules, options, reserve, copies)
-}
-
-/// Normalizes the body and parses it again. `first` is the error of the strict parse, if any.
-fn parse_normalized<'a>(
-    body: &[u8],
-    first: Option<ParseFailure>,
-    rules: &ParseRules,
-    options: ParseOptions,
-    reserve: ReserveMemory<'_>,
-    copies: &'a Copies,
-) -> Result<FlatBody<'a>, ParseError> {
+    let reject_other_format = |text: &[u8]| match (&first, cause::diagnose_format(text)) {
+        (Some(first), Some(cause)) => Err(first.error.clone().with_cause(|| Some(cause))),
+        _ => Ok(()),
+    };
+    reject_other_format(body)?;
     let copy = normalize::bytes_needed(body);
     if !reserve(copy) {
         return Err(ParseError::NoRoom);
@@ -120,9 +110,7 @@ fn parse_normalized<'a>(
         Some(first) => first.error.clone().with_cause(|| Some(cause)),
         None => ParseError::Syntax(cause),
     })?;
-    if let (Some(first), Some(cause)) = (&first, cause::diagnose_format(&text)) {
-        return Err(first.error.clone().with_cause(|| Some(cause)));
-    }
+    reject_other_format(&text)?;
     // Keep the Pushgateway's error unless it may be about something that normalizing removed.
     let first = first.filter(|_| body.starts_with(&text));
     let (len, is_unterminated) = (text.len(), normalize::ends_within_sample(&text));

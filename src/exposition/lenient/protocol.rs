@@ -2,7 +2,7 @@
 
 use memchr::memmem;
 
-use crate::exposition::wire::{Fields, Wire};
+use crate::exposition::wire::contents;
 
 /// The digits of a Unix time in seconds. The text format has milliseconds.
 const SECONDS_DIGITS: usize = 10;
@@ -10,12 +10,8 @@ const SECONDS_DIGITS: usize = 10;
 /// Diagnoses an OTLP export request, in protobuf or JSON. `head` is the start of `body`.
 pub(super) fn diagnose_body(body: &[u8], head: &[u8]) -> Option<String> {
     // The path is request, resource metrics, scope metrics, metric, name.
-    let name = [1, 2, 2, 1].into_iter().try_fold(body, |message, wanted| {
-        Fields::new(message).find_map(|field| match field {
-            (number, Wire::Bytes(bytes)) if number == wanted => Some(bytes),
-            _ => None,
-        })
-    });
+    let name =
+        [1, 2, 2, 1].into_iter().try_fold(body, |outer, field| contents(outer, field).next());
     let is_protobuf = body.starts_with(b"\n") && name.is_some();
     let hint = "this looks like OTLP; send it to /v1/metrics, which needs --otlp.enable";
     (is_protobuf || memmem::find(head, b"\"resourceMetrics\"").is_some()).then(|| hint.to_owned())
@@ -48,10 +44,11 @@ pub(super) fn diagnose_line(line: &str) -> Option<String> {
         }
         _ => return None,
     };
-    Some(describe(protocol))
+    Some(unsupported_protocol(protocol))
 }
 
-fn describe(protocol: &str) -> String {
+/// The cause for a request in another protocol.
+pub(crate) fn unsupported_protocol(protocol: &str) -> String {
     format!("this looks like {protocol}, which is not supported; send the Prometheus text format")
 }
 

@@ -9,13 +9,12 @@ mod parse;
 
 use std::borrow::Cow;
 
-use prost::Message as _;
-use prost::encoding::{encode_varint, encoded_len_varint};
+use prost::encoding::{encode_varint, encoded_len_varint, message};
 
 pub use self::parse::parse_protobuf;
 use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
 use crate::exposition::prototext::FamilyHeader;
-use crate::exposition::wire::{Fields, LabelsIter, MetricsIter, write_metric};
+use crate::exposition::wire::{Fields, MetricRef, MetricsIter, put_delimited, write_metric};
 use crate::pb::client::LabelPair;
 pub(super) use parse::{count_parts, parse_protobuf_metered};
 
@@ -68,8 +67,7 @@ fn text_field_len(text: &str) -> usize {
 
 fn write_text_field(out: &mut Vec<u8>, key: u8, text: &str) {
     out.push(key);
-    encode_varint(text.len() as u64, out);
-    out.extend_from_slice(text.as_bytes());
+    put_delimited(out, text.as_bytes());
 }
 
 /// Whether the family or one of its labels has a name outside the legacy character set. If not, the
@@ -91,28 +89,23 @@ pub fn escape_metrics(metrics: &[u8], escaping: Escaping) -> Cow<'_, [u8]> {
     let mut body = Vec::new();
     for metric in MetricsIter::new(metrics) {
         body.clear();
-        escape_metric(&mut body, metric.body(), escaping);
+        escape_metric(&mut body, metric, escaping);
         write_metric(&mut out, &body);
     }
     Cow::Owned(out)
 }
 
 /// Copies the fields of an encoded metric, escaping its label names.
-fn escape_metric(out: &mut Vec<u8>, metric: &[u8], escaping: Escaping) {
-    let mut labels = LabelsIter::new(metric);
-    let mut fields = Fields::new(metric);
-    loop {
-        let before = fields.rest();
-        let Some((number, _)) = fields.next() else { break };
-        let field = before.get(..before.len() - fields.rest().len()).unwrap_or_default();
+fn escape_metric(out: &mut Vec<u8>, metric: MetricRef<'_>, escaping: Escaping) {
+    let mut labels = metric.labels();
+    let mut fields = Fields::new(metric.body());
+    while let Some((number, _, field)) = fields.next_encoded() {
         let label = if number == METRIC_LABEL { labels.next() } else { None };
         match label.filter(|(name, _)| escaping.changes_label(name)) {
             Some((name, value)) => {
                 let name = Some(escaping.escape_label(name).into_owned());
                 let pair = LabelPair { name, value: Some(value.to_owned()) };
-                out.push(LABEL_KEY);
-                encode_varint(pair.encoded_len() as u64, out);
-                pair.encode_raw(out);
+                message::encode(METRIC_LABEL, &pair, out);
             }
             None => out.extend_from_slice(field),
         }

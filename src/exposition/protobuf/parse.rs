@@ -18,7 +18,7 @@ use crate::exposition::flat::{
 use crate::exposition::goquote::quote;
 use crate::exposition::meter::{FOLDED_BYTES, PART_BYTES, ReserveMemory};
 use crate::exposition::name::{is_legacy_label, is_legacy_metric_name};
-use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire, take_delimited};
+use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire, contents, take_delimited};
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
 
@@ -205,20 +205,13 @@ fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {
 /// Counts the parts of an encoded metric: quantiles, buckets, spans, exemplars and their labels,
 /// and native buckets.
 pub(in crate::exposition) fn count_parts(metric: &[u8]) -> usize {
-    let count = |message: &[u8], per_field: fn(u32, &[u8]) -> usize| -> usize {
-        let parts = Fields::new(message)
-            .filter_map(|(number, value)| Some(per_field(number, value.bytes()?)));
-        parts.sum()
+    let count = |field| match field {
+        (3, Wire::Bytes(counter)) => contents(counter, 2).map(fields_in).sum(),
+        (4, Wire::Bytes(summary)) => contents(summary, 3).count(),
+        (7, Wire::Bytes(histogram)) => Fields::new(histogram).map(count_in_histogram).sum(),
+        _ => 0,
     };
-    Fields::new(metric)
-        .filter_map(|(number, value)| Some((number, value.bytes()?)))
-        .map(|(number, message)| match number {
-            3 => count(message, |number, exemplar| usize::from(number == 2) * fields_in(exemplar)),
-            4 => count(message, |number, _| usize::from(number == 3)),
-            7 => Fields::new(message).map(count_in_histogram).sum(),
-            _ => 0,
-        })
-        .sum()
+    Fields::new(metric).map(count).sum()
 }
 
 /// Counts the parts (see `count_parts`) in one field of an encoded histogram.
@@ -246,16 +239,9 @@ fn inner_fields_in(message: &[u8]) -> usize {
 
 /// Returns an error message for the first label of a metric that is not valid UTF-8.
 fn invalid_utf8_label(metric: &[u8]) -> Option<String> {
-    let pairs = Fields::new(metric).filter(|(number, _)| *number == 1);
-    pairs.filter_map(|(_, value)| value.bytes()).find_map(|pair| {
-        let (mut name, mut label_value): (&[u8], &[u8]) = (b"", b"");
-        for (number, value) in Fields::new(pair) {
-            match (number, value.bytes()) {
-                (1, Some(bytes)) => name = bytes,
-                (2, Some(bytes)) => label_value = bytes,
-                _ => {}
-            }
-        }
+    contents(metric, 1).find_map(|pair| {
+        let name = contents(pair, 1).last().unwrap_or_default();
+        let label_value = contents(pair, 2).last().unwrap_or_default();
         if from_utf8(name).is_err() {
             return Some(format!("a label name is not utf8: {}", quote(name)));
         }

@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use prost::Message as _;
 
 use super::*;
 use crate::exposition::testing::{arb_metric, family_of, label, labels, metric_of};

@@ -97,6 +97,14 @@ impl<'a> Fields<'a> {
         self.rest
     }
 
+    /// Like `next`, but also returns the entire encoded field.
+    #[inline]
+    pub(crate) fn next_encoded(&mut self) -> Option<(u32, Wire<'a>, &'a [u8])> {
+        let before = self.rest;
+        let (number, value) = self.next()?;
+        Some((number, value, before.split_at(before.len() - self.rest.len()).0))
+    }
+
     /// Consumes a varint. On `None` the position is unchanged.
     #[inline]
     pub(crate) fn varint(&mut self) -> Option<u64> {

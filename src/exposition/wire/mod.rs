@@ -40,8 +40,7 @@ pub fn encode_metrics(metrics: &[Metric]) -> Vec<u8> {
 /// Appends one metric to a stored form, given its encoded message.
 pub fn write_metric(out: &mut Vec<u8>, body: &[u8]) {
     out.push(METRIC_KEY);
-    encode_varint(body.len() as u64, out);
-    out.extend_from_slice(body);
+    put_delimited(out, body);
 }
 
 /// Iterates over the metrics of a stored form.
@@ -66,13 +65,11 @@ impl<'a> Iterator for MetricsIter<'a> {
     type Item = MetricRef<'a>;
 
     fn next(&mut self) -> Option<MetricRef<'a>> {
-        let before = self.fields.rest();
-        let (number, value) = self.fields.next()?;
-        let Some(body) = value.bytes().filter(|_| number == FAMILY_METRIC) else {
-            self.fields = Fields::new(before);
+        let mut ahead = self.fields.clone();
+        let (FAMILY_METRIC, Wire::Bytes(body), encoded) = ahead.next_encoded()? else {
             return None;
         };
-        let encoded = before.get(..before.len() - self.fields.rest().len())?;
+        self.fields = ahead;
         Some(MetricRef { body, encoded })
     }
 }
@@ -102,7 +99,7 @@ impl<'a> MetricRef<'a> {
 
     /// Names and values of the labels, in stored order.
     pub fn labels(&self) -> LabelsIter<'a> {
-        LabelsIter::new(self.body)
+        LabelsIter { fields: Fields::new(self.body) }
     }
 
     /// The value, if the metric holds one of this kind.
@@ -122,8 +119,7 @@ impl<'a> MetricRef<'a> {
             (MetricType::Counter, [0x1a, len, created @ ..]) => usize::from(*len) == created.len(),
             _ => false,
         };
-        let is_value =
-            u32::from(*key) == value_field(kind) << 3 | 2 && usize::from(*len) == 1 + fields.len();
+        let is_value = *key == value_field(kind) << 3 | 2 && usize::from(*len) == 1 + fields.len();
         (is_bare && is_value).then(|| f64::from_le_bytes(*number))
     }
 
@@ -143,7 +139,7 @@ impl<'a> MetricRef<'a> {
         }
         let (mut message, mut timestamp) = (None, None);
         for (number, value) in Fields::new(self.body) {
-            if number == value_field(kind) {
+            if number == u32::from(value_field(kind)) {
                 message = value.bytes();
             } else if number == METRIC_TIMESTAMP {
                 timestamp = value.unsigned();
@@ -168,7 +164,8 @@ impl<'a> MetricRef<'a> {
 }
 
 /// The number of the field of `Metric` that holds a value of this kind.
-fn value_field(kind: MetricType) -> u32 {
+#[inline]
+pub(crate) fn value_field(kind: MetricType) -> u8 {
     match kind {
         MetricType::Gauge => 2,
         MetricType::Counter => 3,
@@ -184,6 +181,12 @@ fn last_field(message: &[u8], field: u32) -> Option<Wire<'_>> {
     Fields::new(message).filter(|(number, _)| *number == field).last().map(|(_, value)| value)
 }
 
+/// The contents of each length-delimited field with this number.
+#[inline]
+pub(crate) fn contents(message: &[u8], field: u32) -> impl Iterator<Item = &[u8]> {
+    Fields::new(message).filter(move |(number, _)| *number == field).filter_map(|it| it.1.bytes())
+}
+
 fn double_field(message: &[u8], number: u32) -> Option<f64> {
     last_field(message, number)?.double()
 }
@@ -192,13 +195,6 @@ fn double_field(message: &[u8], number: u32) -> Option<f64> {
 #[derive(Debug, Clone)]
 pub struct LabelsIter<'a> {
     fields: Fields<'a>,
-}
-
-impl<'a> LabelsIter<'a> {
-    /// Reads the labels of an encoded metric.
-    pub(crate) fn new(metric: &'a [u8]) -> Self {
-        LabelsIter { fields: Fields::new(metric) }
-    }
 }
 
 impl<'a> Iterator for LabelsIter<'a> {

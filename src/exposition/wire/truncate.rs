@@ -3,7 +3,6 @@
 //! Ten million native buckets take 10 MB stored and 80 MB decoded, yet an error shows only a few.
 
 use prost::Message as _;
-use prost::encoding::encode_varint;
 
 use super::{Fields, MetricRef, Wire};
 use crate::pb::client::Metric;
@@ -55,10 +54,7 @@ fn truncate(shape: Shape, message: &[u8], bytes_max: usize) -> Vec<u8> {
     // Bytes kept per field number. All list fields have numbers below 32.
     let mut kept = [0_usize; 32];
     let mut fields = Fields::new(message);
-    loop {
-        let before = fields.rest();
-        let Some((number, value)) = fields.next() else { return out };
-        let field = before.get(..before.len() - fields.rest().len()).unwrap_or_default();
+    while let Some((number, value, field)) = fields.next_encoded() {
         let slot = usize::try_from(number).ok().and_then(|number| kept.get_mut(number));
         let Some(kept) = slot.filter(|kept| **kept < bytes_max) else { continue };
         *kept += field.len();
@@ -72,13 +68,12 @@ fn truncate(shape: Shape, message: &[u8], bytes_max: usize) -> Vec<u8> {
                     }
                     inner => truncate(inner, bytes, bytes_max),
                 };
-                encode_varint(u64::from(number) << 3 | 2, &mut out);
-                encode_varint(short.len() as u64, &mut out);
-                out.extend_from_slice(&short);
+                prost::encoding::bytes::encode(number, &short, &mut out);
             }
             _ => out.extend_from_slice(field),
         }
     }
+    out
 }
 
 /// The first `bytes_min` bytes of packed varints, extended to the end of a varint.

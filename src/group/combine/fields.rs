@@ -35,13 +35,11 @@ pub(super) fn last_field(message: &[u8], field: u8) -> Option<&[u8]> {
 
 /// Copies the fields of a message, except those with this number.
 pub(super) fn copy_except(out: &mut Vec<u8>, message: &[u8], omitted: Option<u8>) {
-    let (mut fields, mut before) = (Fields::new(message), message);
-    while let Some((number, _)) = fields.next() {
-        let field = before.get(..before.len() - fields.rest().len()).unwrap_or_default();
+    let mut fields = Fields::new(message);
+    while let Some((number, _, field)) = fields.next_encoded() {
         if omitted.map(u32::from) != Some(number) {
             out.extend_from_slice(field);
         }
-        before = fields.rest();
     }
 }
 
@@ -74,15 +72,14 @@ pub(super) fn put_message<T>(
     let start = out.len();
     let result = write(out);
     let len = out.len() - start;
-    let low_bits = u8::try_from(len & 0x7f).unwrap_or_default();
-    if let Some(first) = out.get_mut(start - 1) {
-        *first = if len < 0x80 { low_bits } else { low_bits | 0x80 };
-    }
+    let [low_bits, ..] = len.to_le_bytes();
+    let first = out.get_mut(start - 1).expect("`write` only appends");
+    *first = low_bits;
     if len >= 0x80 {
+        *first |= 0x80;
         // The other bytes of the length belong before the message.
         put_varint(out, len >> 7);
-        let moved = out.get_mut(start..).unwrap_or_default();
-        moved.rotate_right(moved.len() - len);
+        out.split_at_mut(start).1.rotate_left(len);
     }
     result
 }

@@ -13,7 +13,7 @@ mod number;
 mod summary;
 mod totals;
 
-use crate::exposition::flat::value_key;
+use crate::exposition::wire::value_field;
 use crate::group::change::AddMode;
 use crate::group::model::Rule;
 use crate::pb::client::MetricType;
@@ -47,7 +47,7 @@ pub(crate) fn combine(
         out.extend_from_slice(pushed);
         return Ok(());
     }
-    let field = value_key(kind) >> 3;
+    let field = value_field(kind);
     let start = out.len();
     let stored = stored.and_then(|stored| last_field(stored, field));
     let pushed = last_field(pushed, field).ok_or_else(CombineError::malformed)?;

@@ -3,6 +3,7 @@
 use http::request::Parts;
 
 use super::otlp::OTLP_PATH;
+use crate::exposition::unsupported_protocol;
 use crate::http::response::error::ApiError;
 
 const REMOTE_WRITE: &str = "Prometheus remote write";
@@ -21,10 +22,10 @@ const PATHS: &[(&str, Option<&str>)] = &[
 /// Names the protocol of a request that matches no route, if it is a known one.
 pub(crate) fn unsupported(head: &Parts) -> Option<String> {
     if head.headers.contains_key(REMOTE_WRITE_HEADER) {
-        return Some(describe(REMOTE_WRITE));
+        return Some(unsupported_protocol(REMOTE_WRITE));
     }
     match PATHS.iter().find(|(end, _)| head.uri.path().ends_with(end)) {
-        Some((_, protocol)) => protocol.map(describe),
+        Some((_, protocol)) => protocol.map(unsupported_protocol),
         None => head.uri.path().ends_with(OTLP_PATH).then(|| OTLP_HINT.to_owned()),
     }
 }
@@ -33,12 +34,8 @@ pub(crate) fn unsupported(head: &Parts) -> Option<String> {
 pub(crate) fn explain(error: ApiError, head: &Parts) -> ApiError {
     match error {
         ApiError::Encoding(text) if head.headers.contains_key(REMOTE_WRITE_HEADER) => {
-            ApiError::Encoding(format!("{text}\ncause: {}", describe(REMOTE_WRITE)))
+            ApiError::Encoding(format!("{text}\ncause: {}", unsupported_protocol(REMOTE_WRITE)))
         }
         other => other,
     }
-}
-
-fn describe(protocol: &str) -> String {
-    format!("this looks like {protocol}, which is not supported; send the Prometheus text format")
 }
