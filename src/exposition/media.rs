@@ -1,7 +1,5 @@
 //! Detects the format of a pushed body from its `Content-Type`.
 
-use std::borrow::Cow;
-
 /// The media type of protobuf bodies and scrapes.
 pub(crate) const PROTOBUF_TYPE: &str = "application/vnd.google.protobuf";
 /// The `proto` parameter of that media type: the name of the protobuf message.
@@ -19,86 +17,57 @@ pub enum BodyFormat {
 /// Returns the format for a `Content-Type`. Anything that is not clearly protobuf is text, because
 /// many clients send text with an unrelated content type, or none.
 pub fn body_format(content_type: Option<&str>) -> BodyFormat {
-    let is_protobuf = content_type.and_then(protobuf_parameters).is_some_and(|parameters| {
-        parameters.encoding.as_deref() == Some("delimited")
-            && parameters.proto.as_deref() == Some(PROTOBUF_MESSAGE)
-    });
+    let is_protobuf = content_type.and_then(is_delimited_protobuf) == Some(true);
     if is_protobuf { BodyFormat::Protobuf } else { BodyFormat::Text }
 }
 
-/// The media type parameters that select delimited protobuf.
-#[derive(Default)]
-struct Parameters<'a> {
-    encoding: Option<Cow<'a, str>>,
-    proto: Option<Cow<'a, str>>,
-}
-
-/// Parses a content type; `None` if it is not the protobuf media type or is malformed.
-fn protobuf_parameters(content_type: &str) -> Option<Parameters<'_>> {
+/// `None` if the content type is malformed, or names another media type, encoding or message.
+fn is_delimited_protobuf(content_type: &str) -> Option<bool> {
     let type_end = content_type.find(';').unwrap_or(content_type.len());
     let (media_type, mut rest) = content_type.split_at_checked(type_end)?;
     if !media_type.trim().eq_ignore_ascii_case(PROTOBUF_TYPE) {
         return None;
     }
-    let mut parameters = Parameters::default();
+    let mut has_encoding = false;
+    let mut has_proto = false;
     loop {
         rest = rest.trim_start();
         if rest.is_empty() || rest.trim_end() == ";" {
-            return Some(parameters);
+            return Some(has_encoding && has_proto);
         }
         let (name, after_name) = split_token(rest.strip_prefix(';')?.trim_start());
         let (value, after) = split_value(after_name.trim_start().strip_prefix('=')?.trim_start())?;
-        if name.is_empty() {
-            return None;
-        }
-        let previous = match name.to_ascii_lowercase().as_str() {
-            "encoding" => parameters.encoding.replace(value.clone()),
-            "proto" => parameters.proto.replace(value.clone()),
-            _ => None,
-        };
-        if previous.is_some_and(|previous| previous != value) {
-            return None;
+        match (name.to_ascii_lowercase().as_str(), value) {
+            ("encoding", "delimited") => has_encoding = true,
+            ("proto", PROTOBUF_MESSAGE) => has_proto = true,
+            ("encoding" | "proto" | "", _) => return None,
+            _ => {}
         }
         rest = after;
     }
 }
 
-/// Whether RFC 2045 requires the character to be quoted in a parameter value.
-fn is_special(character: char) -> bool {
-    "()<>@,;:\\\"/[]?=".contains(character)
-}
+/// The characters that RFC 2045 requires to be quoted in a parameter value.
+const SPECIAL: &str = "()<>@,;:\\\"/[]?=";
 
 /// Splits off a token, which may be empty.
 fn split_token(text: &str) -> (&str, &str) {
-    let ends_token = |character: char| !character.is_ascii_graphic() || is_special(character);
-    let end = text.find(ends_token).unwrap_or(text.len());
-    text.split_at_checked(end).unwrap_or((text, ""))
+    let ends_token = |character: char| !character.is_ascii_graphic() || SPECIAL.contains(character);
+    text.split_at(text.find(ends_token).unwrap_or(text.len()))
 }
 
-/// Splits off a token or a quoted string.
-fn split_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
+/// Splits off a token or a quoted string. Escapes stay in it: no value that matters can have one.
+fn split_value(text: &str) -> Option<(&str, &str)> {
     let Some(quoted) = text.strip_prefix('"') else {
-        let (token, rest) = split_token(text);
-        return (!token.is_empty()).then_some((Cow::Borrowed(token), rest));
+        return Some(split_token(text)).filter(|(token, _)| !token.is_empty());
     };
-    let mut value = String::new();
-    let mut characters = quoted.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '"' => return Some((Cow::Owned(value), characters.as_str())),
-            '\r' | '\n' => return None,
-            '\\' => {
-                // A backslash before any other character is literal.
-                let next = characters.clone().next().filter(|next| is_special(*next));
-                value.push(next.unwrap_or('\\'));
-                if next.is_some() {
-                    characters.next();
-                }
-            }
-            _ => value.push(character),
-        }
-    }
-    None
+    let mut is_escaped = false;
+    let is_closing = |character: char| {
+        let is_closing = character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        is_closing
+    };
+    quoted.split_once(is_closing).filter(|(value, _)| !value.contains(['\r', '\n']))
 }
 
 #[cfg(test)]

@@ -79,13 +79,8 @@ impl Escaping {
 
     /// Parses the `escaping` parameter of a media type.
     pub fn from_parameter(value: &str) -> Option<Escaping> {
-        match value {
-            "allow-utf-8" => Some(Escaping::AllowUtf8),
-            "underscores" => Some(Escaping::Underscores),
-            "dots" => Some(Escaping::Dots),
-            "values" => Some(Escaping::Values),
-            _ => None,
-        }
+        let all = [Escaping::AllowUtf8, Escaping::Underscores, Escaping::Dots, Escaping::Values];
+        all.into_iter().find(|escaping| escaping.as_str() == value)
     }
 
     /// Escapes a metric name. Legacy names are returned unchanged.

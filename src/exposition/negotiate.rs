@@ -164,28 +164,23 @@ fn split_first(text: &str, separator: char) -> (&str, &str) {
 /// The higher weight wins. `identity` wins a tie, including one caused by `*`, and is also the
 /// fallback if no coding is acceptable.
 pub fn accepts_gzip(accept_encoding: &str) -> bool {
-    let (mut identity, mut gzip) = (None, None);
+    let mut identity = 0.0;
+    let mut gzip = 0.0;
     let mut rest = accept_encoding.trim_start_matches([' ', '\t']);
     // Stop at the first malformed entry; earlier entries still count.
     while let Some((coding, weight, after)) = read_coding(rest) {
-        let best = |weights: &mut Option<f64>| {
-            *weights = Some(weights.map_or(weight, |previous| previous.max(weight)));
-        };
-        match coding {
-            "*" => {
-                best(&mut identity);
-                best(&mut gzip);
-            }
-            "identity" => best(&mut identity),
-            "gzip" => best(&mut gzip),
-            _ => {}
+        if matches!(coding, "identity" | "*") {
+            identity = weight.max(identity);
+        }
+        if matches!(coding, "gzip" | "*") {
+            gzip = weight.max(gzip);
         }
         match after.trim_start_matches([' ', '\t']).strip_prefix(',') {
             Some(next) => rest = next.trim_start_matches([' ', '\t']),
             None => break,
         }
     }
-    gzip.is_some_and(|gzip| gzip > 0.0 && identity.is_none_or(|identity| gzip > identity))
+    gzip > identity
 }
 
 /// Parses `gzip` or `gzip;q=0.5`. Returns the coding, its weight and the remaining text.
