@@ -9,75 +9,56 @@ const NAMES_MAX: usize = 20;
 const NAME_BYTES_MAX: usize = 200;
 
 /// A way in which a scrape shows a metric differently than it was pushed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Alteration {
+    #[error(
+        "a sample is dropped, because a histogram needs a number in its le label, and a summary \
+         in its quantile label; push it under another name or type"
+    )]
     SampleWithoutBound,
+    #[error(
+        "a sample is stored as another series: le belongs only on _bucket, and quantile only on \
+         the name without a suffix"
+    )]
     MisplacedBound,
+    #[error("_sum or _count is repeated, and only the last is stored")]
     RepeatedPart,
+    #[error("_count is changed, because a summary stores it as an unsigned 64-bit integer")]
     InexactCount,
+    #[error(
+        "a series is incomplete: scrapes show a missing _sum or _count as 0, and a missing +Inf \
+         bucket as the count"
+    )]
     MissingPart,
+    #[error(
+        "stored as untyped, because the counter's TYPE line lacks _total, as in OpenMetrics; add \
+         it there, or set --push.openmetrics"
+    )]
     UntypedCounter,
+    #[error(
+        "stored as untyped; as in OpenMetrics, --push.openmetrics makes it part of the gauge \
+         histogram"
+    )]
     UntypedGaugeHistogramPart,
+    #[error("an exemplar is dropped, because only counters and buckets have one")]
     MisplacedExemplar,
+    #[error("an exemplar is dropped, because its labels exceed 128 characters")]
     LongExemplar,
+    #[error("an exemplar is dropped, because its timestamp is not in Unix seconds")]
     ExemplarTime,
+    #[error("the body repeats this family, and only the last is stored; send its metrics in one")]
     RepeatedFamily,
+    #[error("a value of another type than the family's is dropped")]
     ValueOfOtherType,
+    #[error("scrapes omit native buckets whose span offsets overflow 32 bits in Prometheus")]
     OverflowingSpans,
+    #[error("the pushed value is dropped, because the gateway sets it")]
     PushTime,
+    #[error(
+        "the gateway sets this gauge for X-Pushgateway-Expect-Every, and drops a pushed one \
+         whenever it conflicts with that or with another group's; use another name"
+    )]
     PushOverdue,
-}
-
-impl Alteration {
-    fn text(self) -> &'static str {
-        match self {
-            Alteration::SampleWithoutBound => {
-                "a sample is dropped, because a histogram needs a number in its le label, and a \
-                 summary in its quantile label; push it under another name or type"
-            }
-            Alteration::MisplacedBound => {
-                "a sample is stored as another series: le belongs only on _bucket, and quantile \
-                 only on the name without a suffix"
-            }
-            Alteration::RepeatedPart => "_sum or _count is repeated, and only the last is stored",
-            Alteration::InexactCount => {
-                "_count is changed, because a summary stores it as an unsigned 64-bit integer"
-            }
-            Alteration::MissingPart => {
-                "a series is incomplete: scrapes show a missing _sum or _count as 0, and a missing \
-                 +Inf bucket as the count"
-            }
-            Alteration::UntypedCounter => {
-                "stored as untyped, because the counter's TYPE line lacks _total, as in \
-                 OpenMetrics; add it there, or set --push.openmetrics"
-            }
-            Alteration::UntypedGaugeHistogramPart => {
-                "stored as untyped; as in OpenMetrics, --push.openmetrics makes it part of the \
-                 gauge histogram"
-            }
-            Alteration::MisplacedExemplar => {
-                "an exemplar is dropped, because only counters and buckets have one"
-            }
-            Alteration::LongExemplar => {
-                "an exemplar is dropped, because its labels exceed 128 characters"
-            }
-            Alteration::ExemplarTime => {
-                "an exemplar is dropped, because its timestamp is not in Unix seconds"
-            }
-            Alteration::RepeatedFamily => {
-                "the body repeats this family, and only the last is stored; send its metrics in one"
-            }
-            Alteration::ValueOfOtherType => "a value of another type than the family's is dropped",
-            Alteration::OverflowingSpans => {
-                "scrapes omit native buckets whose span offsets overflow 32 bits in Prometheus"
-            }
-            Alteration::PushTime => "the pushed value is dropped, because the gateway sets it",
-            Alteration::PushOverdue => {
-                "the gateway sets this gauge for X-Pushgateway-Expect-Every, and drops a pushed one \
-                 whenever it conflicts with that or with another group's; use another name"
-            }
-        }
-    }
 }
 
 /// The altered metrics of one push.
@@ -116,7 +97,7 @@ impl Alterations {
             let shown: Vec<_> =
                 names.iter().take(NAMES_MAX).map(|name| quote(name.as_bytes())).collect();
             let more = if names.len() > NAMES_MAX { " and others" } else { "" };
-            format!("{}{more}: {}", shown.join(", "), alteration.text())
+            format!("{}{more}: {alteration}", shown.join(", "))
         });
         self.of_body.map(str::to_owned).into_iter().chain(named).chain(stripped)
     }
