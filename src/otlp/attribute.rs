@@ -16,10 +16,11 @@ const PLAIN_RANGE: std::ops::Range<f64> = 1e-6..1e21;
 #[inline]
 pub(super) fn put_value(out: &mut Vec<u8>, attribute: &KeyValue, len_max: usize) {
     let Some(value) = value_of(attribute) else { return };
-    let mut writer = Writer { start: out.len(), out, len_max, is_valid: true };
+    let start = out.len();
+    let mut writer = Writer { out, len_max, is_valid: true };
     writer.plain(value);
     if !writer.is_valid {
-        writer.out.truncate(writer.start);
+        writer.out.truncate(start);
     }
 }
 
@@ -29,7 +30,6 @@ fn value_of(attribute: &KeyValue) -> Option<&Value> {
 
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
-    start: usize,
     len_max: usize,
     /// JSON has no NaN or infinity. For Prometheus, a list or map with one is empty.
     is_valid: bool,
@@ -96,24 +96,11 @@ impl Writer<'_> {
 
     /// A JSON string with the escapes of Go's encoder.
     fn quoted(&mut self, text: &str) {
-        self.put("\"");
-        for c in text.chars() {
-            match c {
-                _ if self.out.len() > self.len_max => return,
-                '"' => self.put("\\\""),
-                '\\' => self.put("\\\\"),
-                '\u{8}' => self.put("\\b"),
-                '\u{c}' => self.put("\\f"),
-                '\n' => self.put("\\n"),
-                '\r' => self.put("\\r"),
-                '\t' => self.put("\\t"),
-                '\0'..' ' | '\u{2028}' | '\u{2029}' => {
-                    self.put(&format!("\\u{:04x}", u32::from(c)));
-                }
-                c => self.put(c.encode_utf8(&mut [0; 4])),
-            }
+        if self.out.len() <= self.len_max {
+            let (head, _) = text.split_at(text.ceil_char_boundary(self.len_max - self.out.len()));
+            let json = serde_json::to_string(head).expect("a string serializes");
+            self.put(&json.replace('\u{2028}', r"\u2028").replace('\u{2029}', r"\u2029"));
         }
-        self.put("\"");
     }
 }
 

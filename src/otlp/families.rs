@@ -93,7 +93,7 @@ impl<'a> Families<'a> {
         budget: &mut Budget<'_>,
     ) -> Result<Addition, ParseError> {
         let Families { by_name, bytes } = self;
-        let part = |range: &Range<usize>| bytes.get(range.clone()).unwrap_or_default();
+        let part = |range: &Range<usize>| bytes.get(range.clone()).expect("a row is in `bytes`");
         let context =
             CombineContext { at: UnixNanos(0), mode: AddMode::Add, buckets_max: limits.buckets };
         let (mut packer, mut rules) = (Packer::default(), Vec::new());

@@ -39,7 +39,7 @@ impl<'a> Labeler<'a> {
     ) -> Result<usize, Reason> {
         self.sort(attributes);
         let Labeler { rules, imposed, names, attributes, value } = self;
-        let name_of = |range: &Range<usize>| names.get(range.clone()).unwrap_or_default();
+        let name_of = |range: &Range<usize>| names.get(range.clone()).expect("`sort` wrote it");
         let instance = INSTANCE.as_bytes();
         // Every series has an `instance`.
         let mut labels = imposed.len() + usize::from(!imposed.contains(&instance));

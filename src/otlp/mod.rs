@@ -54,7 +54,7 @@ pub(crate) struct Options {
 }
 
 /// The translation of one resource.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Resource {
     /// Its position in the request, from 0.
     pub(crate) position: usize,

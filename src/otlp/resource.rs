@@ -36,14 +36,7 @@ pub(super) fn translate(
         Err(reason) => {
             let rejected = metrics.map(recorded_points).sum();
             let reason = (rejected > 0).then_some(reason);
-            return Ok(Resource {
-                position,
-                key: None,
-                change: None,
-                accepted: 0,
-                rejected,
-                reason,
-            });
+            return Ok(Resource { position, rejected, reason, ..Resource::default() });
         }
     };
     budget.reserve(2 * COPIES * key.text_bytes())?;
@@ -85,38 +78,13 @@ fn recorded_points(metric: &Metric) -> u64 {
     }
 }
 
-/// How the points of a metric are stored.
-#[derive(Clone, Copy)]
-struct Mapping {
+/// The family that the points of a metric go to, and their rule.
+struct Target<'a> {
+    metric: &'a Metric,
+    /// The translated name.
+    name: String,
     kind: MetricType,
-    naming: Naming,
-    /// `None` without a temporality.
-    rule: Option<Rule>,
-}
-
-impl Mapping {
-    fn of(data: &Data) -> Mapping {
-        use MetricType::{Counter, Gauge, Histogram, Summary};
-        let cumulative = AggregationTemporality::Cumulative.into();
-        let (kind, naming, temporality) = match data {
-            Data::Gauge(_) => (Gauge, Naming::Gauge, cumulative),
-            Data::Sum(it) if it.is_monotonic => {
-                (Counter, Naming::Counter, it.aggregation_temporality)
-            }
-            Data::Sum(it) => (Gauge, Naming::Other, it.aggregation_temporality),
-            Data::Histogram(it) => (Histogram, Naming::Other, it.aggregation_temporality),
-            Data::ExponentialHistogram(it) => {
-                (Histogram, Naming::Other, it.aggregation_temporality)
-            }
-            Data::Summary(_) => (Summary, Naming::Other, cumulative),
-        };
-        let rule = match AggregationTemporality::try_from(temporality) {
-            Ok(AggregationTemporality::Delta) => Some(Rule::Sum),
-            Ok(AggregationTemporality::Cumulative) => Some(Rule::Replace),
-            Ok(AggregationTemporality::Unspecified) | Err(_) => None,
-        };
-        Mapping { kind, naming, rule }
-    }
+    rule: Rule,
 }
 
 struct Translator<'a> {
@@ -136,50 +104,64 @@ impl<'a> Translator<'a> {
         let Some(data) = &metric.data else { return Ok(()) };
         let texts = metric.name.len() + metric.unit.len() + metric.description.len();
         budget.reserve(FAMILY_BYTES + COPIES * texts)?;
-        let mapping = Mapping::of(data);
-        let (name, rule) = match self.name_and_rule(metric, mapping) {
-            Ok(found) => found,
+        let target = match self.target(metric, data) {
+            Ok(target) => target,
             Err(reason) => {
                 self.rejections.add(recorded_points(metric), &metric.name, &reason);
                 return Ok(());
             }
         };
-        let target = Target { metric, name_bytes: name.len(), kind: mapping.kind, rule };
-        let rows = match data {
-            Data::Gauge(data) => self.rows(&data.data_points, target, budget),
-            Data::Sum(data) => self.rows(&data.data_points, target, budget),
-            Data::Histogram(data) => self.rows(&data.data_points, target, budget),
-            Data::ExponentialHistogram(data) => self.rows(&data.data_points, target, budget),
-            Data::Summary(data) => self.rows(&data.data_points, target, budget),
-        }?;
-        self.families.add(name, Family { kind: mapping.kind, help: &metric.description, rows });
-        Ok(())
+        match data {
+            Data::Gauge(data) => self.add_points(&data.data_points, target, budget),
+            Data::Sum(data) => self.add_points(&data.data_points, target, budget),
+            Data::Histogram(data) => self.add_points(&data.data_points, target, budget),
+            Data::ExponentialHistogram(data) => self.add_points(&data.data_points, target, budget),
+            Data::Summary(data) => self.add_points(&data.data_points, target, budget),
+        }
     }
 
     /// Fails if all points of the metric must be rejected.
-    fn name_and_rule(&self, metric: &Metric, mapping: Mapping) -> Result<(String, Rule), Reason> {
-        let rule = mapping.rule.ok_or("the temporality is neither delta nor cumulative")?;
+    fn target(&self, metric: &'a Metric, data: &Data) -> Result<Target<'a>, Reason> {
+        let cumulative = AggregationTemporality::Cumulative.into();
+        let (kind, temporality) = match data {
+            Data::Gauge(_) => (MetricType::Gauge, cumulative),
+            Data::Sum(it) if it.is_monotonic => (MetricType::Counter, it.aggregation_temporality),
+            Data::Sum(it) => (MetricType::Gauge, it.aggregation_temporality),
+            Data::Histogram(it) => (MetricType::Histogram, it.aggregation_temporality),
+            Data::ExponentialHistogram(it) => (MetricType::Histogram, it.aggregation_temporality),
+            Data::Summary(_) => (MetricType::Summary, cumulative),
+        };
+        let naming = match data {
+            Data::Gauge(_) => Naming::Gauge,
+            _ if kind == MetricType::Counter => Naming::Counter,
+            _ => Naming::Other,
+        };
+        let rule = match AggregationTemporality::try_from(temporality) {
+            Ok(AggregationTemporality::Delta) => Rule::Sum,
+            Ok(AggregationTemporality::Cumulative) => Rule::Replace,
+            _ => return Err("the temporality is neither delta nor cumulative".into()),
+        };
         // Only a suffix would be left, so different metrics would share a name such as `total`.
         if !metric.name.contains(|c: char| c.is_ascii_alphanumeric()) {
             return Err("its name has no ASCII letter or digit; rename it".into());
         }
-        let name = metric_name(&metric.name, &metric.unit, mapping.naming);
+        let name = metric_name(&metric.name, &metric.unit, naming);
         let Options { rules, own, .. } = self.options;
         let push_rules = PushRules { labels_max: rules.labels_max, own };
         let error = rules.name_error("metric", name.len());
-        match error.or_else(|| self.families.conflict(&name, mapping.kind, &push_rules)) {
+        match error.or_else(|| self.families.conflict(&name, kind, &push_rules)) {
             Some(error) => Err(error.into()),
-            None => Ok((name, rule)),
+            None => Ok(Target { metric, name, kind, rule }),
         }
     }
 
     /// Converts the valid points, and rejects the others.
-    fn rows(
+    fn add_points(
         &mut self,
         points: &'a [impl Point],
-        Target { metric, name_bytes, kind, rule }: Target<'_>,
+        Target { metric, name, kind, rule }: Target<'a>,
         budget: &mut Budget<'_>,
-    ) -> Result<Vec<Row>, ParseError> {
+    ) -> Result<(), ParseError> {
         budget.reserve(3 * size_of::<Row>() * points.len())?;
         let mut rows = Vec::with_capacity(points.len());
         let bytes = &mut self.families.bytes;
@@ -198,7 +180,7 @@ impl<'a> Translator<'a> {
             match lines.and_then(labeled) {
                 Ok((lines, label_bytes)) => {
                     budget
-                        .count_exposed(name_bytes + label_bytes + self.key.text_bytes(), lines)?;
+                        .count_exposed(name.len() + label_bytes + self.key.text_bytes(), lines)?;
                     budget.reserve(COPIES * (bytes.len() - start) + 2 * implied_bytes)?;
                     rows.push(Row {
                         labels: value.end..bytes.len(),
@@ -213,16 +195,7 @@ impl<'a> Translator<'a> {
                 }
             }
         }
-        Ok(rows)
+        self.families.add(name, Family { kind, help: &metric.description, rows });
+        Ok(())
     }
-}
-
-/// The family that the points of a metric go to.
-#[derive(Clone, Copy)]
-struct Target<'a> {
-    metric: &'a Metric,
-    /// The length of the translated name.
-    name_bytes: usize,
-    kind: MetricType,
-    rule: Rule,
 }

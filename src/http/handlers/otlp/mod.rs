@@ -18,7 +18,7 @@ use crate::group::{Change, GroupingKey, INSTANCE, Mutation, Schedule, shorten};
 use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;
-use crate::http::request::schedule::{self, TtlRules};
+use crate::http::request::schedule;
 use crate::http::response::error::ApiResult;
 use crate::http::response::otlp::success;
 use crate::http::response::reply::{self, Reply};
@@ -39,8 +39,7 @@ const NEEDS_TTL: &str = "with --otlp.group-by=service.instance.id every process 
 pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -> ApiResult<Reply> {
     let Some(rules) = &state.options.otlp else { return Ok(reply::not_found()) };
     let encoding = body_encoding(&ctx.head.headers)?;
-    let expiry =
-        Expiry { headers: schedule::from_headers(&ctx.head.headers)?, rules: &state.options.ttl };
+    let headers = schedule::from_headers(&ctx.head.headers)?;
     let mut body = ctx.exchange.body.lock().await;
     let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
     ctx.waited += body.waited;
@@ -57,37 +56,39 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     let Translated { mut resources, ids, elapsed } = translated;
     // A huge export may have used up its time, and so would each of its retries.
     let deadline = deadline.max(Instant::now() + elapsed.min(ctx.exchange.timeout));
+    let commit = Commit { state: &state, headers, ids, deadline };
     if rules.group_by.has_instance() {
         for resource in &mut resources {
-            expiry.require_for_instance(resource);
+            commit.require_ttl(resource);
         }
     }
     // An older log format could record the failures of an export, but not its additions.
     state.replica.require_newest_format(deadline).await?;
     audit::update_current(|line| line.set_id(ids.addition(0).0));
-    let commit = Commit { state: &state, expiry, ids, deadline };
     let mut tally = commit.additions(resources).await?;
     commit.failures(&mut tally).await?;
     Ok(respond(&state, &ctx, encoding, tally))
 }
 
-/// The expiry settings of an export.
-#[derive(Clone, Copy)]
-struct Expiry<'a> {
+/// Commits the changes of one export.
+struct Commit<'a> {
+    state: &'a AppState,
+    /// The expiry settings in the headers.
     headers: Schedule,
-    rules: &'a TtlRules,
+    ids: ExportIds,
+    deadline: Instant,
 }
 
-impl Expiry<'_> {
-    fn of(self, key: &GroupingKey) -> Schedule {
-        Schedule { ttl_by_rule: self.rules.ttl_for(key.job()), ..self.headers }
+impl Commit<'_> {
+    fn schedule(&self, key: &GroupingKey) -> Schedule {
+        Schedule { ttl_by_rule: self.state.options.ttl.ttl_for(key.job()), ..self.headers }
     }
 
     /// Rejects a resource whose group belongs to one process and would never expire. It loses its key,
     /// because recording the failure would create that group.
-    fn require_for_instance(self, resource: &mut Resource) {
+    fn require_ttl(&self, resource: &mut Resource) {
         let is_permanent = |key: &GroupingKey| {
-            let Schedule { ttl, ttl_by_rule, .. } = self.of(key);
+            let Schedule { ttl, ttl_by_rule, .. } = self.schedule(key);
             key.get(INSTANCE).is_some() && ttl.unwrap_or(ttl_by_rule).is_zero()
         };
         if resource.change.is_some() && resource.key.as_ref().is_some_and(is_permanent) {
@@ -96,17 +97,7 @@ impl Expiry<'_> {
             resource.reason = Some(NEEDS_TTL.to_owned());
         }
     }
-}
 
-/// Commits the changes of one export.
-struct Commit<'a> {
-    state: &'a AppState,
-    expiry: Expiry<'a>,
-    ids: ExportIds,
-    deadline: Instant,
-}
-
-impl Commit<'_> {
     /// Commits the additions together, in the order of their resources.
     async fn additions(&self, mut resources: Vec<Resource>) -> ApiResult<Tally> {
         let (mut mutations, mut has_addition) = (Vec::new(), Vec::new());
@@ -114,7 +105,7 @@ impl Commit<'_> {
             let addition = change.take().filter(|change| matches!(change, Change::Addition(_)));
             let mutation = addition.zip(key.as_ref()).map(|(change, key)| Mutation {
                 id: self.ids.addition(*position),
-                change: change.scheduled(self.expiry.of(key)),
+                change: change.scheduled(self.schedule(key)),
             });
             has_addition.push(mutation.is_some());
             mutations.extend(mutation);
@@ -132,7 +123,7 @@ impl Commit<'_> {
     /// report a partial success, so only this makes it visible.
     async fn failures(&self, tally: &mut Tally) -> ApiResult<()> {
         let mutation = |(key, Failure { position, reason, .. })| {
-            let schedule = self.expiry.of(&key);
+            let schedule = self.schedule(&key);
             let change = Change::FailedPush { key, reason, schedule: None }.scheduled(schedule);
             Mutation { id: self.ids.failure(position), change }
         };
