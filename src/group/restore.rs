@@ -12,6 +12,8 @@ use crate::group::state::{
     RecentEntry, Stamp, Totals, decode_item, decode_snapshot_item,
 };
 use crate::instrument::fault_injection::{self, Bug};
+use crate::pb::v1::StateMeta;
+use crate::time::clock::UnixNanos;
 
 /// Why persisted items do not form a valid state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -159,16 +161,17 @@ impl Restore {
 
     /// Returns the store and its expected digest.
     fn build(self) -> Result<(GroupStore, u128), RestoreError> {
-        let meta = self.meta.ok_or(RestoreError::NoMeta)?;
+        let LoadedMeta { stored: meta, hash_key, digest } =
+            self.meta.ok_or(RestoreError::NoMeta)?;
         let format =
             BatchFormat::of_number(meta.format).ok_or(RestoreError::Format(meta.format))?;
         // The digest covers the format of each entry but not the state's, which must be their maximum.
         if self.recent.values().any(|((entry_format, _), _)| *entry_format > format) {
             return Err(RestoreError::Damaged("m".to_owned()));
         }
-        let hashes = meta.hash_key.as_ref().map_or(self.hashes, Hashes::new);
-        let mut store = GroupStore::empty(hashes, Totals::new(format, meta.hash_key));
-        store.advance(meta.applied_index, meta.last_at);
+        let hashes = hash_key.as_ref().map_or(self.hashes, Hashes::new);
+        let mut store = GroupStore::empty(hashes, Totals::new(format, hash_key));
+        store.advance(meta.applied_index, UnixNanos(meta.last_at_nanos));
         let mut has_family_items = false;
         for (key, items) in self.groups {
             has_family_items |= items.families.keys().any(|it| matches!(it, FamilyItem::Family(_)));
@@ -183,7 +186,7 @@ impl Restore {
         }
         store.jobs = JobUsage::from_groups(&store.groups.iter().cloned().collect::<Vec<_>>());
         check_counts(&store.totals, &meta)?;
-        Ok((store, meta.digest))
+        Ok((store, digest))
     }
 }
 
@@ -193,7 +196,7 @@ fn display_key(key: &[u8]) -> String {
     key.get(..SHOWN_BYTES_MAX).unwrap_or(key).escape_ascii().to_string()
 }
 
-fn check_counts(totals: &Totals, meta: &LoadedMeta) -> Result<(), RestoreError> {
+fn check_counts(totals: &Totals, meta: &StateMeta) -> Result<(), RestoreError> {
     for (what, expected, found) in [
         ("groups", meta.groups, totals.groups),
         ("families", meta.families, totals.family_items),

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use prost::Message as _;
-
 use crate::pb::v1;
 
 /// The most series or groups that a job may have.
@@ -29,10 +27,6 @@ pub struct JobLimits(pub(super) BTreeMap<String, JobQuota>);
 impl JobLimits {
     pub(crate) fn get(&self, job: &str) -> Option<&JobQuota> {
         self.0.get(job)
-    }
-
-    pub(super) fn encoded_len(&self) -> usize {
-        self.to_pb().encoded_len()
     }
 
     pub(super) fn to_pb(&self) -> v1::JobLimits {

@@ -270,7 +270,7 @@ impl Change {
             Change::FailedPush { key, reason, .. } => key_len(key) + FIELD + reason.len(),
             Change::Delete { key } => key_len(key),
             Change::Wipe | Change::Upgrade => 0,
-            Change::JobLimits(limits) => limits.encoded_len(),
+            Change::JobLimits(limits) => limits.to_pb().encoded_len(),
             Change::DeleteSelected(selection) => selection.to_pb().encoded_len(),
             Change::DeleteGroups(deletion) => deletion.to_pb().encoded_len(),
             Change::Expire { .. } | Change::AnnounceHashKey(_) => FIELD,

@@ -17,6 +17,7 @@ use crate::pb::client::{Metric, MetricType};
 
 /// The first capacity of a buffer, which is enough for most families.
 const FIRST_BYTES: usize = 1024;
+const RANGE: &str = "the range was taken from this list";
 
 /// Changes a series, given with its labels, before it is checked. Returns a note to keep with it.
 pub(super) type Prepare<'f, T> =
@@ -127,13 +128,12 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
         kind: MetricType,
         prepare: Prepare<'_, T>,
     ) -> Result<Row<T>, SeriesError> {
-        let note =
-            prepare(series, self.body.labels.get_mut(series.labels.clone()).unwrap_or_default())?;
+        let note = prepare(series, self.body.labels.get_mut(series.labels.clone()).expect(RANGE))?;
         let start = self.values.len();
         if put_value(&mut self.values, kind, &series.value).is_none() {
             return Err(SeriesError::OtherType(kind));
         }
-        let pushed = self.body.labels.get_mut(series.labels.clone()).unwrap_or_default();
+        let pushed = self.body.labels.get_mut(series.labels.clone()).expect(RANGE);
         self.layout.arrange(pushed, bound_label(kind));
         if let Some(error) = &self.layout.error {
             return Err(error.clone());
@@ -181,7 +181,7 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
 
 #[inline]
 fn part<'l, T>(list: &'l [T], range: &Range<usize>) -> &'l [T] {
-    list.get(range.clone()).unwrap_or_default()
+    list.get(range.clone()).expect(RANGE)
 }
 
 /// Checks that the buckets or quantiles of a metric are consistent.

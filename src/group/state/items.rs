@@ -127,13 +127,8 @@ pub(crate) enum FamilyItem {
 
 #[derive(Debug)]
 pub(crate) struct LoadedMeta {
-    pub(crate) format: u32,
+    pub(crate) stored: v1::StateMeta,
     pub(crate) hash_key: Option<HashKey>,
-    pub(crate) applied_index: u64,
-    pub(crate) last_at: UnixNanos,
-    pub(crate) groups: u64,
-    pub(crate) families: u64,
-    pub(crate) recent_indexes: u64,
     pub(crate) digest: u128,
 }
 
@@ -189,7 +184,15 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
             let (times, deadlines, is_aggregated) = decode_group(value)?;
             Some(DecodedItem::Group { key, times, deadlines, is_aggregated })
         }
-        (&META, []) => read_meta(&v1::StateMeta::decode(value).ok()?).map(DecodedItem::Meta),
+        (&META, []) => {
+            let stored = v1::StateMeta::decode(value).ok()?;
+            let hash_key = match &*stored.hash_key {
+                [] => None,
+                key => Some(decode_hash_key(key)?),
+            };
+            let digest = u128::from_be_bytes(stored.digest.as_ref().try_into().ok()?);
+            Some(DecodedItem::Meta(LoadedMeta { stored, hash_key, digest }))
+        }
         (&RECENT, index) => {
             let index = u64::from_be_bytes(index.try_into().ok()?);
             let value = v1::RecentRequests::decode(value).ok()?;
@@ -205,20 +208,4 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
 fn read_request(request: v1::RecentRequest) -> Option<(RequestId, Outcome)> {
     let outcome = request.rejected.map_or(Outcome::Applied, Outcome::Rejected);
     Some((decode_request_id(&request.request_id)?, outcome))
-}
-
-fn read_meta(meta: &v1::StateMeta) -> Option<LoadedMeta> {
-    Some(LoadedMeta {
-        format: meta.format,
-        hash_key: match &*meta.hash_key {
-            [] => None,
-            key => Some(decode_hash_key(key)?),
-        },
-        applied_index: meta.applied_index,
-        last_at: UnixNanos(meta.last_at_nanos),
-        groups: meta.groups,
-        families: meta.families,
-        recent_indexes: meta.recent_indexes,
-        digest: u128::from_be_bytes(meta.digest.as_ref().try_into().ok()?),
-    })
 }
