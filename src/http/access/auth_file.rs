@@ -119,7 +119,7 @@ impl AuthFile {
             }
             grants.push((number, grant));
         }
-        let public = granted.remove(ANONYMOUS).unwrap_or_default();
+        let public = granted.remove(ANONYMOUS).expect("it is the first entry");
         let mut callers = BTreeMap::<_, Caller>::new();
         for entry in entries {
             let name = entry.name.as_str();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::gobase64::{self, Corrupt};
 use crate::exposition::goquote::quote;
 use crate::exposition::name;
-use crate::group::{GroupingKey, shorten};
+use crate::group::{GroupingKey, JOB, shorten};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::GroupPath;
 use crate::limits::Limits;
@@ -13,7 +13,6 @@ use crate::limits::Limits;
 const BASE64_SUFFIX: &[u8] = b"@base64";
 /// Prometheus reserves label names with this prefix.
 const RESERVED_PREFIX: &str = "__";
-const JOB: &str = "job";
 const UTF8_FLAG: &str = "--push.enable-utf8-names";
 /// Longer names are truncated in a warning.
 const NAME_BYTES_SHOWN: usize = 64;

@@ -5,10 +5,9 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::page_budget::{PageBudget, shortened};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
-use crate::group::{GroupingKey, View};
+use crate::group::{GroupingKey, JOB, View};
 use crate::time::clock::{UnixNanos, rfc3339};
 
-const JOB: &str = "job";
 const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'-').remove(b'.');
 
 /// A relative link with these query parameters.

@@ -98,8 +98,7 @@ pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Leas
 /// Decodes one member after its header and returns what follows it.
 fn inflate_member<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8], DecodeError> {
     let start = output.bytes.len();
-    let deflated_len = inflate(body, output)?;
-    let after = body.get(deflated_len..).unwrap_or_default();
+    let after = inflate(body, output)?;
     let Some((trailer, rest)) = after.split_first_chunk::<TRAILER_BYTES>() else {
         return Err(corrupt(UNEXPECTED_EOF));
     };
@@ -109,35 +108,23 @@ fn inflate_member<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8
     if stated == actual { Ok(rest) } else { Err(corrupt(INVALID_CHECKSUM)) }
 }
 
-/// Inflates one deflate stream and returns its length.
-fn inflate(body: &[u8], output: &mut Output<'_>) -> Result<usize, DecodeError> {
+/// Inflates one deflate stream and returns what follows it.
+fn inflate<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8], DecodeError> {
     let mut inflater = Decompress::new(false);
+    let mut rest = body;
     loop {
         output.reserve()?;
-        let consumed = consumed_bytes(&inflater);
-        let input = body.get(consumed..).unwrap_or_default();
-        let spare = output.bytes.capacity() - output.bytes.len();
-        let before = output.bytes.len();
-        let status = inflater.decompress_vec(input, &mut output.bytes, FlushDecompress::None);
+        let status = inflater.decompress_vec(rest, &mut output.bytes, FlushDecompress::None);
+        let offset = usize::try_from(inflater.total_in()).unwrap_or(usize::MAX);
+        rest = body.get(offset..).unwrap_or_default();
+        let is_full = output.bytes.len() == output.bytes.capacity();
         match status {
-            Ok(Status::StreamEnd) => return Ok(consumed_bytes(&inflater)),
-            Ok(Status::Ok | Status::BufError) => {
-                let filled = output.bytes.len() - before == spare;
-                if !filled && consumed_bytes(&inflater) == body.len() {
-                    return Err(corrupt(UNEXPECTED_EOF));
-                }
-            }
-            Err(_) => {
-                let offset = consumed_bytes(&inflater);
-                let text = format!("flate: corrupt input before offset {offset}");
-                return Err(DecodeError::Corrupt(text));
-            }
+            Ok(Status::StreamEnd) => return Ok(rest),
+            Ok(_) if rest.is_empty() && !is_full => return Err(corrupt(UNEXPECTED_EOF)),
+            Ok(_) => {}
+            Err(_) => return Err(corrupt(&format!("flate: corrupt input before offset {offset}"))),
         }
     }
-}
-
-fn consumed_bytes(inflater: &Decompress) -> usize {
-    usize::try_from(inflater.total_in()).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
