@@ -53,7 +53,8 @@ pub(crate) async fn measure(
         for (clients, target, new_groups) in LOADS {
             let new = if new_groups { ", new groups" } else { "" };
             let name = format!("{}, {clients} concurrent, {}{new}", body.name, target.name());
-            let is_target = matches!(clients, 1 | 64) && (!new_groups || body.name == "cron");
+            let is_target = matches!(clients, 1 | 64)
+                && (!new_groups || matches!(body.name, "cron" | "families"));
             if !is_row_selected(&name) || (only_targets() && !is_target) {
                 continue;
             }
@@ -68,7 +69,7 @@ pub(crate) async fn measure(
             let turns = Load { target, clients, until }.in_turns(pair, times, effort).await;
             if is_target {
                 let [ours, theirs] = turns.each_ref().map(Turns::cpu_us);
-                let bounds = (!new_groups).then(|| bounds(body, clients));
+                let bounds = Some(bounds(body, clients, new_groups));
                 targets.add("CPU per push, etcd / ours", &name, [&theirs, &ours], bounds);
             }
             table.row(name, row(&turns));
@@ -77,8 +78,8 @@ pub(crate) async fn measure(
     table
 }
 
-fn bounds(body: &Body, clients: usize) -> Bounds {
-    if clients > 1 && body.text(0, 0).len() <= 1024 {
+fn bounds(body: &Body, clients: usize, new_groups: bool) -> Bounds {
+    if !new_groups && clients > 1 && body.text(0, 0).len() <= 1024 {
         Bounds { required: 1.5, goal: 2.5 }
     } else {
         Bounds { required: 1.0, goal: 1.5 }

@@ -69,7 +69,7 @@ impl Body {
     /// Variants of the text `sample`.
     pub(crate) fn new(name: &'static str, sample: &str) -> Body {
         // Both are prime. With 1009, equal values are too far apart in a scrape for gzip to find.
-        let count = if sample.len() < 64 * 1024 { 1009 } else { 7 };
+        let count = if sample.len() < 256 * 1024 { 1009 } else { 7 };
         let mut random = Random(1);
         let variants = (0..count).map(|_| vary(sample, &mut random).into()).collect();
         let series = sample.lines().filter(|line| !line.starts_with('#')).count();
@@ -105,7 +105,8 @@ fn vary(sample: &str, random: &mut Random) -> String {
         } else {
             random.raise(value)
         };
-        let decimals = digits.split_once('.').map_or(0, |(_, decimals)| decimals.len());
+        let plain = if digits.contains('e') { &value.to_string() } else { digits };
+        let decimals = plain.split_once('.').map_or(0, |(_, decimals)| decimals.len());
         writeln!(out, "{series} {varied:.decimals$}").unwrap();
     }
     out

@@ -14,24 +14,49 @@ use crate::store::Store;
 use crate::support::http;
 use crate::{Better, REPETITIONS, compared, progress};
 
+/// How many clients push, and what is new in each push.
+#[derive(Clone, Copy)]
+struct Load {
+    clients: usize,
+    new_connections: bool,
+    new_groups: bool,
+}
+
+const LOADS: [Load; 5] = [
+    Load { clients: 64, new_connections: false, new_groups: false },
+    Load { clients: 64, new_connections: true, new_groups: false },
+    Load { clients: 64, new_connections: false, new_groups: true },
+    Load { clients: 64, new_connections: true, new_groups: true },
+    Load { clients: 1, new_connections: false, new_groups: false },
+];
+
+impl Load {
+    fn row_name(self, body: &Body) -> String {
+        let connections = if self.new_connections { "new" } else { "reused" };
+        let groups = if self.new_groups { "new" } else { "stored" };
+        let Load { clients, .. } = self;
+        format!("{}, {clients} concurrent, {groups} groups, {connections} connections", body.name)
+    }
+}
+
 pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
     let mut table = Table::new(
         "Pushes to one replica and to VictoriaMetrics (VM); 1000 groups, or a new one each time",
         &["pushes/s", "VM", "gain", "CPU us/push", "VM us", "CPU gain", "client us"],
     );
-    for (clients, new_groups) in [(64, false), (64, true), (1, false)] {
+    for load in LOADS {
         for body in Body::realistic() {
-            let new = if new_groups { ", new groups" } else { "" };
-            let name = format!("{}, {clients} concurrent{new}", body.name);
-            let is_target = clients == 64 && (!new_groups || body.name == "cron");
+            let name = load.row_name(body);
+            let is_steady = !load.new_groups && !load.new_connections;
+            let is_target = load.clients == 64 && (is_steady || body.name == "cron");
             if !is_row_selected(&name) || (only_targets() && !is_target) {
                 continue;
             }
             progress(&format!("  {name}"));
-            let turns = run(body, clients, new_groups, effort).await;
+            let turns = run(body, load, effort).await;
             let cpu = turns.each_ref().map(Turns::cpu_us);
             if is_target {
-                let bounds = bounds(body).filter(|_| !new_groups);
+                let bounds = bounds(body).filter(|_| !load.new_groups);
                 targets.add("CPU per push, ours / VictoriaMetrics", &name, cpu.each_ref(), bounds);
             }
             let rates = turns.each_ref().map(|turns| turns.figure(|run| run.per_second));
@@ -45,13 +70,15 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
 
 fn bounds(body: &Body) -> Option<Bounds> {
     match body.name {
-        "cron" | "histograms" => Some(Bounds { required: 1.0, goal: 0.7 }),
+        "cron" => Some(Bounds { required: 0.7, goal: 0.5 }),
+        "histograms" => Some(Bounds { required: 1.0, goal: 0.7 }),
         "families" => Some(Bounds { required: 1.5, goal: 0.7 }),
         _ => None,
     }
 }
 
-async fn run(body: &Body, clients: usize, new_groups: bool, effort: Effort) -> [Turns; 2] {
+async fn run(body: &Body, load: Load, effort: Effort) -> [Turns; 2] {
+    let Load { clients, new_connections, new_groups } = load;
     let dir = DataDir::new("ingest");
     let plan = || {
         if new_groups {
@@ -72,7 +99,13 @@ async fn run(body: &Body, clients: usize, new_groups: bool, effort: Effort) -> [
     }
     // It writes them to disk after 5 s.
     let (pause, until) = (Duration::from_secs(effort.pick(0, 6)), plan().1);
-    let load = async |at: usize| stores[at].load(clients, until).await;
+    let load = async |at: usize| {
+        if new_connections {
+            stores[at].load_as_jobs(clients, until).await
+        } else {
+            stores[at].load(clients, until).await
+        }
+    };
     let turns = Turns::take(pids, REPETITIONS, pause, load).await;
     verify_import(&stores[1]);
     turns

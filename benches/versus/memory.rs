@@ -16,7 +16,7 @@ use crate::{Better, compared, progress};
 
 /// The name of each size, its series unless it has 20 groups, and its bounds.
 const SIZES: [(&str, Option<usize>, Bounds); 3] = [
-    ("20 groups", None, Bounds { required: 0.8, goal: 1.0 }),
+    ("20 groups", None, Bounds { required: 1.0, goal: 1.5 }),
     ("100k series", Some(100_000), Bounds { required: 2.5, goal: 4.0 }),
     ("1M series", Some(1_000_000), Bounds { required: 5.0, goal: 8.0 }),
 ];

@@ -4,12 +4,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use crate::common::payload::Body;
 use crate::support::process::program;
 use crate::support::pushgateway::Pushgateway;
 use crate::support::replica::replica_command;
 pub(crate) use crate::support::server::Server;
 use crate::support::server::free_port;
-use crate::support::{deps, wait_for};
+use crate::support::{deps, http, wait_for};
 
 /// How long a process may take to start or to stop.
 const TIMEOUT: Duration = Duration::from_mins(5);
@@ -56,6 +57,17 @@ pub(crate) fn start_victoria_metrics(dir: &Path) -> Server {
     command.arg(format!("-httpListenAddr={addr}"));
     command.arg(format!("-storageDataPath={}", dir.join("victoria-metrics").display()));
     Server::spawn(VICTORIA_METRICS, command, Some(addr), TIMEOUT).unwrap()
+}
+
+/// The metrics that `node_exporter` reports for this machine, without those of its own process.
+pub(crate) fn node_exporter_body() -> Body {
+    let program = deps().join("node-exporter/usr/bin/prometheus-node-exporter");
+    assert!(program.exists(), "node_exporter is missing: run `make bench-deps` first");
+    let addr = free_port();
+    let mut command = Command::new(program);
+    command.arg(format!("--web.listen-address={addr}")).arg("--web.disable-exporter-metrics");
+    let _server = Server::spawn("node_exporter", command, Some(addr), TIMEOUT).unwrap();
+    Body::new("node", &http::send(addr, "GET", "/metrics", b"", TIMEOUT).unwrap().ok_text())
 }
 
 /// Sends SIGTERM and waits for the server to exit.

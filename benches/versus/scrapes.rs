@@ -7,7 +7,7 @@ use crate::common::figure::Figure;
 use crate::common::payload::Body;
 use crate::common::table::{Cell, Table};
 use crate::common::{Effort, MIB, is_row_selected, only_targets};
-use crate::process::{Checks, start_pushgateway, start_quorumgate};
+use crate::process::{Checks, node_exporter_body, start_pushgateway, start_quorumgate};
 use crate::servers::data_dir::DataDir;
 use crate::servers::request::{Encoding, scrape};
 use crate::servers::targets::{Bounds, Targets};
@@ -47,7 +47,8 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
     );
     let series = effort.pick(2000, 100_000);
     let others = layouts(effort).into_iter().filter(|(size, ..)| *size != "100k");
-    let large = Body::realistic().iter().map(|body| ("100k", body.clone(), series / body.series));
+    let bodies = Body::realistic().iter().cloned().chain([node_exporter_body()]);
+    let large = bodies.map(|body| ("100k", body.clone(), series / body.series));
     for (size, body, groups) in others.chain(large) {
         let (layout, is_large) = (format!("{size}, {}", body.name), size == "100k");
         if !is_row_selected(&layout) || (only_targets() && !is_large) {

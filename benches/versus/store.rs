@@ -1,6 +1,7 @@
 //! A server and the groups that are pushed to it.
 
 use std::io::Read;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -38,8 +39,17 @@ impl Store {
     }
 
     pub(crate) async fn load(&self, clients: usize, until: Until) -> Run {
-        let path = if self.server.name == VICTORIA_METRICS { import_path } else { group_path };
-        self.load_at(path, clients, until).await
+        self.load_at(self.path(), clients, until).await
+    }
+
+    /// Like [`Self::load`], with a new connection for each push.
+    pub(crate) async fn load_as_jobs(&self, clients: usize, until: Until) -> Run {
+        let job = Job { addr: self.server.addr(), path: self.path() };
+        self.pushes.run(vec![job; clients], until).await
+    }
+
+    fn path(&self) -> fn(usize) -> String {
+        if self.server.name == VICTORIA_METRICS { import_path } else { group_path }
     }
 
     /// Like [`Self::load`], with `path` for the path of each group.
@@ -102,5 +112,19 @@ impl Pusher for Client {
     async fn try_push(&mut self, group: usize, text: Bytes) -> bool {
         self.connection.send(&put(&(self.path)(group), &text)).await;
         true
+    }
+}
+
+/// Connects, pushes once and disconnects, as a batch job does.
+#[derive(Clone)]
+struct Job {
+    addr: SocketAddr,
+    path: fn(usize) -> String,
+}
+
+impl Pusher for Job {
+    async fn try_push(&mut self, group: usize, text: Bytes) -> bool {
+        let connection = Connection::open(self.addr, ReadBytes::SMALL).await;
+        Client { connection, path: self.path }.try_push(group, text).await
     }
 }
