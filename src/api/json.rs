@@ -1,6 +1,6 @@
 //! Serializes responses in chunks, with the escaping of Go's `encoding/json`.
 
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
@@ -27,9 +27,11 @@ pub(crate) fn to_chunks(
     body: &impl Serialize,
     reserve: impl FnMut(usize) -> bool,
 ) -> Option<Vec<Bytes>> {
-    let mut out = ChunkWriter { chunks: Vec::new(), chunk_bytes: 0, current: Vec::new(), reserve };
-    let mut serializer = serde_json::Serializer::with_formatter(&mut out, GoFormatter);
+    let out = ChunkWriter { chunks: Vec::new(), chunk_bytes: 0, current: Vec::new(), reserve };
+    // serde writes a few bytes at a time, too few to account for each write.
+    let mut serializer = serde_json::Serializer::with_formatter(BufWriter::new(out), GoFormatter);
     body.serialize(&mut serializer).ok()?;
+    let mut out = serializer.into_inner().into_inner().ok()?;
     out.chunks.push(out.current.into());
     Some(out.chunks)
 }
@@ -52,14 +54,24 @@ impl Formatter for GoFormatter {
         out: &mut W,
         text: &str,
     ) -> io::Result<()> {
-        const ESCAPED: [char; 5] = ['<', '>', '&', '\u{2028}', '\u{2029}'];
-        for part in text.split_inclusive(ESCAPED) {
-            out.write_all(part.trim_end_matches(ESCAPED).as_bytes())?;
-            if let Some(last) = part.chars().next_back().filter(|last| ESCAPED.contains(last)) {
-                write!(out, "\\u{:04x}", u32::from(last))?;
-            }
+        let mut rest = text.as_bytes();
+        // U+2028 and U+2029 start with 0xe2.
+        while let Some(at) = rest.iter().position(|byte| matches!(byte, b'<' | b'>' | b'&' | 0xe2))
+        {
+            let (plain, special) = rest.split_at(at);
+            let (written, after): (&[u8], _) = match special {
+                [b'<', after @ ..] => (br"\u003c", after),
+                [b'>', after @ ..] => (br"\u003e", after),
+                [b'&', after @ ..] => (br"\u0026", after),
+                [0xe2, 0x80, 0xa8, after @ ..] => (br"\u2028", after),
+                [0xe2, 0x80, 0xa9, after @ ..] => (br"\u2029", after),
+                other => other.split_at(1),
+            };
+            out.write_all(plain)?;
+            out.write_all(written)?;
+            rest = after;
         }
-        Ok(())
+        out.write_all(rest)
     }
 }
 
@@ -98,8 +110,8 @@ mod tests {
 
     #[test]
     fn escapes_as_go_does() {
-        let body = success(&"<<é>&\u{2028}\u{2029}\"\n\u{8}\u{1f}/").concat();
-        let data = r#""\u003c\u003cé\u003e\u0026\u2028\u2029\"\n\b\u001f/""#;
+        let body = success(&"<<é€…>&\u{2028}\u{2029}\"\n\u{8}\u{1f}/").concat();
+        let data = r#""\u003c\u003cé€…\u003e\u0026\u2028\u2029\"\n\b\u001f/""#;
         assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
         let text = to_chunks(&"\\\r\t\0'\u{7f}", |_| true).unwrap().concat();
         assert_eq!(text, b"\"\\\\\\r\\t\\u0000'\x7f\"");
