@@ -81,7 +81,8 @@ impl GroupStore {
         removed: &[usize],
     ) {
         let (slot, mark) = (group.slot, group.mark);
-        let (mut added, mut new_series) = (Vec::new(), Vec::new());
+        let mut added = Vec::new();
+        let mut new_series = Vec::new();
         for PlannedFamily { replaced, content, new_shape, patch, .. } in pushed {
             let old = replaced.and_then(|at| group.families.get_mut(at));
             let Some(NewShape { shape, fingerprints, dropped }) = new_shape else {

@@ -7,6 +7,7 @@
 use super::{Plan, PlannedFamily};
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
+use crate::group::chunked::Hint;
 use crate::group::model::{
     BatchFormat, FamilyRef, Fingerprint, GroupGauge, GroupingKey, Hashes, PUSH_FAILURE_TIME,
     PUSH_TIME, Reasons, TIME_FAMILIES, encoded_metric_reason,
@@ -36,6 +37,8 @@ struct Findings {
     colliding: Vec<String>,
     /// Whether another group has any of the pushed series.
     has_taken_series: bool,
+    /// Where the last checked name is among the stored ones.
+    name_hint: Hint,
 }
 
 impl Checker<'_> {
@@ -81,7 +84,8 @@ impl Checker<'_> {
     /// Whether the pushed family `name` has another type than other groups' families, or one of their series.
     pub(crate) fn conflicts(&self, plan: &Plan<'_>, name: &str) -> bool {
         plan.pushed(name).and_then(|it| it.new_shape.as_ref()).is_some_and(|new| {
-            self.remaining_kind(plan, name).is_some_and(|kind| kind != new.shape.kind)
+            self.remaining_kind(plan, name, &mut Hint::default())
+                .is_some_and(|kind| kind != new.shape.kind)
                 || new.fingerprints.iter().any(|series| self.is_taken(plan, *series))
         })
     }
@@ -118,20 +122,22 @@ impl Checker<'_> {
 
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
         let (name, family) = (planned.name(), planned.family);
-        let Findings { reasons, colliding, has_taken_series } = findings;
+        let Findings { reasons, colliding, has_taken_series, name_hint } = findings;
         let present = |other: &str| {
             let is_valid =
                 || other < name && colliding.binary_search_by(|it| (**it).cmp(other)).is_err();
             let pushed =
                 || plan.pushed(other).filter(|_| is_valid()).map(|it| it.family.shape.kind);
-            self.remaining_kind(plan, other).or_else(pushed)
+            self.remaining_kind(plan, other, &mut Hint::default()).or_else(pushed)
         };
         if let Some(reason) = suffix_collision(name, family.shape.kind, present) {
             colliding.push(name.to_owned());
             return reasons.add(|| reason);
         }
         let Some(new) = &planned.new_shape else { return };
-        if let Some(kind) = self.remaining_kind(plan, name).filter(|kind| *kind != new.shape.kind) {
+        if let Some(kind) =
+            self.remaining_kind(plan, name, name_hint).filter(|kind| *kind != new.shape.kind)
+        {
             if new.shape.series == 0 {
                 return reasons.add(|| wrong_family_kind(name, new.shape.kind, kind));
             }
@@ -147,8 +153,8 @@ impl Checker<'_> {
     }
 
     /// The type of a stored family, unless the push replaces or removes its only member.
-    fn remaining_kind(&self, plan: &Plan<'_>, name: &str) -> Option<MetricType> {
-        let entry = self.families.get(name)?;
+    fn remaining_kind(&self, plan: &Plan<'_>, name: &str, hint: &mut Hint) -> Option<MetricType> {
+        let entry = self.families.list().get_after(name, hint)?;
         (entry.members.len() > 1 || !plan.displaces(name)).then_some(entry.kind)
     }
 

@@ -99,7 +99,8 @@ struct Position {
     chunk: usize,
 }
 
-/// Where an entry was last inserted. In a list with the same keys, that place spares the search.
+/// Where a key was last found or inserted. That spares the search for the next key of the list, and for
+/// the same key in a list with the same keys. No result depends on a hint.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Hint {
     at: Position,
@@ -170,8 +171,13 @@ impl<E: Entry> Chunked<E> {
 
     /// The entry with this key.
     pub(crate) fn get(&self, key: &E::Key) -> Option<&E> {
-        let at = self.locate(key)?;
-        self.chunk(at)?.entries.get(self.search(at, key).ok()?)
+        self.entry(self.find(key)?)
+    }
+
+    /// Like [`Chunked::get`], but tries the entry after `hint` first, and updates the hint.
+    pub(crate) fn get_after(&self, key: &E::Key, hint: &mut Hint) -> Option<&E> {
+        *hint = self.find_after(key, *hint)?;
+        self.entry(*hint)
     }
 
     /// Inserts an entry, and returns the one that it replaces, if any.
@@ -179,7 +185,7 @@ impl<E: Entry> Chunked<E> {
         self.insert_near(entry, &mut Hint::default())
     }
 
-    /// Like [`Chunked::insert`], but tries `hint` first and updates it. The result does not depend on it.
+    /// Like [`Chunked::insert`], but tries `hint` first and updates it.
     pub(crate) fn insert_near(&mut self, entry: E, hint: &mut Hint) -> Option<E> {
         let (at, found) = if self.is_gap_for(entry.key(), *hint) {
             (hint.at, Err(hint.index))
@@ -221,15 +227,24 @@ impl<E: Entry> Chunked<E> {
         key: &E::Key,
         change: impl FnOnce(&mut E) -> R,
     ) -> Option<R> {
-        let at = self.locate(key)?;
-        let index = self.search(at, key).ok()?;
+        let Hint { at, index } = self.find(key)?;
         self.change_at(at, index, change)
+    }
+
+    /// Like [`Chunked::modify`], with a hint as for [`Chunked::get_after`].
+    pub(crate) fn modify_after<R>(
+        &mut self,
+        key: &E::Key,
+        hint: &mut Hint,
+        change: impl FnOnce(&mut E) -> R,
+    ) -> Option<R> {
+        *hint = self.find_after(key, *hint)?;
+        self.change_at(hint.at, hint.index, change)
     }
 
     /// Removes the entry with this key and returns it.
     pub(crate) fn remove(&mut self, key: &E::Key) -> Option<E> {
-        let at = self.locate(key)?;
-        let index = self.search(at, key).ok()?;
+        let Hint { at, index } = self.find(key)?;
         let removed = self.chunk_mut(at)?.entries.remove(index);
         self.len -= 1;
         if index == 0 || removed.fills_chunk() {
@@ -254,6 +269,22 @@ impl<E: Entry> Chunked<E> {
         Some(result)
     }
 
+    fn find(&self, key: &E::Key) -> Option<Hint> {
+        let at = self.locate(key)?;
+        Some(Hint { at, index: self.search(at, key).ok()? })
+    }
+
+    fn find_after(&self, key: &E::Key, Hint { at, index }: Hint) -> Option<Hint> {
+        let has_key = |place: &Hint| self.entry(*place).is_some_and(|entry| entry.key() == key);
+        let in_chunk = Some(Hint { at, index: index + 1 }).filter(has_key);
+        let in_next = || self.next(at).map(|at| Hint { at, index: 0 }).filter(has_key);
+        in_chunk.or_else(in_next).or_else(|| self.find(key))
+    }
+
+    fn entry(&self, Hint { at, index }: Hint) -> Option<&E> {
+        self.chunk(at)?.entries.get(index)
+    }
+
     /// The chunk where this key is or would be. None only if the list is empty.
     fn locate(&self, key: &E::Key) -> Option<Position> {
         let before = |chunk: &Arc<Chunk<E>>| chunk.first_key().is_some_and(|first| first <= key);
@@ -265,7 +296,7 @@ impl<E: Entry> Chunked<E> {
 
     /// Whether `key` belongs between an entry of the hinted chunk and the entry that follows it.
     fn is_gap_for(&self, key: &E::Key, Hint { at, index }: Hint) -> bool {
-        let entry = |index| self.chunk(at)?.entries.get(index).map(E::key);
+        let entry = |index| self.entry(Hint { at, index }).map(E::key);
         let after = || entry(index).or_else(|| self.chunk(self.next(at)?)?.first_key());
         index.checked_sub(1).and_then(entry).is_some_and(|before| before < key)
             && after().is_none_or(|after| key < after)

@@ -118,7 +118,12 @@ fn an_insertion_has_the_same_result_with_any_hint() {
         let mut expected = items.clone();
         let old = expected.insert(key, item(key));
         for mut hint in hints.iter().copied() {
+            assert_eq!(list.get_after(&key, &mut { hint }), old.as_ref());
             let mut changed = list.clone();
+            assert_eq!(
+                changed.modify_after(&key, &mut { hint }, |it| *it.key()),
+                old.as_ref().map(|_| key)
+            );
             assert_eq!(changed.insert_near(item(key), &mut hint), old);
             check(&changed, &expected);
             assert_eq!(list.is_gap_for(&key, hint), old.is_none() && key > 2, "{key}");

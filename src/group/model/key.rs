@@ -160,11 +160,11 @@ const TEXT_NUL: [u8; 2] = [0, 0xff];
 const LIST_END: [u8; 2] = [0, 0];
 
 fn write_ordered(out: &mut Vec<u8>, text: &str) {
-    for (at, part) in text.split('\0').enumerate() {
+    for (at, part) in text.as_bytes().split(|byte| *byte == 0).enumerate() {
         if at > 0 {
             out.extend_from_slice(&TEXT_NUL);
         }
-        out.extend_from_slice(part.as_bytes());
+        out.extend_from_slice(part);
     }
     out.extend_from_slice(&TEXT_END);
 }

@@ -173,7 +173,9 @@ impl Entry for Arc<FamilyEntry> {
 pub(crate) struct Families {
     list: Chunked<Arc<FamilyEntry>>,
     /// The names of one job mostly have the same members, so a new group has the same place in each.
-    hint: Hint,
+    member_hint: Hint,
+    /// The families of a group are put and removed in the order of their names.
+    name_hint: Hint,
 }
 
 impl Families {
@@ -191,9 +193,9 @@ impl Families {
     pub(crate) fn put(&mut self, hashes: &Hashes, family: &StoredFamily, slot: Slot, mark: u32) {
         let shape = &family.shape;
         let member = || FamilyMember::new(family, slot, mark);
-        let found = self.list.modify(&shape.name, |entry| {
+        let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
             let entry = Arc::make_mut(entry);
-            entry.put(member(), &mut self.hint);
+            entry.put(member(), &mut self.member_hint);
             entry.kind = shape.kind;
             if !Arc::ptr_eq(&entry.some_help, &shape.help) {
                 entry.some_help = Arc::clone(&shape.help);
@@ -209,14 +211,14 @@ impl Families {
                 escaped: 0,
                 mark: hashes.mark(shape.name.as_bytes()),
             };
-            entry.put(member(), &mut self.hint);
+            entry.put(member(), &mut self.member_hint);
             self.list.insert(Arc::new(entry));
         }
     }
 
     /// Removes one group from the members of a name.
     pub(crate) fn remove(&mut self, name: &str, key: &GroupingKey) {
-        let emptied = self.list.modify(name, |entry| {
+        let emptied = self.list.modify_after(name, &mut self.name_hint, |entry| {
             let entry = Arc::make_mut(entry);
             if let Some(old) = entry.members.remove(key) {
                 entry.subtract(&old);
