@@ -10,6 +10,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::task::JoinSet;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
@@ -31,8 +32,8 @@ const NOT_HTTP: &str = "the URL has a space or another unescaped character, or t
 pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationToken) {
     let limits = &app.state().settings().limits;
     let graceful = GracefulShutdown::new();
-    let abandon = CancellationToken::new();
-    let _abandon_rest = abandon.clone().drop_guard();
+    // Dropping the set aborts the connections that outlast the shutdown timeout.
+    let mut tasks = JoinSet::new();
     loop {
         let (socket, peer) = tokio::select! {
             biased;
@@ -46,13 +47,12 @@ pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationTo
         };
         let app = app.clone();
         let watcher = graceful.watcher();
-        let (abandoned, shutdown) = (abandon.clone(), shutdown.clone());
-        drop(tokio::spawn(async move {
+        let shutdown = shutdown.clone();
+        while tasks.try_join_next().is_some() {}
+        // Boxed, so that a finished task holds little memory until it is joined.
+        tasks.spawn(Box::pin(async move {
             let _counted = counted;
-            tokio::select! {
-                () = serve_connection(app, socket, peer, slot, watcher, &shutdown) => {}
-                () = abandoned.cancelled() => {}
-            }
+            serve_connection(app, socket, peer, slot, watcher, &shutdown).await;
         }));
     }
     // Release the port now, so that a new process can bind it.

@@ -110,30 +110,31 @@ impl WriteRate {
     }
 }
 
+/// A deadline that reaches the runtime only when it is polled. Most are replaced before that, since a
+/// request head usually arrives in one read.
 #[derive(Debug, Default)]
 struct Timer {
+    deadline: Option<Instant>,
     sleep: Option<Pin<Box<Sleep>>>,
-    armed: bool,
 }
 
 impl Timer {
     fn arm(&mut self, after: Duration) {
-        let deadline = Instant::now() + after;
-        match &mut self.sleep {
-            Some(sleep) => sleep.as_mut().reset(deadline),
-            none @ None => *none = Some(Box::pin(sleep_until(deadline))),
-        }
-        self.armed = true;
+        self.deadline = Some(Instant::now() + after);
     }
 
     fn disarm(&mut self) {
-        self.armed = false;
+        self.deadline = None;
     }
 
     /// Whether the timer has expired. If not, the task is woken when it does.
     fn poll_expired(&mut self, context: &mut Context<'_>) -> bool {
-        let sleep = self.sleep.as_mut().filter(|_| self.armed);
-        sleep.is_some_and(|sleep| sleep.as_mut().poll(context).is_ready())
+        let Some(deadline) = self.deadline else { return false };
+        let sleep = self.sleep.get_or_insert_with(|| Box::pin(sleep_until(deadline)));
+        if sleep.deadline() != deadline {
+            sleep.as_mut().reset(deadline);
+        }
+        sleep.as_mut().poll(context).is_ready()
     }
 }
 
@@ -235,7 +236,7 @@ impl<S> TimeoutIo<S> {
             let too_slow = self.write_rate.is_too_slow(bytes, self.write_timeout);
             return if too_slow { timed_out("write") } else { Poll::Ready(result) };
         }
-        if !self.write_timer.armed {
+        if self.write_timer.deadline.is_none() {
             self.write_timer.arm(self.write_timeout);
         }
         if self.write_timer.poll_expired(context) { timed_out("write") } else { Poll::Pending }
@@ -361,7 +362,7 @@ mod tests {
         assert_eq!(io.read_u8().await.unwrap(), b'G');
         let request = activity.begin();
         assert!(poll_once(&mut io).is_pending());
-        assert_eq!((io.awaited, io.read_timer.armed), (None, false));
+        assert_eq!((io.awaited, io.read_timer.deadline.is_some()), (None, false));
         drop(request);
         assert!(poll_once(&mut io).is_pending());
         assert_eq!(io.awaited, Some((Awaited::Request, 1)));
@@ -422,6 +423,6 @@ mod tests {
 
         let (_client, mut io, _) = bounded(Duration::from_hours(1));
         io.write_all(&[0; 16]).await.unwrap();
-        assert!(!io.write_timer.armed);
+        assert!(io.write_timer.deadline.is_none());
     }
 }

@@ -31,10 +31,15 @@ pub(super) fn wrap(
     let audited = crate::telemetry::audit::is_enabled();
     let guarded = state.options.guard.is_some();
     let (handler, state) = (Arc::clone(handler), Arc::clone(state));
+    // Unless these are boxed, they enlarge the future of every request, also where they are left out.
+    let audit =
+        |route, exchange, request, next| Box::pin(audit::audit(route, exchange, request, next));
+    let authorize =
+        |route, exchange, request, next| Box::pin(auth::authorize(route, exchange, request, next));
     ServiceBuilder::new()
         .layer(from_fn(&route, observe::observe))
-        .option_layer(audited.then(|| from_fn(&route, audit::audit)))
-        .option_layer(guarded.then(|| from_fn(&route, auth::authorize)))
+        .option_layer(audited.then(|| from_fn(&route, audit)))
+        .option_layer(guarded.then(|| from_fn(&route, authorize)))
         .layer(from_fn(&route, admission::admit))
         .service_fn(move |request| handler(request, Arc::clone(&state)).map(Ok::<_, Infallible>))
 }
