@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::raft::runtime::blocking;
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
-use crate::storage::{DataDir, Identity, NodeMetadata, OnDurable, RaftLog, Record};
+use crate::storage::{DataDir, Identity, OnDurable, RaftLog, Record};
 
 use super::tail::LogTail;
 use super::traced::TraceContexts;
@@ -58,9 +58,7 @@ impl LogStore {
             index(committed)
         );
         let (dir, identity) = &self.owner;
-        let marked = dir.metadata(identity).and_then(|meta| {
-            dir.write_metadata(identity, &NodeMetadata { distrust_reason: why.clone(), ..meta })
-        });
+        let marked = dir.update_metadata(identity, |meta| meta.distrust_reason.clone_from(&why));
         marked.map_err(io::Error::other)?;
         Err(io::Error::other(format!("{why}; after a restart, this replica rejoins the cluster")))
     }
