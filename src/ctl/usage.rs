@@ -98,9 +98,13 @@ impl CommandLine {
     /// Splits `args`, which start with the name of `tool`.
     pub(crate) fn new(tool: Command, args: impl Iterator<Item = OsString>) -> CommandLine {
         let tool = with_conventions(tool);
-        let (mut command, mut path) = (&tool, vec![tool.get_name().to_owned()]);
-        let (mut rest, mut unknown) = (Vec::new(), Vec::new());
-        let (mut help_flag, mut help_word, mut has_unknown_flag) = (false, false, false);
+        let mut command = &tool;
+        let mut path = vec![tool.get_name().to_owned()];
+        let mut rest = Vec::new();
+        let mut unknown = Vec::new();
+        let mut help_flag = false;
+        let mut help_word = false;
+        let mut has_unknown_flag = false;
         let mut flags_ended = false;
         let mut args = args.skip(1);
         while let Some(arg) = args.next() {
@@ -130,8 +134,8 @@ impl CommandLine {
                 }
             }
         }
-        let (help_flag, help_word) =
-            (help_flag && !has_unknown_flag, help_word && unknown.is_empty());
+        let help_flag = help_flag && !has_unknown_flag;
+        let help_word = help_word && unknown.is_empty();
         // Without a subcommand, its flags are not the problem.
         if command.has_subcommands() && !(has_unknown_flag && unknown.is_empty()) {
             rest = unknown;

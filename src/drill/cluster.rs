@@ -67,7 +67,8 @@ pub(super) fn check_healthy(statuses: &[ClusterInfo]) -> Result<HealthyCluster, 
             return Err(Error::OtherCluster(name));
         }
         if info.leader != first.leader || info.term != first.term {
-            let (leader, other) = (info.leader.clone(), first.leader.clone());
+            let leader = info.leader.clone();
+            let other = first.leader.clone();
             return Err(Error::OtherLeader { name, leader, other, terms: (info.term, first.term) });
         }
     }

@@ -73,7 +73,8 @@ impl Load {
         let value = self.ledger.value(group);
         let path = group_path(&self.run, group);
         let (outcome, reason) = client::push(client, &path, value, self.settings.timeout).await;
-        let (due, ended) = (self.ledger.elapsed_at(due), self.ledger.now());
+        let due = self.ledger.elapsed_at(due);
+        let ended = self.ledger.now();
         let push = Push { endpoint, group, due, ended, outcome };
         self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", client.endpoint.url)));
     }

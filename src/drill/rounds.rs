@@ -224,7 +224,8 @@ impl Runner {
             let victim = self.victim(fault, &before);
             let context = RoundContext { fault, round: number, before: &before, victim };
             let round = self.run_round(&context, limit, &mut expected).await?;
-            let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
+            let gap = ms(round.gap().length());
+            let signal = record.first_signal(&round);
             self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
             let recovery_error = round.verification.recovery_error.as_ref();
             let stop_reason = round.fault_errors.first().or(recovery_error).cloned();
@@ -402,7 +403,8 @@ impl Runner {
             self.progress.print("waiting for timed-out pushes to settle before the cleanup");
             sleep(LATE_PUSH_WINDOW).await;
         }
-        let (timeout, wait) = (self.settings.load.timeout, self.settings.wait);
+        let timeout = self.settings.load.timeout;
+        let wait = self.settings.wait;
         match delete_run(&self.endpoints, &self.run, timeout, wait).await {
             Ok(removed) => self.progress.print(&format!("deleted {removed} groups")),
             Err(why) => {

@@ -86,7 +86,8 @@ fn write_shortest(out: &mut Vec<u8>, magnitude: f64) {
         return;
     }
     let decimal = Decimal::from_shortest(shortest);
-    let (digits, exponent) = (decimal.digits(), decimal.exponent);
+    let digits = decimal.digits();
+    let exponent = decimal.exponent;
     if !PLAIN_EXPONENTS.contains(&exponent) {
         write_scientific(out, digits, exponent);
     } else if exponent < 0 {
@@ -204,7 +205,8 @@ fn parse_short_decimal(text: &[u8]) -> Option<f64> {
     if text.len() > SCALES.len() || matches!(text, b"" | b".") {
         return None;
     }
-    let (mut digits, mut decimals) = (0_i64, None);
+    let mut digits = 0_i64;
+    let mut decimals = None;
     for (at, byte) in text.iter().enumerate() {
         match byte {
             b'0'..=b'9' => digits = digits.wrapping_mul(10).wrapping_add(i64::from(byte - b'0')),

@@ -94,7 +94,8 @@ impl GroupItems {
             families
                 .extend(list.into_iter().zip(times).map(|(it, (at, series))| (it, *at, series)));
         }
-        let (deadlines, is_aggregated) = (self.deadlines, self.is_aggregated);
+        let deadlines = self.deadlines;
+        let is_aggregated = self.is_aggregated;
         let group = LoadedGroup { key, times, deadlines, is_aggregated, failure: None, families };
         store.load_group(group).map_err(|error| match error {
             LoadError::Malformed => corrupt(),

@@ -166,7 +166,8 @@ impl Forwarding for PeerService {
         &self,
         request: Request<Streaming<ProposeRequest>>,
     ) -> RpcResult<Self::ProposeStream> {
-        let (route, service) = (route::read(request.metadata())?, self.service.clone());
+        let route = route::read(request.metadata())?;
+        let service = self.service.clone();
         let requests = request.into_inner().take_until(self.stop.clone().cancelled_owned());
         // The service admits the caller again for every request.
         let replies = requests.then(move |request| {

@@ -138,7 +138,8 @@ pub fn selector(data: &[u8]) {
 /// Checks the memory that a body uses while it is parsed and until it is committed.
 fn check_memory(format: BodyFormat, body: &[u8]) {
     let (_, memory) = measure(|| parse_body(format, body, &ParseRules::UNLIMITED));
-    let (peak, bytes) = (memory.peak, body.len());
+    let peak = memory.peak;
+    let bytes = body.len();
     let max = PARSED_BASE + PARSED_PER_BYTE * bytes;
     assert!(peak <= max, "parsing {bytes} bytes used {peak}; the limit is {max}");
     check_reserved_memory(format, body);

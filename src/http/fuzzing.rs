@@ -57,7 +57,8 @@ pub(crate) fn path(data: &[u8]) {
         let utf8_names = options & 8 == 0;
         let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
         let (key, memory) = measure(read);
-        let (peak, max) = (memory.peak, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
+        let peak = memory.peak;
+        let max = KEY_BASE_BYTES + KEY_PER_BYTE * path.len();
         assert!(peak <= max, "the key takes {peak} bytes, not {max}");
         if let Ok(Ok(key)) = key {
             assert!(!key.job().is_empty(), "a grouping key has a job");
@@ -133,7 +134,8 @@ pub(crate) fn body(data: &[u8]) {
     let (decoded, memory) = measure(|| decode(body, DECODED_BYTES_MAX, &mut lease));
     // The buffer doubles, and both copies exist during a reallocation.
     let longest = DECODED_BYTES_MAX.min(INFLATED_PER_BYTE * body.len());
-    let (peak, max) = (memory.peak, DECODER_BYTES + 3 * longest);
+    let peak = memory.peak;
+    let max = DECODER_BYTES + 3 * longest;
     assert!(peak <= max, "decoding {} bytes takes {peak}, not {max}", body.len());
     assert!(decoded.as_ref().map_or(0, Vec::len) <= DECODED_BYTES_MAX, "the size limit holds");
     if is_gzip {

@@ -96,9 +96,11 @@ impl FromRequestParts<Arc<AppState>> for GroupPath {
 impl RequestContext {
     /// Builds the success response to a change. Logs the warnings and puts them in the body.
     pub(super) fn accept(&self, status: StatusCode, warnings: &[String]) -> Reply {
-        let (method, logged_source) = (&self.head.method, self.exchange.peer);
+        let method = &self.head.method;
+        let logged_source = self.exchange.peer;
         for warning in warnings {
-            let (err, path) = (warning.as_str(), self.head.uri.path());
+            let err = warning.as_str();
+            let path = self.head.uri.path();
             let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
             warn_about_client!(
                 logged_source, path, "request accepted with a warning",

@@ -39,7 +39,8 @@ impl Body {
             self.warnings
                 .push(format!("{name}: no newline after the last sample; it may be truncated"));
         }
-        let (mut lines, mut dropped) = (0, BTreeSet::new());
+        let mut lines = 0;
+        let mut dropped = BTreeSet::new();
         for line in text.split_inclusive(|byte| *byte == b'\n') {
             let line = line.strip_suffix(b"\n").unwrap_or(line);
             if self.keeps(line, reserved, &mut dropped) {

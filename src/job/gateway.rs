@@ -152,7 +152,8 @@ impl Gateway {
             _ if is_upgrade_pending(response) => UPGRADE_PENDING,
             _ => return None,
         };
-        let (endpoint, status) = (&response.endpoint, response.status.as_u16());
+        let endpoint = &response.endpoint;
+        let status = response.status.as_u16();
         Some(format!("{endpoint} returned {status} for {flag}, and stored nothing: {why}"))
     }
 

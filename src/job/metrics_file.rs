@@ -40,7 +40,8 @@ impl MetricsFile {
 
     /// Reads the file, without the `reserved` metrics, and removes it. A missing file counts as empty.
     pub(super) fn into_body(self, reserved: &[&str]) -> Result<Body, PushError> {
-        let (mut body, path) = (Body::default(), self.path());
+        let mut body = Body::default();
+        let path = self.path();
         let failed = |err| PushError::Input(VARIABLE.to_owned(), err);
         match fs::metadata(&path) {
             Err(err) if err.kind() == ErrorKind::NotFound => {}

@@ -101,7 +101,8 @@ impl Supervisor {
             }
         });
         thread.map_err(PushError::Start)?;
-        let (mut deadline, mut why) = (Instant::now() + limit + GRACE, "timed out");
+        let mut deadline = Instant::now() + limit + GRACE;
+        let mut why = "timed out";
         loop {
             let ends = |signal| TERMINATING.contains(&signal) && !self.ignored.contains(signal);
             if self.signals.pending().any(|info| ends(info.si_signo)) {

@@ -35,7 +35,8 @@ pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer>
         // A busy cluster may have forgotten the idempotency key of a later retry, and add it again.
         let timeout = args.gateway.timeout;
         let timeout = if is_addition { timeout.min(ADDITION_RETRY_MAX) } else { timeout };
-        let (text, deadline) = (body.take_text(), Instant::now() + timeout);
+        let text = body.take_text();
+        let deadline = Instant::now() + timeout;
         let result = block_on(gateway.push(&method, &text, deadline)).map_err(|err| match err {
             PushError::TimedOut(_) if is_addition => PushError::MayBeAdded(err.into()),
             _ => body.locate(err),

@@ -43,7 +43,8 @@ impl Report {
         mut custom: Body,
         timeout: Duration,
     ) -> Result<(), PushError> {
-        let (start, text) = (Instant::now(), custom.take_text());
+        let start = Instant::now();
+        let text = custom.take_text();
         let mut result = Ok(());
         if custom.has_samples {
             // Leave time for the result alone, in case the size of the body is the problem.

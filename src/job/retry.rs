@@ -72,7 +72,9 @@ async fn retry(
     deadline: Instant,
     on_failure: impl Fn(),
 ) -> Result<Response, String> {
-    let (mut timeout, mut backoff, mut last_error) = (ATTEMPT_TIMEOUT, BACKOFF_MIN, None);
+    let mut timeout = ATTEMPT_TIMEOUT;
+    let mut backoff = BACKOFF_MIN;
+    let mut last_error = None;
     loop {
         let until = deadline.min(Instant::now() + timeout);
         // A new connection each time, so that a load balancer can choose another replica.

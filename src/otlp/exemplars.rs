@@ -50,13 +50,15 @@ pub(super) fn convert(exemplar: &otlp::Exemplar) -> Option<Exemplar> {
 fn add_attributes(exemplar: &otlp::Exemplar, labels: &mut Vec<LabelPair>) -> Option<()> {
     let mut bytes: usize = labels.iter().map(|it| it.name().len() + it.value().len()).sum();
     for attribute in &exemplar.filtered_attributes {
-        let (mut name, mut value) = (Vec::new(), Vec::new());
+        let mut name = Vec::new();
+        let mut value = Vec::new();
         put_label_name(&mut name, &attribute.key);
         put_value(&mut value, attribute, LABEL_BYTES_MAX);
         bytes += name.len() + value.len();
         let is_new = labels.iter().all(|other| other.name().as_bytes() != name);
         (bytes <= LABEL_BYTES_MAX && is_new && is_valid_label_name(&name)).then_some(())?;
-        let (name, value) = (String::from_utf8(name).ok()?, String::from_utf8(value).ok()?);
+        let name = String::from_utf8(name).ok()?;
+        let value = String::from_utf8(value).ok()?;
         labels.push(LabelPair { name: Some(name), value: Some(value) });
     }
     Some(())

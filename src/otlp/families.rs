@@ -96,7 +96,8 @@ impl<'a> Families<'a> {
         let part = |range: &Range<usize>| bytes.get(range.clone()).expect("a row is in `bytes`");
         let context =
             CombineContext { at: UnixNanos(0), mode: AddMode::Add, buckets_max: limits.buckets };
-        let (mut packer, mut rules) = (Packer::default(), Vec::new());
+        let mut packer = Packer::default();
+        let mut rules = Vec::new();
         let [mut labels, mut values, mut value, mut sum] = [const { Vec::new() }; 4];
         for (name, Family { kind, help, mut rows }) in by_name {
             let implied = key.implied_labels();
@@ -111,7 +112,8 @@ impl<'a> Families<'a> {
                     if kept.rule == Rule::Sum && row.rule == Rule::Sum {
                         budget.count_decoded(DECODED_PER_BYTE * value.len())?;
                         sum.clear();
-                        let (earlier, pushed) = (Some(&*value), part(&row.value));
+                        let earlier = Some(&*value);
+                        let pushed = part(&row.value);
                         match combine(kind, Rule::Sum, earlier, pushed, &context, &mut sum) {
                             Ok(()) => std::mem::swap(&mut value, &mut sum),
                             Err(_) => rejections.add(1, &name, NOT_ADDABLE),
@@ -133,7 +135,8 @@ impl<'a> Families<'a> {
         }
         // `Add` protects the totals from ordinary pushes.
         let mode = if rules.contains(&Rule::Sum) { AddMode::Add } else { AddMode::Set };
-        let (families, schedule) = (packer.finish(), Schedule::default());
+        let families = packer.finish();
+        let schedule = Schedule::default();
         Ok(Addition { key: key.clone(), mode, families, rules, limits, schedule })
     }
 }

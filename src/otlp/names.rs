@@ -55,7 +55,8 @@ pub(super) enum Naming {
 pub(super) fn metric_name(name: &str, unit: &str, naming: Naming) -> String {
     let words = name.split(|c| !is_word_char(c)).filter(|word| !word.is_empty());
     let (main, divisor) = unit.split_once('/').unwrap_or((unit, ""));
-    let (main, divisor) = (unit_word(main, &UNITS), unit_word(divisor, &DIVISORS));
+    let main = unit_word(main, &UNITS);
+    let divisor = unit_word(divisor, &DIVISORS);
     let divisor = divisor.trim_end_matches('_');
     let main = match &*main {
         main if words.clone().any(|word| word == main) => "",

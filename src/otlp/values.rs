@@ -61,7 +61,8 @@ fn require(condition: bool, reason: &'static str) -> Result<(), &'static str> {
 
 impl Point for NumberDataPoint {
     fn header(&self) -> Header<'_> {
-        let (time, flags) = (self.time_unix_nano, self.flags);
+        let time = self.time_unix_nano;
+        let flags = self.flags;
         Header { attributes: &self.attributes, time, flags, buckets: 0 }
     }
 
@@ -82,7 +83,8 @@ impl Point for NumberDataPoint {
         match exemplars.iter().rev().find_map(exemplars::convert) {
             None => out.extend_from_slice(&encode_number(kind, value)),
             Some(exemplar) => {
-                let (value, exemplar) = (Some(value), Some(exemplar.into()));
+                let value = Some(value);
+                let exemplar = Some(exemplar.into());
                 let counter = Counter { value, exemplar, created_timestamp: None };
                 Metric { counter: Some(counter), ..Metric::default() }.encode_raw(out);
             }
@@ -93,7 +95,8 @@ impl Point for NumberDataPoint {
 
 impl Point for SummaryDataPoint {
     fn header(&self) -> Header<'_> {
-        let (time, flags) = (self.time_unix_nano, self.flags);
+        let time = self.time_unix_nano;
+        let flags = self.flags;
         Header { attributes: &self.attributes, time, flags, buckets: self.quantile_values.len() }
     }
 
@@ -120,7 +123,8 @@ fn is_ascending(mut numbers: impl Iterator<Item = f64> + Clone) -> bool {
 
 impl Point for HistogramDataPoint {
     fn header(&self) -> Header<'_> {
-        let (time, flags) = (self.time_unix_nano, self.flags);
+        let time = self.time_unix_nano;
+        let flags = self.flags;
         Header { attributes: &self.attributes, time, flags, buckets: self.bucket_counts.len() }
     }
 
@@ -160,7 +164,8 @@ impl Point for HistogramDataPoint {
 
 impl Point for ExponentialHistogramDataPoint {
     fn header(&self) -> Header<'_> {
-        let (time, flags) = (self.time_unix_nano, self.flags);
+        let time = self.time_unix_nano;
+        let flags = self.flags;
         let sides = self.negative.iter().chain(&self.positive);
         let buckets = sides.map(|side| side.bucket_counts.len()).sum();
         Header { attributes: &self.attributes, time, flags, buckets }
@@ -231,10 +236,12 @@ fn native_buckets(
     buckets: Option<&Buckets>,
     steps: u32,
 ) -> Result<(Vec<BucketSpan>, Vec<i64>), &'static str> {
-    let (mut spans, mut deltas) = (Vec::<BucketSpan>::new(), Vec::<i64>::new());
+    let mut spans = Vec::<BucketSpan>::new();
+    let mut deltas = Vec::<i64>::new();
     let Some(Buckets { offset, bucket_counts }) = buckets else { return Ok((spans, deltas)) };
     // The index after the last bucket, and that bucket's count.
-    let (mut end, mut before) = (0, 0);
+    let mut end = 0;
+    let mut before = 0;
     for (position, count) in (i64::from(*offset)..).zip(bucket_counts).filter(|(_, it)| **it > 0) {
         // An OTLP bucket is numbered by its lower edge, and a native one by its upper edge.
         let index = i32::try_from((position >> steps.min(63)) + 1).ok();

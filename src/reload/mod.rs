@@ -52,7 +52,8 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         load: impl Fn(&mut Sources, Option<&T>) -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Reloaded<T>, E> {
         let (watcher, first) = FileWatcher::open(load)?;
-        let (current, watcher) = (RwLock::new(Arc::new(first)), Mutex::new(Some(watcher)));
+        let current = RwLock::new(Arc::new(first));
+        let watcher = Mutex::new(Some(watcher));
         Ok(Reloaded(Arc::new(Shared { name, current, watcher })))
     }
 
@@ -66,7 +67,9 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     pub(crate) fn watch(&self, metrics: &Metrics, on_load: impl Fn(&T, &Metrics) + Send + 'static) {
         let watcher = self.0.watcher.lock().take();
         let Some(mut watcher) = watcher else { return };
-        let (config, shared, gauges) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());
+        let config = self.0.name;
+        let shared = Arc::downgrade(&self.0);
+        let gauges = metrics.clone();
         metrics.set_reloaded(config, true);
         self.log_warnings(watcher.active());
         on_load(&self.current(), metrics);

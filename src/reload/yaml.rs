@@ -77,7 +77,8 @@ fn common_mistake(line: &str) -> Option<&'static str> {
 }
 
 pub(super) fn first_document(text: &str) -> &str {
-    let (mut length, mut has_content) = (0, false);
+    let mut length = 0;
+    let mut has_content = false;
     for line in text.split_inclusive('\n') {
         if has_content && matches!(line.split([' ', '\t', '\n']).next(), Some("---" | "...")) {
             break;

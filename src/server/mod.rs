@@ -389,8 +389,8 @@ fn host_name() -> String {
 
 /// Loads the configuration files of the client port.
 fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Options, Error> {
-    let (web_file, auth_file) =
-        (settings.web_config_file.clone(), settings.auth_config_file.clone());
+    let web_file = settings.web_config_file.clone();
+    let auth_file = settings.auth_config_file.clone();
     Ok(http::Options {
         guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
         add: http::AddRules::new(settings),

@@ -98,7 +98,8 @@ pub(crate) fn markdown() -> String {
 }
 
 fn push_row(text: &mut String, flag: &Flag) {
-    let (Flag { name, help, .. }, variable) = (flag, name_for(flag.name));
+    let Flag { name, help, .. } = flag;
+    let variable = name_for(flag.name);
     let default = default_value(flag);
     let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
     let prefix = if flag.is_switch() { "[no-]" } else { "" };

@@ -115,7 +115,8 @@ impl Error {
         path: &Path,
         detail: impl fmt::Display,
     ) -> Error {
-        let (path, detail) = (path.to_path_buf(), one_line(detail));
+        let path = path.to_path_buf();
+        let detail = one_line(detail);
         Error { kind, subject, action, path, detail, is_disk_full: false }
     }
 
@@ -126,7 +127,8 @@ impl Error {
     }
 
     fn message(&self) -> String {
-        let (action, subject) = (self.action, self.subject);
+        let action = self.action;
+        let subject = self.subject;
         let problem = match self.kind {
             Kind::Corrupt => format!("{subject} is corrupt"),
             Kind::Io => format!("cannot {action} {subject}"),

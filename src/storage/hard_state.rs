@@ -48,13 +48,17 @@ impl HardState {
     /// Decodes; `None` for anything that [`HardState::encode`] did not produce.
     pub(super) fn decode(encoded: &[u8]) -> Option<HardState> {
         let mut fields = FieldReader(codec::verify_checksum(encoded)?);
-        let (sequence, first, next) = (fields.u64()?, fields.u64()?, fields.u64()?);
+        let sequence = fields.u64()?;
+        let first = fields.u64()?;
+        let next = fields.u64()?;
         let mut field = || {
             let present = fields.array::<1>()? != [0];
             let bytes = Bytes::copy_from_slice(fields.short_bytes()?);
             Some(present.then_some(bytes))
         };
-        let (vote, committed, marker) = (field()?, field()?, field()?);
+        let vote = field()?;
+        let committed = field()?;
+        let marker = field()?;
         let is_valid = fields.0.is_empty() && first <= next;
         is_valid.then_some(HardState { sequence, first, next, vote, committed, marker })
     }

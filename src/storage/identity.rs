@@ -43,7 +43,9 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
         return Err(Error::new(Kind::UnknownFormat, Subject::Identity, Action::Read, path, detail));
     }
     let mut parse = || {
-        let (cluster, node, name) = (fields.array()?, fields.u64()?, fields.string()?);
+        let cluster = fields.array()?;
+        let node = fields.u64()?;
+        let name = fields.string()?;
         (node != 0 && fields.0.is_empty()).then_some(Identity { cluster, node, name })
     };
     parse().map(Some).ok_or_else(|| corrupt("its fields are invalid"))

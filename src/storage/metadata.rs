@@ -170,9 +170,13 @@ fn parse(content: &[u8], identity: &Identity) -> Option<NodeMetadata> {
     if header != (*MAGIC, identity.cluster, identity.node) {
         return None;
     }
-    let (incarnation, bootstrap_expect) = (fields.u64()?, fields.u64()?);
-    let (distrust_reason, replaced) = (fields.string()?, fields.string()?);
-    let (groups, name, settled) = (fields.u64()?, fields.string()?, fields.array()? == [1]);
+    let incarnation = fields.u64()?;
+    let bootstrap_expect = fields.u64()?;
+    let distrust_reason = fields.string()?;
+    let replaced = fields.string()?;
+    let groups = fields.u64()?;
+    let name = fields.string()?;
+    let settled = fields.array()? == [1];
     let sources = read_list(&mut fields, FieldReader::array)?;
     let upgraded = read_upgrade(&mut fields);
     // Derive the newer fields, in case an older version wrote the file.
@@ -201,7 +205,9 @@ fn read_newer_fields(
     metadata.lineage.replaces_sources = replaces_sources == 1;
     metadata.lineage.unserved = unserved == 1;
     let cluster = fields.array()?;
-    let (name, address, label) = (fields.string()?, fields.string()?, fields.string()?);
+    let name = fields.string()?;
+    let address = fields.string()?;
+    let label = fields.string()?;
     let by = ReplicaRef { cluster, name, address, label };
     let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
     let kind = kinds.into_iter().find(|known| *known as u8 == kind);
@@ -225,7 +231,9 @@ fn read_list<'a, T>(
 
 /// Reads the upgrade record, which older versions do not write. Format 0 means none.
 fn read_upgrade(fields: &mut FieldReader<'_>) -> Option<UpgradeRecord> {
-    let (format, at_nanos, term) = (fields.u32()?, fields.u64()?.cast_signed(), fields.u64()?);
+    let format = fields.u32()?;
+    let at_nanos = fields.u64()?.cast_signed();
+    let term = fields.u64()?;
     (format > 0).then_some(UpgradeRecord { format, at_nanos, term })
 }
 

@@ -159,7 +159,8 @@ pub(super) fn before_sync(path: &Path) {
 /// Hook before a rename: records the file that it replaces.
 pub(super) fn before_rename(from: &Path, to: &Path) {
     with_disk(to, |disk| {
-        let (from, replaced) = (from.to_path_buf(), fs::read(to).ok());
+        let from = from.to_path_buf();
+        let replaced = fs::read(to).ok();
         disk.unsynced.push(Unsynced::Renamed { from, to: to.to_path_buf(), replaced });
     });
 }
@@ -175,7 +176,9 @@ fn with_disk(path: &Path, record: impl FnOnce(&mut Disk)) {
         }
         if let Some(armed) = &mut disk.armed {
             if armed.operations == 0 {
-                let (cut, seed, to) = (armed.cut, armed.seed, armed.to.clone());
+                let cut = armed.cut;
+                let seed = armed.seed;
+                let to = armed.to.clone();
                 return disk.cut(Path::new(root), &to, cut, seed);
             }
             armed.operations -= 1;
@@ -211,7 +214,8 @@ impl Disk {
             let lost = unsynced.len() as u64 >= kept;
             match last {
                 Unsynced::Wrote { path, offset, len, old } => {
-                    let (path, number) = (rebase(&path, root, to), unsynced.len() as u64);
+                    let path = rebase(&path, root, to);
+                    let number = unsynced.len() as u64;
                     undo_write(&path, offset, len, &old, |sector| {
                         // A sector holds its content from one point in time, never a mix.
                         let moment = moments.entry((path.clone(), sector));

@@ -128,7 +128,9 @@ fn frame(sequence: u64, record: &[u8]) -> Vec<u8> {
 /// The magic, the sequence number and the record of a slot. `None`: the slot is corrupt.
 fn unframe(slot: &[u8]) -> Option<([u8; 8], u64, &[u8])> {
     let mut fields = FieldReader(slot);
-    let (magic, sequence, record) = (fields.array()?, fields.u64()?, fields.short_bytes()?);
+    let magic = fields.array()?;
+    let sequence = fields.u64()?;
+    let record = fields.short_bytes()?;
     codec::verify_checksum(slot.get(..FRAME_BYTES + record.len())?)?;
     Some((magic, sequence, record))
 }

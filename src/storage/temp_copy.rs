@@ -67,7 +67,8 @@ impl TempCopy {
         COPIES.lock().push(scratch.path().to_path_buf());
         for entry in fs::read_dir(data_dir)? {
             let name = entry?.file_name();
-            let (from, to) = (data_dir.join(&name), scratch.path().join(&name));
+            let from = data_dir.join(&name);
+            let to = scratch.path().join(&name);
             if CONTENT.iter().chain(&[MOVING, STAGING_DIR]).any(|ours| name == *ours) {
                 copy(&from, &to, DEPTH_MAX)?;
             } else if name.as_encoded_bytes().starts_with(b"set-aside") {

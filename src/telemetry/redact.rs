@@ -13,7 +13,9 @@ pub(crate) fn without_values(reasons: &str) -> String {
 
 fn reason_without_values(reason: &str) -> String {
     let mut kept = String::new();
-    let (mut quoted, mut escaped, mut hidden_depth) = (false, false, 0_usize);
+    let mut quoted = false;
+    let mut escaped = false;
+    let mut hidden_depth = 0_usize;
     let mut has_values = false;
     for c in reason.chars() {
         // The text after a metric can repeat its values, so replace numbers with `#`.

@@ -87,7 +87,8 @@ fn parse(text: &str, more_units: &[(&str, u64)]) -> Result<GoDuration, ParseErro
 /// Returns `0.digits` × `unit`, truncated to nanoseconds.
 fn fraction_of(digits: &str, unit: u64) -> u64 {
     // 18 digits resolve less than a nanosecond of a week, so further ones are ignored.
-    let (mut value, mut scale) = (0_u128, 1_u128);
+    let mut value = 0_u128;
+    let mut scale = 1_u128;
     for digit in digits.bytes().take(18) {
         value = value * 10 + u128::from(digit - b'0');
         scale *= 10;

@@ -34,7 +34,8 @@ pub(crate) struct OrNeverError(ParseError);
 /// Parses a duration. Only `0` may omit the unit, so that days are never read as seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, ParseError> {
     use ParseError::{Syntax, TooLong};
-    let (mut rest, mut total) = (text.trim(), 0_u128);
+    let mut rest = text.trim();
+    let mut total = 0_u128;
     if rest == "0" {
         return Ok(Duration::ZERO);
     }
@@ -71,7 +72,8 @@ fn millis(number: &str, unit: u64) -> Option<u128> {
 
 /// Formats a duration in the syntax that [`parse`] accepts.
 pub(crate) fn format(period: Duration) -> String {
-    let (mut text, mut rest) = (String::new(), period.as_millis());
+    let mut text = String::new();
+    let mut rest = period.as_millis();
     for (name, unit) in UNITS.into_iter().filter(|(_, unit)| *unit <= DAY) {
         let count = rest / u128::from(unit);
         rest %= u128::from(unit);

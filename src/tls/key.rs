@@ -82,7 +82,8 @@ fn complete_ec_key(
     leaf: &CertificateDer<'_>,
 ) -> Option<(AlgorithmIdentifier, Vec<u8>)> {
     let (_, leaf) = parse_x509_certificate(leaf).ok()?;
-    let (secret, point) = (octets_at(sec1, 1)?, &leaf.public_key().subject_public_key.data);
+    let secret = octets_at(sec1, 1)?;
+    let point = &leaf.public_key().subject_public_key.data;
     let algorithm = match point.len() {
         65 => alg_id::ECDSA_P256,
         97 => alg_id::ECDSA_P384,

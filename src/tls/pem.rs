@@ -126,7 +126,8 @@ impl Pem {
 
     /// Counts the `BEGIN` or `END` lines whose label ends with `label`.
     fn count(&self, boundary: &str, label: &str) -> usize {
-        let (start, end) = (format!("{DASHES}{boundary} "), format!(" {label}{DASHES}"));
+        let start = format!("{DASHES}{boundary} ");
+        let end = format!(" {label}{DASHES}");
         self.0.lines().filter(|line| line.starts_with(&start) && line.ends_with(&end)).count()
     }
 }

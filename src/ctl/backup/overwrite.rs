@@ -83,7 +83,8 @@ impl Overwrite {
         if self.spared == 0 {
             return Answer::ok(out);
         }
-        let (count, noun) = (self.spared, if self.spared == 1 { "backup" } else { "backups" });
+        let count = self.spared;
+        let noun = if self.spared == 1 { "backup" } else { "backups" };
         let why = format!(
             "the new snapshot is empty, so --keep did not delete {count} {noun} with groups of \
              another cluster; --force deletes them"

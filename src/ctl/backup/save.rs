@@ -78,7 +78,8 @@ async fn stream_to(
 ) -> Result<Answer, Failure> {
     let progress = if is_terminal { Progress::shown_if(false) } else { Progress::new(args.output) };
     let mut source = open(args, &progress).await?;
-    let (mut length, mut trailer) = (0, Vec::new());
+    let mut length = 0;
+    let mut trailer = Vec::new();
     while let Some(bytes) = source.next(args.remote.timeout).await? {
         out.write_all(&bytes).map_err(&failed)?;
         progress.advance(bytes.len());

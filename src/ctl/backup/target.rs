@@ -112,7 +112,8 @@ impl PartialFile {
         let timestamped = timestamped::is_timestamped(name);
         for entry in fs::read_dir(parent_dir(&self.path))? {
             let entry = entry?;
-            let (other, written) = (entry.file_name(), entry.metadata()?.modified()?);
+            let other = entry.file_name();
+            let written = entry.metadata()?.modified()?;
             let is_ours = finished_name(&other).is_some_and(|other| {
                 other == name || timestamped && timestamped::is_timestamped(other)
             });

@@ -11,7 +11,9 @@ const NOT_ENFORCED: &str =
 pub(in crate::ctl) async fn list(args: &args::Usage) -> Result<Answer, Failure> {
     let job =
         args.job.as_ref().map(|job| format!("&job={}", utf8_percent_encode(job, NON_ALPHANUMERIC)));
-    let (sort, limit, job) = (&args.sort, args.limit, job.unwrap_or_default());
+    let sort = &args.sort;
+    let limit = args.limit;
+    let job = job.unwrap_or_default();
     let path = format!("/api/v1/usage?sort={sort}&limit={limit}{job}");
     let response = args.remote.read(&path).await?;
     if args.output.json {

@@ -86,8 +86,8 @@ impl RemovalPlan {
 
     /// Rejects removing reachable voters if the list of names looks mistyped.
     pub(super) fn check_names(&self) -> Result<(), Failure> {
-        let (known, removed) =
-            (self.target_voters - self.unknown.len(), self.reachable_voters_removed());
+        let known = self.target_voters - self.unknown.len();
+        let removed = self.reachable_voters_removed();
         if removed.is_empty() || known > self.target_voters / 2 {
             return Ok(());
         }

@@ -40,9 +40,11 @@ pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Answer, Failure> {
     let progress = Progress::shown_if(true);
     progress.step("Checking the voters");
     let start = Instant::now();
-    let (mut rejection, mut outage_since) = (None, start);
+    let mut rejection = None;
+    let mut outage_since = start;
     let failure = loop {
-        let (verdict, now) = (attempt(args, &names).await, Instant::now());
+        let verdict = attempt(args, &names).await;
+        let now = Instant::now();
         if !matches!(verdict, Ok(Verdict::Outage)) {
             outage_since = now;
         }
@@ -76,7 +78,8 @@ pub(in crate::ctl) fn skipped(failure: &Failure) -> Answer {
 
 async fn attempt(args: &Rollout, names: &[&str]) -> Result<Verdict, Failure> {
     let survey = survey(&args.remote).await?;
-    let (info, url) = (&survey.best.info, &survey.best.response.endpoint);
+    let info = &survey.best.info;
+    let url = &survey.best.response.endpoint;
     if info.known_members().is_empty() {
         return Err(Failure::NoCluster(format!("{url}: {}", cell(info.waits_for.as_ref()))));
     }

@@ -14,7 +14,8 @@ use crate::ctl::{Answer, DRY_RUN, Failure};
 /// Lifts the fence of the first endpoint that has one.
 pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
-    let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut unfenced = Vec::new();
     for endpoint in &args.remote.endpoints {
         let status: ClusterInfo =
             match client::fetch(endpoint, CLUSTER_PATH, args.remote.timeout).await {
@@ -28,7 +29,8 @@ pub(in crate::ctl) async fn unfence(args: &Unfence) -> Result<Answer, Failure> {
             unfenced.push(endpoint.url.as_str());
             continue;
         }
-        let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
+        let replica = status.replica.clone();
+        let reason = cell(status.waits_for.as_ref());
         let change = Change::Unfence(&replica);
         let text = if args.dry_run {
             let reason = reason.strip_prefix("fenced: ").unwrap_or(&reason);

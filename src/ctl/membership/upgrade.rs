@@ -18,7 +18,8 @@ pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Answer, Failure> {
     let upgrade = cluster.info.upgrade.clone();
     let upgrade = upgrade
         .ok_or_else(|| rejected("the replica runs an older version: upgrade it first".into()))?;
-    let (from, to) = (upgrade.log_format, upgrade.newest_log_format);
+    let from = upgrade.log_format;
+    let to = upgrade.newest_log_format;
     let text = if upgrade.state == UpgradeState::Finished {
         format!("the upgrade has already finished: the log format is {to}")
     } else if upgrade.state == UpgradeState::WaitingForMember {

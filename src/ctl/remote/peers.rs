@@ -34,7 +34,8 @@ impl Cluster {
         endpoints: &[Endpoint],
         timeout: Duration,
     ) -> Result<Self, Failure> {
-        let (mut errors, mut waiting) = (Vec::new(), Vec::new());
+        let mut errors = Vec::new();
+        let mut waiting = Vec::new();
         for endpoint in endpoints {
             match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
                 Ok(response) if response.status == StatusCode::SERVICE_UNAVAILABLE => {

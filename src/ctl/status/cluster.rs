@@ -71,7 +71,8 @@ fn voters_row(cluster: &ClusterInfo) -> String {
 }
 
 fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
-    let (format, newest) = (upgrade.log_format, upgrade.newest_log_format);
+    let format = upgrade.log_format;
+    let newest = upgrade.newest_log_format;
     if upgrade.state == UpgradeState::Finished {
         return vec![("log format", format.to_string())];
     }

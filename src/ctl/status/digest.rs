@@ -116,7 +116,8 @@ impl Samples {
 }
 
 pub(in crate::ctl) async fn digest(args: &Online) -> Result<Answer, Failure> {
-    let (endpoints, timeout) = (&args.remote.endpoints, args.remote.timeout);
+    let endpoints = &args.remote.endpoints;
+    let timeout = args.remote.timeout;
     let deadline = Instant::now() + timeout;
     let mut samples = Samples::default();
     let mut rounds = 0;
@@ -157,7 +158,8 @@ fn report(args: &Online, samples: &Samples, verdict: &Verdict, errors: &[String]
     let mut digests: Vec<_> =
         digests.map(|(id, digest)| (samples.names.get(id).unwrap_or(id), id, digest)).collect();
     digests.sort();
-    let (compared, all) = (digests.len(), samples.names.len());
+    let compared = digests.len();
+    let all = samples.names.len();
     let (code, text) = match verdict {
         Verdict::Agree => (0, format!("all {all} replicas agree at index {index}")),
         Verdict::Disagree(_) => {

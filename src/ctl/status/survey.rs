@@ -32,7 +32,9 @@ pub(in crate::ctl) async fn survey(remote: &Remote) -> Result<Survey<'_>, Failur
     let fetches = remote.endpoints.iter().enumerate();
     let mut pending: FuturesUnordered<_> =
         fetches.map(|(at, it)| async move { (at, fetch(it, remote.timeout).await) }).collect();
-    let (mut views, mut failures, mut wait) = (Vec::new(), Vec::new(), Duration::MAX);
+    let mut views = Vec::new();
+    let mut failures = Vec::new();
+    let mut wait = Duration::MAX;
     while let Ok(Some((at, result))) = timeout(wait, pending.next()).await {
         match result {
             Ok(view) => {

@@ -49,7 +49,8 @@ impl Net {
         let netns = name(index);
         run("ip", &["netns", "add", &netns])?;
         self.namespaces.push(netns.clone());
-        let (netns, bridge) = (netns.as_str(), self.bridge.as_str());
+        let netns = netns.as_str();
+        let bridge = self.bridge.as_str();
         run("ip", &["link", "add", netns, "type", "veth", "peer", "name", "eth0", "netns", netns])?;
         run("ip", &["link", "set", netns, "master", bridge, "up"])?;
         let address = format!("{}/24", self.host(index));

@@ -93,7 +93,8 @@ fn text(attributes: &str, x: f64, y: f64, content: &str) -> String {
 }
 
 fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &str) {
-    let (top, width) = (band_top(band), layout.width - LEFT - RIGHT);
+    let top = band_top(band);
+    let width = layout.width - LEFT - RIGHT;
     let title = escape(title);
     svg.push(format!(r#"<text class="name" x="{LEFT}" y="{:.1}">{title}</text>"#, top - 6.0));
     svg.push(format!(
@@ -103,7 +104,8 @@ fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &st
         [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")]
     {
         let y = latency_y(band, Duration::from_millis(grid_ms));
-        let (from, to) = (LEFT, layout.width - RIGHT);
+        let from = LEFT;
+        let to = layout.width - RIGHT;
         svg.push(format!(r#"<path class="grid" d="M{from} {y:.1}H{to}"/>"#));
         svg.push(text(r#"class="axis end""#, LEFT - 6.0, y + 3.5, label));
     }
@@ -114,7 +116,9 @@ fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &st
 }
 
 fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
-    let (from, to, top) = (layout.x(gap.from), layout.x(gap.to), band_top(band));
+    let from = layout.x(gap.from);
+    let to = layout.x(gap.to);
+    let top = band_top(band);
     let width = (to - from).max(1.0);
     svg.push(format!(
         r#"<rect class="gap" x="{from:.1}" y="{top:.1}" width="{width:.1}" height="{BAND}"/>"#
@@ -135,7 +139,8 @@ fn draw_scrapes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
     for scrape in layout.round.requests.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
         let class = if scrape.succeeded && scrape.stale == 0 { "scrape" } else { "scrape bad" };
         // A scrape may end after the round; clip it.
-        let (x, end) = (layout.x(scrape.due), layout.x(scrape.ended.min(layout.round.end)));
+        let x = layout.x(scrape.due);
+        let end = layout.x(scrape.ended.min(layout.round.end));
         let width = (end - x).max(1.5);
         svg.push(format!(
             r#"<rect class="{class}" x="{x:.1}" y="{y:.1}" width="{width:.1}" height="4"/>"#
@@ -147,7 +152,8 @@ fn draw_pushes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
     let mut drawn = BTreeSet::new();
     let mut dots = Vec::new();
     for push in layout.round.requests.pushes.iter().filter(|push| push.endpoint == band) {
-        let (x, y) = (layout.x(push.due), latency_y(band, push.latency()));
+        let x = layout.x(push.due);
+        let y = latency_y(band, push.latency());
         // Formatting rounds the floats to a grid cell, and makes them usable as a set key.
         let grain = if push.is_acknowledged() { DOT_GRID } else { MARK_GRID };
         let cell = (format!("{:.0}", x / grain), format!("{:.0}", y / grain), push.outcome as u8);
@@ -231,7 +237,8 @@ pub(super) fn gap_chart(report: &Report, class: &str, width: f64) -> String {
     let scale_ms = (report.max_gap().as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| MARGIN + gap.as_secs_f64() * 1e3 / scale_ms * (width - 2.0 * MARGIN);
     let bottom = to_f64(report.faults.len()) * ROW + 16.0;
-    let (height, right) = (bottom + 26.0, width - MARGIN);
+    let height = bottom + 26.0;
+    let right = width - MARGIN;
     let mut svg = vec![format!(
         r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="gaps of all rounds">"#
     )];
@@ -243,7 +250,8 @@ pub(super) fn gap_chart(report: &Report, class: &str, width: f64) -> String {
             let cx = x(*gap);
             svg.push(format!(r#"<circle class="round" cx="{cx:.1}" cy="{y:.1}" r="5"/>"#));
         }
-        let (median, top) = (x(stats.gap.p50), y - 11.0);
+        let median = x(stats.gap.p50);
+        let top = y - 11.0;
         svg.push(format!(r#"<path class="median" d="M{median:.1} {top:.1}v22"/>"#));
         let label = format!("{:.0} / {}", ms(stats.gap.p50), format_ms(stats.gap.max));
         svg.push(text(r#"class="label end""#, right, y - 16.0, &label));

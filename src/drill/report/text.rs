@@ -9,7 +9,8 @@ impl Report {
     /// Renders the report for a terminal. It begins with the verdict and its reasons. The last line
     /// repeats the verdict, for scripts and for a screen that shows only the end.
     pub(in super::super) fn text(&self) -> String {
-        let (total, survivors) = (self.total, self.at_survivors);
+        let total = self.total;
+        let survivors = self.at_survivors;
         let [digests, bytes] = self.identical();
         let scrapes = format!(
             "{} tried, {} failed ({} at survivors), {} stale",

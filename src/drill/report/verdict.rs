@@ -37,7 +37,8 @@ fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     let mut reasons = Vec::new();
     let name = stats.fault;
     if stats.gap.max > thresholds.gap {
-        let (gap, max) = (stats.gap.max.as_millis(), thresholds.gap);
+        let gap = stats.gap.max.as_millis();
+        let max = thresholds.gap;
         reasons.push(format!("{name}: no push was acknowledged for {gap} ms (--max-gap {max:?})"));
     }
     let [_, during, _] = stats.latency;
@@ -64,7 +65,8 @@ fn round_failures(thresholds: Thresholds, record: &DrillRecord, round: &Round) -
         reasons.push(format!("{at} acknowledged no push before the fault"));
     }
     if round.down.len() > thresholds.down {
-        let (count, max) = (round.down.len(), thresholds.down);
+        let count = round.down.len();
+        let max = thresholds.down;
         reasons.push(format!("{count} replicas were down (--max-away {max})"));
     }
     if stale > 0 {

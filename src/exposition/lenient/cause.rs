@@ -137,7 +137,8 @@ fn encoding(line: &[u8], number: usize) -> Option<String> {
 
 /// The characters outside quotes, with their columns.
 fn unquoted(line: &str) -> impl Iterator<Item = (usize, char)> {
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     (1..).zip(line.chars()).filter(move |&(_, character)| {
         quoted ^= character == '"' && !escaped;
         escaped = character == '\\' && !escaped;

@@ -113,7 +113,8 @@ fn parse_any_text<'a>(
     reject_other_format(&text)?;
     // Keep the Pushgateway's error unless it may be about something that normalizing removed.
     let first = first.filter(|_| body.starts_with(&text));
-    let (len, is_unterminated) = (text.len(), normalize::ends_within_sample(&text));
+    let len = text.len();
+    let is_unterminated = normalize::ends_within_sample(&text);
     if is_unterminated {
         text.push(b'\n');
     }

@@ -67,7 +67,8 @@ fn write(
 
 /// Trims each line in place, to avoid a second copy of the body.
 fn trim_lines(text: &mut Vec<u8>) {
-    let (mut read, mut written) = (0, 0);
+    let mut read = 0;
+    let mut written = 0;
     while let Some(rest) = text.get(read..) {
         let len = memchr(b'\n', rest).unwrap_or(rest.len());
         let has_newline = len < rest.len();

@@ -89,7 +89,8 @@ struct Traits {
 
 impl Traits {
     fn of(metric: MetricRef<'_>) -> Traits {
-        let (mut traits, mut before) = (Traits::default(), f64::NEG_INFINITY);
+        let mut traits = Traits::default();
+        let mut before = f64::NEG_INFINITY;
         for found in Fields::new(field(metric.body(), METRIC_HISTOGRAM, Wire::bytes)) {
             match found {
                 (BUCKET, Wire::Bytes(bucket)) => {

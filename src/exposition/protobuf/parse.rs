@@ -111,7 +111,8 @@ fn series<'a>(
         ParseError::Syntax(format!("metric family {}: {text}", quote(family.as_bytes())))
     };
     out.count_series()?;
-    let (first, mut rest) = (out.body.labels.len(), message);
+    let first = out.body.labels.len();
+    let mut rest = message;
     while out.body.labels.len() - first < out.rules.labels_max
         && let Some(label) = take_label(&mut rest)
     {
@@ -197,7 +198,8 @@ fn family_name<'a>(message: &'a [u8], rules: &ParseRules) -> Result<&'a str, Par
 fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {
     let kind = i32::try_from(number).ok().and_then(|number| MetricType::try_from(number).ok());
     kind.ok_or_else(|| {
-        let (name, number) = (quote(family.as_bytes()), number.cast_signed());
+        let name = quote(family.as_bytes());
+        let number = number.cast_signed();
         ParseError::Syntax(format!("metric family {name} has the unknown type {number}"))
     })
 }

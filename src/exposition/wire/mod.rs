@@ -137,7 +137,8 @@ impl<'a> MetricRef<'a> {
         if let Some(number) = self.bare_number(kind) {
             return (Some(ValueRef::Number(number)), None);
         }
-        let (mut message, mut timestamp) = (None, None);
+        let mut message = None;
+        let mut timestamp = None;
         for (number, value) in Fields::new(self.body) {
             if number == u32::from(value_field(kind)) {
                 message = value.bytes();
@@ -207,7 +208,8 @@ impl<'a> Iterator for LabelsIter<'a> {
                 break value.bytes()?;
             }
         };
-        let (mut name, mut label_value) = ("", "");
+        let mut name = "";
+        let mut label_value = "";
         for (number, value) in Fields::new(pair) {
             match number {
                 1 => name = value.text()?,
@@ -278,7 +280,8 @@ impl<'a> SummaryRef<'a> {
     /// Quantiles and their values, in stored order.
     pub fn quantiles(&self) -> impl Iterator<Item = (f64, f64)> + use<'a> {
         Fields::new(self.message).filter(|(number, _)| *number == 3).map_while(|(_, value)| {
-            let (mut quantile, mut quantile_value) = (0.0, 0.0);
+            let mut quantile = 0.0;
+            let mut quantile_value = 0.0;
             for (number, value) in Fields::new(value.bytes()?) {
                 match number {
                     1 => quantile = value.double()?,
@@ -312,7 +315,9 @@ impl<'a> HistogramRef<'a> {
     /// Upper bounds and cumulative counts of the classic buckets, in stored order.
     pub fn buckets(&self) -> impl Iterator<Item = (f64, Count)> + use<'a> {
         Fields::new(self.message).filter(|(number, _)| *number == 3).map_while(|(_, value)| {
-            let (mut bound, mut integer, mut float) = (0.0, None, None);
+            let mut bound = 0.0;
+            let mut integer = None;
+            let mut float = None;
             for (number, value) in Fields::new(value.bytes()?) {
                 match number {
                     1 => integer = value.unsigned(),

@@ -59,7 +59,8 @@ impl GroupStore {
         let Some(key) = change.key().filter(|_| is_requested) else { return Vec::new() };
         let Some(entry) = self.families.get(PUSH_OVERDUE) else { return Vec::new() };
         let slots: Vec<_> = if entry.kind == MetricType::Gauge {
-            let (gauge, scratch) = (gauge(false), &mut Vec::new());
+            let gauge = gauge(false);
+            let scratch = &mut Vec::new();
             let series = self.hashes.series(key, gauge.packed().shape, scratch);
             series.filter_map(|series| self.index.owner(series)).collect()
         } else {

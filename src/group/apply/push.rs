@@ -148,7 +148,8 @@ impl GroupStore {
         header: BatchHeader,
         growth: &Growth<'_>,
     ) -> Option<String> {
-        let (totals, max) = (&self.totals, header.limits);
+        let totals = &self.totals;
+        let max = header.limits;
         let checks = [
             ("groups", "groups", totals.groups, growth.groups, max.groups),
             ("series", "series", totals.series, growth.series, max.series),

@@ -80,7 +80,8 @@ impl GroupStore {
         pushed: impl IntoIterator<Item = PlannedFamily<'a>>,
         removed: &[usize],
     ) {
-        let (slot, mark) = (group.slot, group.mark);
+        let slot = group.slot;
+        let mark = group.mark;
         let mut added = Vec::new();
         let mut new_series = Vec::new();
         for PlannedFamily { replaced, content, new_shape, patch, .. } in pushed {
@@ -116,7 +117,8 @@ impl GroupStore {
         if added.is_empty() && removed.is_empty() {
             return;
         }
-        let (mut positions, mut removed) = (0.., removed.iter().copied().peekable());
+        let mut positions = 0..;
+        let mut removed = removed.iter().copied().peekable();
         let is_removed =
             |_: &mut _| positions.next().is_some_and(|at| removed.next_if_eq(&at).is_some());
         for family in group.families.extract_if(.., is_removed) {

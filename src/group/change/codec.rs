@@ -59,9 +59,12 @@ impl Batch {
         if hash_key.is_none() && !batch.hash_key.is_empty() {
             return Err(DecodeError::Malformed("hash key"));
         }
-        let (groups, series, bytes) = (batch.groups_max, batch.series_max, batch.bytes_max);
+        let groups = batch.groups_max;
+        let series = batch.series_max;
+        let bytes = batch.bytes_max;
         let limits = StateLimits { groups, series, bytes };
-        let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
+        let at = UnixNanos(batch.at_nanos);
+        let agreed_at = batch.agreed_at_nanos.map(UnixNanos);
         let terms = BatchHeader { format, hash_key, at, agreed_at, limits };
         let mutations = decode_mutations(batch.mutations)?;
         let is_addition = |it: &Mutation| matches!(it.change, Change::Addition(_));
@@ -287,7 +290,8 @@ fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
 fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
     Ok(match change {
         Encoded::Push(push) => {
-            let (mode, families) = (decode_mode(push.mode)?, decode_families(push.families)?);
+            let mode = decode_mode(push.mode)?;
+            let families = decode_families(push.families)?;
             Change::Push { key: decode_key(push.key)?, mode, families, schedule: None }
         }
         Encoded::PackedPush(push) => {

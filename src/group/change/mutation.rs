@@ -345,7 +345,8 @@ pub struct Import {
 impl Import {
     /// Converts the import to a push, which is equivalent if the group does not exist.
     pub(crate) fn to_push(&self) -> Change {
-        let (key, families) = (self.key.clone(), self.families.clone());
+        let key = self.key.clone();
+        let families = self.families.clone();
         Change::Push { key, mode: PushMode::Replace, families, schedule: None }
             .scheduled(self.schedule)
     }

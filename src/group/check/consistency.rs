@@ -74,7 +74,8 @@ impl Checker<'_> {
     /// keys differ only in that one has an empty `instance` and the other has none.
     pub(crate) fn has_time_collision(&self, key: &GroupingKey) -> bool {
         TIME_FAMILIES.into_iter().any(|name| {
-            let (gauge, scratch) = (GroupGauge::time(name, None), &mut Vec::new());
+            let gauge = GroupGauge::time(name, None);
+            let scratch = &mut Vec::new();
             self.hashes
                 .series(key, gauge.packed().shape, scratch)
                 .any(|it| self.index.owner(it).is_some())
@@ -121,7 +122,8 @@ impl Checker<'_> {
     }
 
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
-        let (name, family) = (planned.name(), planned.family);
+        let name = planned.name();
+        let family = planned.family;
         let Findings { reasons, colliding, has_taken_series, name_hint } = findings;
         let present = |other: &str| {
             let is_valid =

@@ -130,8 +130,10 @@ impl<'s> Merger<'s> {
         let kind = pushed.shape.kind;
         let is_kept = |at| keeps_others && at >= *expired_before;
         let mut stored = base.map(StoredFamily::timed_series).unwrap_or_default();
-        let (mut labels, mut values) = (pushed.shape.series(), Delimited { rest: pushed.values });
-        let (mut matched, mut before) = (0, None);
+        let mut labels = pushed.shape.series();
+        let mut values = Delimited { rest: pushed.values };
+        let mut matched = 0;
+        let mut before = None;
         for rule in rules {
             let (own, value) = labels.next().zip(values.next()).ok_or(MergeError::Malformed)?;
             let old = stored.next_with(own).or_else(|| {
@@ -163,7 +165,8 @@ impl<'s> Merger<'s> {
 
     /// Checks the number of series in the draft. A family that does not grow passes even above the limit.
     fn check_size(&self, name: &[u8], old: Option<&StoredFamily>) -> Result<(), MergeError> {
-        let (count, max) = (self.draft.series() as u64, self.settings.series_max);
+        let count = self.draft.series() as u64;
+        let max = self.settings.series_max;
         if max == 0 || count <= max.max(old.map_or(0, StoredFamily::series).into()) {
             return Ok(());
         }
@@ -182,7 +185,8 @@ impl<'s> Merger<'s> {
         let dropped = ShapeRef { labels: &self.draft.dropped, ..pushed };
         let dropped = matched.map(|_| self.planner.fingerprints(dropped).into());
         // The merge finds a series by its bytes and its position, but the index decides what is a duplicate.
-        let (index, slot) = (&self.planner.store.index, self.group.map(|group| group.slot));
+        let index = &self.planner.store.index;
+        let slot = self.group.map(|group| group.slot);
         let indexed = || fingerprints.iter().filter(|it| index.owner(**it) == slot).count();
         let is_valid =
             !has_duplicates(&fingerprints) && matched.is_none_or(|matched| matched == indexed());

@@ -19,7 +19,8 @@ pub(super) fn patch(
     settings: &MergeSettings,
 ) -> Option<(Content, Patch)> {
     let MergeSettings { context, renewed_at, expired_before, .. } = settings;
-    let (shape, times) = (base.packed().shape, base.series_times());
+    let shape = base.packed().shape;
+    let times = base.series_times();
     if rules.len() * INDEX_STRIDE > times.len()
         || rules.contains(&Rule::ReplaceFamily)
         || !(pushed.shape.help.is_empty() || pushed.shape.help == shape.help)
@@ -30,8 +31,10 @@ pub(super) fn patch(
     let mut patch =
         Patch { places: Vec::new(), values: Vec::new(), time: encode_time(*renewed_at) };
     let mut sum = FamilySum { digest: base.content.digest, metrics_len: base.content.metrics_len };
-    let (mut labels, mut values) = (pushed.shape.series(), Delimited { rest: pushed.values });
-    let (mut value, scratch) = (Vec::new(), &mut Vec::new());
+    let mut labels = pushed.shape.series();
+    let mut values = Delimited { rest: pushed.values };
+    let mut value = Vec::new();
+    let scratch = &mut Vec::new();
     for rule in rules {
         let (old, place) = base.find_series(labels.next()?)?;
         value.clear();

@@ -108,7 +108,8 @@ impl<'a> Plan<'a> {
         times: impl Iterator<Item = &'t [SeriesTime]>,
     ) -> Option<()> {
         for (planned, times) in self.pushed.iter_mut().zip(times).filter(|(_, it)| !it.is_empty()) {
-            let (family, pushed_at) = (planned.family, planned.content.pushed_at);
+            let family = planned.family;
+            let pushed_at = planned.content.pushed_at;
             if family.shape.standalone || family.shape.series().count() != times.len() {
                 return None;
             }

@@ -22,7 +22,8 @@ pub(super) fn add(
 }
 
 fn read(message: &[u8]) -> Result<Totals, CombineError> {
-    let (mut count, mut sum) = (0, 0.0);
+    let mut count = 0;
+    let mut sum = 0.0;
     for (field, value) in Fields::new(message) {
         match (u8::try_from(field), value) {
             (Ok(COUNT), Wire::Varint(value)) => count = value,

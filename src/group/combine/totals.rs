@@ -71,7 +71,8 @@ impl Totals {
 
     #[inline]
     pub(super) fn plus(self, other: Totals) -> Result<Totals, CombineError> {
-        let (count, sum) = (plus(self.count, other.count), self.sum + other.sum);
+        let count = plus(self.count, other.count);
+        let sum = self.sum + other.sum;
         if !is_valid(count) {
             return Err(CombineError::overflow("count", "exceed 2^63-1"));
         }

@@ -144,7 +144,8 @@ impl Hashes {
     pub(crate) fn group(&self, key: &GroupingKey) -> GroupHasher {
         let mut canonical = Vec::with_capacity(key.text_bytes() + 64);
         key.write_canonical(&mut canonical);
-        let (mut group, mut family) = (self.start(Domain::Group), self.start(Domain::Family));
+        let mut group = self.start(Domain::Group);
+        let mut family = self.start(Domain::Family);
         group.bytes(&canonical);
         family.bytes(&canonical);
         GroupHasher { group, family, mark: self.mark(&canonical) }

@@ -122,7 +122,9 @@ pub(crate) fn merge<'a>(own: &'a [u8], implied: &'a [u8], mut visit: impl FnMut(
 /// Compares two series of one group, given their own labels, in the order of exposition: fewer labels
 /// first, then by label values, then by names.
 pub(crate) fn compare_series<'a>(a: &'a [u8], b: &'a [u8], implied: &'a [u8]) -> Ordering {
-    let (mut of_a, mut of_b, mut order) = (Labels { rest: a }, Labels { rest: b }, Ordering::Equal);
+    let mut of_a = Labels { rest: a };
+    let mut of_b = Labels { rest: b };
+    let mut order = Ordering::Equal;
     loop {
         match (of_a.next(), of_b.next()) {
             (Some(a), Some(b)) if a.name == b.name => {

@@ -71,10 +71,11 @@ impl PackedFamilies {
     pub(crate) fn list(&self) -> Option<Vec<FamilyRef<'_>>> {
         // A vector that grows costs more than counting.
         let mut families = Vec::with_capacity(Delimited { rest: &self.values }.count());
-        let (mut shapes, mut values) = (&*self.shapes, Delimited { rest: &self.values });
+        let mut shapes = &*self.shapes;
+        let mut values = Delimited { rest: &self.values };
         while let Some((first, rest)) = shapes.split_first() {
-            let (kind, standalone) =
-                (decode_kind((first & !STANDALONE).into())?, first & STANDALONE != 0);
+            let kind = decode_kind((first & !STANDALONE).into())?;
+            let standalone = first & STANDALONE != 0;
             let (name, rest) = take_delimited(rest)?;
             let (help, rest) = take_delimited(rest)?;
             let (labels, rest) = take_delimited(rest)?;
@@ -137,7 +138,8 @@ pub(super) fn series_len((own, value): (&[u8], &[u8]), implied: &[u8]) -> usize 
 #[inline]
 pub(crate) fn unpack_series((own, value): (&[u8], &[u8]), implied: &[u8], out: &mut Vec<u8>) {
     // The length is known beforehand, unless an own label replaces an implied one.
-    let (start, len) = (out.len(), own.len() + implied.len() + value.len());
+    let start = out.len();
+    let len = own.len() + implied.len() + value.len();
     out.push(METRIC_KEY);
     put_varint(out, len);
     let body = out.len();
@@ -214,7 +216,9 @@ impl Packer {
 
 /// Splits encoded metrics into their labels, without the `implied` ones, and their values.
 fn split_metrics(metrics: &[u8], implied: Option<&[u8]>) -> Option<(Vec<u8>, Vec<u8>)> {
-    let (mut labels, mut values, mut own) = (Vec::new(), Vec::new(), Vec::new());
+    let mut labels = Vec::new();
+    let mut values = Vec::new();
+    let mut own = Vec::new();
     let mut metrics = MetricsIter::new(metrics);
     for metric in &mut metrics {
         let mut fields = Labels { rest: metric.body() };

@@ -40,7 +40,8 @@ impl Shape {
             _ => from_utf8(text).ok().map(Arc::from),
         };
         let (name, help) = texts.unzip();
-        let (name, help) = (shared(shape.name, name)?, shared(shape.help, help)?);
+        let name = shared(shape.name, name)?;
+        let help = shared(shape.help, help)?;
         let mut series = 0_u32;
         let mut is_legacy = is_legacy_metric_name(&name);
         let mut all_series = shape.series();
@@ -50,7 +51,8 @@ impl Shape {
         }
         let ShapeRef { kind, standalone, labels, .. } = shape;
         all_series.rest.is_empty().then(|| {
-            let (labels, needs_escaping) = (labels.into(), !is_legacy);
+            let labels = labels.into();
+            let needs_escaping = !is_legacy;
             Shape { name, help, labels, series, hash, kind, standalone, needs_escaping }
         })
     }
@@ -86,7 +88,8 @@ fn check_labels(labels: &[u8]) -> Option<bool> {
 /// Whether `value` is well-formed as the value fields of one series of this type.
 #[inline]
 pub(crate) fn is_value_of(kind: MetricType, value: &[u8]) -> bool {
-    let (metric, mut fields) = (MetricRef::from_body(value), Fields::new(value));
+    let metric = MetricRef::from_body(value);
+    let mut fields = Fields::new(value);
     metric.bare_number(kind).is_some()
         || fields.all(|(number, _)| number != METRIC_LABEL)
             && fields.is_at_end()

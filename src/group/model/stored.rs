@@ -103,7 +103,8 @@ impl StoredFamily {
     /// Finds the series with these own labels in a family with series times. Returns it with its number
     /// and the offset of its value.
     pub(crate) fn find_series(&self, own: &[u8]) -> Option<(TimedSeries<'_>, (usize, usize))> {
-        let (all, (times, index)) = (self.packed(), self.content.values.times_and_index());
+        let all = self.packed();
+        let (times, index) = self.content.values.times_and_index();
         let implied = self.key.implied_labels();
         let skipped = index.partition_point(|entry| {
             let rest = all.shape.labels.get(decode_index_entry(*entry)[0]..).unwrap_or_default();

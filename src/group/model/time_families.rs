@@ -35,7 +35,9 @@ impl GroupGauge {
     }
 
     pub(crate) fn packed(&self) -> FamilyRef<'_> {
-        let (name, help, kind) = (self.name.as_bytes(), self.help.as_bytes(), MetricType::Gauge);
+        let name = self.name.as_bytes();
+        let help = self.help.as_bytes();
+        let kind = MetricType::Gauge;
         let shape = ShapeRef { kind, standalone: false, name, help, labels: &[0] };
         FamilyRef { shape, values: &self.values }
     }

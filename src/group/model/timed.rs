@@ -47,7 +47,8 @@ impl<'a> SeriesRun<'a> {
         times: &'a [SeriesTime],
         family_time: UnixNanos,
     ) -> Self {
-        let (labels, values) = (family.shape.series(), Delimited { rest: family.values });
+        let labels = family.shape.series();
+        let values = Delimited { rest: family.values };
         SeriesRun { labels, values, times, family_time }
     }
 

@@ -77,7 +77,8 @@ impl Values {
 }
 
 fn build_index(parts: [&[u8]; 2], series: usize) -> Option<Vec<u8>> {
-    let (mut index, [mut labels, mut values]) = (Vec::new(), parts.map(|rest| Delimited { rest }));
+    let mut index = Vec::new();
+    let [mut labels, mut values] = parts.map(|rest| Delimited { rest });
     for _ in 0..series / INDEX_STRIDE {
         labels.by_ref().zip(&mut values).nth(INDEX_STRIDE - 1)?;
         for (all, rest) in std::iter::zip(parts, [labels.rest, values.rest]) {

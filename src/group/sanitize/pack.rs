@@ -102,7 +102,8 @@ impl<'p, 'a, T: Copy> Packing<'p, 'a, T> {
         self.sort_rows(|row| errors.push((row.at, SeriesError::Repeated)));
         if errors.is_empty() {
             let [labels, values] = self.encode_rows();
-            let (name, help) = (name.as_bytes(), help.unwrap_or_default().as_bytes());
+            let name = name.as_bytes();
+            let help = help.unwrap_or_default().as_bytes();
             let shape = ShapeRef { kind, standalone: false, name, help, labels };
             return packer.add(FamilyRef { shape, values });
         }

@@ -236,7 +236,8 @@ impl Families {
             if entry.members.iter().all(|member| keep(member.slot)) {
                 return Some(Arc::clone(entry));
             }
-            let (mut rest, mut members) = (FamilyEntry::clone(entry), Vec::new());
+            let mut rest = FamilyEntry::clone(entry);
+            let mut members = Vec::new();
             for member in entry.members.iter() {
                 if keep(member.slot) { members.push(member.clone()) } else { rest.subtract(member) }
             }

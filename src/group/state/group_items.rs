@@ -64,7 +64,8 @@ pub(super) fn group_items(
     group: &Group,
     is_packed: bool,
 ) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + '_ {
-    let (mut families, mut parts) = (group.pushed_families().peekable(), 0..);
+    let mut families = group.pushed_families().peekable();
+    let mut parts = 0..;
     let rest = std::iter::from_fn(move || {
         if is_packed {
             families.peek()?;
@@ -100,7 +101,8 @@ pub(super) fn decode_group(value: &[u8]) -> Option<(GroupTimes, Deadlines, bool)
 
 fn family_value(family: &StoredFamily) -> Vec<u8> {
     let (metrics, metrics_snappy) = compress(family.metrics().into_owned().into());
-    let (help, kind) = (family.help().to_owned(), kind_number(family.kind()));
+    let help = family.help().to_owned();
+    let kind = kind_number(family.kind());
     let pushed_at_nanos = family.pushed_at().0;
     v1::StoredFamily { help, kind, metrics, pushed_at_nanos, metrics_snappy }.encode_to_vec()
 }
@@ -119,7 +121,8 @@ pub(super) fn decode_family(key: &GroupingKey, name: &str, value: &[u8]) -> Opti
 
 /// Encodes the next part of these families.
 fn part_value<'a>(families: &mut Peekable<impl Iterator<Item = &'a StoredFamily>>) -> Vec<u8> {
-    let (mut packer, mut pushed_at_deltas) = (Packer::default(), Vec::new());
+    let mut packer = Packer::default();
+    let mut pushed_at_deltas = Vec::new();
     let mut bytes = 0;
     let mut before = 0;
     let mut series_times = Vec::new();

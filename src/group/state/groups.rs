@@ -105,7 +105,8 @@ impl Groups {
     }
 
     fn slot_mut(&mut self, slot: Slot) -> Option<&mut (u64, Option<Arc<Group>>)> {
-        let (pages, slot) = (Arc::make_mut(&mut self.pages), slot as usize);
+        let pages = Arc::make_mut(&mut self.pages);
+        let slot = slot as usize;
         if pages.len() <= slot / PAGE_SLOTS {
             pages
                 .resize_with(slot / PAGE_SLOTS + 1, || Arc::new([const { (0, None) }; PAGE_SLOTS]));

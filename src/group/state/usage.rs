@@ -37,7 +37,8 @@ impl JobUsage {
     }
 
     pub(crate) fn empty(group: &Group) -> JobUsage {
-        let (key, mark) = (Arc::clone(&group.key), group.mark);
+        let key = Arc::clone(&group.key);
+        let mark = group.mark;
         JobUsage { key, mark, groups: 0, series: 0, bytes: 0, pushes: 0, refused: 0 }
     }
 

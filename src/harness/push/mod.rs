@@ -60,7 +60,8 @@ pub(super) fn check_reserved_memory(format: BodyFormat, body: &[u8]) {
             Some(push.into_change(PushMode::Merge, &rules))
         });
         // While a list doubles, its previous allocation exists too.
-        let (peak, max) = (memory.peak, UNRESERVED_BYTES + reserved + reserved / 2);
+        let peak = memory.peak;
+        let max = UNRESERVED_BYTES + reserved + reserved / 2;
         assert!(peak <= max, "a push of {} bytes used {peak} and reserved {reserved}", body.len());
     }
 }

@@ -36,7 +36,8 @@ impl Schemes {
     pub(super) fn parse(self, headers: &HeaderMap) -> Option<Authorization<'_>> {
         let header = headers.get(AUTHORIZATION)?.as_bytes();
         let mut parts = header.splitn(2, |byte| *byte == b' ');
-        let (scheme, value) = (parts.next()?, parts.next().unwrap_or_default().trim_ascii());
+        let scheme = parts.next()?;
+        let value = parts.next().unwrap_or_default().trim_ascii();
         if self.basic && scheme.eq_ignore_ascii_case(b"basic") {
             Some(Authorization::Basic(decode_basic(value)))
         } else if self.bearer && scheme.eq_ignore_ascii_case(b"bearer") {

@@ -35,7 +35,8 @@ impl AccessGuard {
         timeout: Duration,
         external_url: Option<&str>,
     ) -> (Caller, Result<(), Denial>) {
-        let (web, auth) = (self.web(), self.auth.as_ref().map(Reloaded::current));
+        let web = self.web();
+        let auth = self.auth.as_ref().map(Reloaded::current);
         let config = AccessConfig { web: &web, auth: auth.as_deref() };
         let identified = match &self.requests {
             Some(bucket) if !bucket.try_take() => Err(Denial::RateLimit),

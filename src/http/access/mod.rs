@@ -106,7 +106,8 @@ fn current(web: Option<&Reloaded<WebFile>>) -> Arc<WebFile> {
 
 /// Logs a newly loaded web configuration, and exports its certificates' expiry times as metrics.
 fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
-    let (tls, users) = (file.tls.is_some(), file.user_count());
+    let tls = file.tls.is_some();
+    let users = file.user_count();
     tracing::info!(tls, users, rate_limit = rate.is_some(), "loaded the web configuration");
     if file.rate != rate {
         tracing::warn!("rate_limit has changed; restart to apply it");

@@ -69,7 +69,8 @@ impl PasswordVerifier {
         if let Some(is_correct) = self.cache.get(&tag) {
             return Ok(is_correct);
         }
-        let (hash, password) = (hash.clone(), password.to_vec());
+        let hash = hash.clone();
+        let password = password.to_vec();
         let checked = self.verify_queued(&login, tag, move || hash.verify(&password) && exists);
         let checked = Box::pin(tokio::time::timeout(timeout, checked)).await;
         checked.ok().flatten().ok_or(Denial::PasswordsBusy)

@@ -97,7 +97,8 @@ impl WebFile {
             // Clients switch to passwords together with TLS, at the restart.
             users.retain(|_, _| !active.users.is_empty());
         }
-        let (dir, alpn) = (path.parent().unwrap_or(path), http2.unwrap_or(true));
+        let dir = path.parent().unwrap_or(path);
+        let alpn = http2.unwrap_or(true);
         let tls = match active.map(|file| file.tls.as_deref()) {
             None => tls.load(sources, dir, alpn),
             Some(active) => active.map(|active| tls.reload(sources, dir, alpn, active)).transpose(),

@@ -137,7 +137,8 @@ async fn with_matches<T: Send + 'static>(
     view: View,
     then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> ApiResult<T> + Send + 'static,
 ) -> ApiResult<T> {
-    let (rules, format) = (state.options.ttl.clone(), state.replica.log_format());
+    let rules = state.options.ttl.clone();
+    let format = state.replica.log_format();
     let work = move || then(query.find(&view, now, &rules, format)?, &rules);
     run_in_parser_slot(state, ctx, work).await
 }

@@ -40,7 +40,8 @@ pub(super) async fn parse_body<P: BodyParser>(
     let mut bytes = body.expected_bytes();
     loop {
         let permit = state.parsers.acquire(bytes, parser.inline_bytes_max(), deadline).await?;
-        let (heavy, bytes_max) = (permit.is_heavy(), permit.bytes_max);
+        let heavy = permit.is_heavy();
+        let bytes_max = permit.bytes_max;
         let work = move || {
             // Hold the permit until the work ends, even if the request is cancelled.
             let _permit = permit;
@@ -65,7 +66,8 @@ fn attempt<P: BodyParser>(
         ControlFlow::Break(decoded) => decoded,
         ControlFlow::Continue(body) => return Ok(ControlFlow::Continue((parser, body))),
     };
-    let (len, budget) = (bytes.len(), parser.limits().inflight_bytes);
+    let len = bytes.len();
+    let budget = parser.limits().inflight_bytes;
     let reserve = &mut |more| lease.grow_leaving_reserve(len.saturating_add(more), budget).is_ok();
     Ok(ControlFlow::Break((parser.parse(bytes, reserve)?, lease)))
 }

@@ -129,7 +129,8 @@ impl BodyParser for PendingPush {
 
         let push = ParsedPush::new(key, body);
         record_size(&self.audit, &push.key, push.series, bytes.len());
-        let (exposed, max) = (push.label_bytes, self.limits.decoded_body_bytes);
+        let exposed = push.label_bytes;
+        let max = self.limits.decoded_body_bytes;
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(
                 "a scrape would repeat {exposed} bytes of labels for this push, {max} are allowed \

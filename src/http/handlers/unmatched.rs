@@ -36,7 +36,8 @@ pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestCo
             with_allow(no_route(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"), &allow)
         }
         Some(Miss::BadRequest) => {
-            let (status, text) = (StatusCode::BAD_REQUEST, "400 Bad Request");
+            let status = StatusCode::BAD_REQUEST;
+            let text = "400 Bad Request";
             if !routing::is_change(method) {
                 return reply::text_and_close(status, text);
             }
@@ -58,7 +59,8 @@ fn redirected_change(
     status: StatusCode,
     location: &str,
 ) -> Reply {
-    let (method, path) = (&ctx.head.method, ctx.head.uri.path());
+    let method = &ctx.head.method;
+    let path = ctx.head.uri.path();
     let group = state.options.group_path(path);
     if status != StatusCode::TEMPORARY_REDIRECT || group.is_some() {
         return misspelled_path(state, group, path, location).into_response();

@@ -38,7 +38,8 @@ pub(super) async fn audit(
     line.bytes = exchange.content_length;
     let options = &route.state.options;
     let has_certificate = has_certificate(request.extensions());
-    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
     let record = Record::new(line);
     let reply = record.scope(next.run(request)).await;
     record.update(|line| finish_line(line, &reply));

@@ -30,7 +30,8 @@ pub(super) fn wrap(
     let route = Arc::new(RouteContext { state: Arc::clone(state), spec });
     let audited = crate::telemetry::audit::is_enabled();
     let guarded = state.options.guard.is_some();
-    let (handler, state) = (Arc::clone(handler), Arc::clone(state));
+    let handler = Arc::clone(handler);
+    let state = Arc::clone(state);
     // Unless these are boxed, they enlarge the future of every request, also where they are left out.
     let audit =
         |route, exchange, request, next| Box::pin(audit::audit(route, exchange, request, next));

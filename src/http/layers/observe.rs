@@ -32,7 +32,8 @@ pub(super) async fn observe(
     if let Some(uri) = &exchange.original_uri {
         *request.uri_mut() = uri.clone();
     }
-    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
     let bytes = head_bytes(&request).saturating_add(exchange.content_length.unwrap_or_default());
     let span = spans::start_request(&route.state.options, &route.spec, &request, &exchange);
     let span = span.fail_on_drop("the client went away");

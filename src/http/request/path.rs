@@ -33,7 +33,8 @@ impl NotUtf8 {
     /// The Pushgateway's error message, which blames the first metric of the push.
     pub(crate) fn reason(&self, metric_name: &str) -> String {
         let NotUtf8 { name, value } = self;
-        let (quoted_name, quoted_value) = (quote(name.as_bytes()), quote(value));
+        let quoted_name = quote(name.as_bytes());
+        let quoted_value = quote(value);
         format!(
             "collected metric {} {{ label:{{name:{quoted_name}  value:{quoted_value}}}}} has a label \
              named {quoted_name} whose value is not utf8: {quoted_value}",
@@ -178,7 +179,8 @@ fn decoded_label(raw_name: &[u8], value: &[u8], utf8_names: bool) -> ApiResult<(
     match gobase64::decode(value) {
         Ok(decoded) => Ok((name, decoded)),
         Err(Corrupt { at, .. }) => {
-            let (escaped_name, quoted) = (String::from_utf8_lossy(escaped_name), quote(value));
+            let escaped_name = String::from_utf8_lossy(escaped_name);
+            let quoted = quote(value);
             Err(ApiError::GroupingKey(format!(
                 "invalid base64 encoding for label {escaped_name}={quoted}: \
                  illegal base64 data at input byte {at}"

@@ -125,7 +125,8 @@ impl GroupQuery {
             let permanent = jobs.into_iter().filter(|job| rules.never_expires(job));
             deletion.keep_jobs = permanent.map(str::to_owned).collect();
         }
-        let (kept, postponed) = (Some(matched.len() - groups.len()), unscheduled - groups.len());
+        let kept = Some(matched.len() - groups.len());
+        let postponed = unscheduled - groups.len();
         Ok(MatchedGroups { groups, kept, postponed, deletion })
     }
 }

@@ -90,7 +90,8 @@ fn lifecycle_routes(prefix: &str) -> Routes {
         // Without the prefix, as in the Pushgateway.
         Route::new(GET, exact("")("/-/quit"), lifecycle::quit_help, RouteSpec::new(Public)),
     ];
-    let (healthy, ready) = (probe(Handler::Healthy), probe(Handler::Ready));
+    let healthy = probe(Handler::Healthy);
+    let ready = probe(Handler::Ready);
     // Load balancers probe with any of these methods.
     for method in [GET, HEAD, OPTIONS] {
         routes.push(Route::new(method.clone(), at("/-/healthy"), lifecycle::health_probe, healthy));
@@ -100,8 +101,10 @@ fn lifecycle_routes(prefix: &str) -> Routes {
 }
 
 fn ui_routes(prefix: &str) -> Routes {
-    let (at, below) = (exact(prefix), |path| Below(format!("{prefix}{path}")));
-    let (page, public) = (RouteSpec::new(Read).counted(Handler::Status), RouteSpec::new(Public));
+    let at = exact(prefix);
+    let below = |path| Below(format!("{prefix}{path}"));
+    let page = RouteSpec::new(Read).counted(Handler::Status);
+    let public = RouteSpec::new(Public);
     vec![
         Route::new(GET, at("/"), web_ui::status_page, page),
         Route::new(GET, at("/status"), web_ui::status_page, page),
@@ -113,7 +116,8 @@ fn ui_routes(prefix: &str) -> Routes {
 fn api_routes(prefix: &str) -> Routes {
     let root = format!("{prefix}/api/v1/");
     let at = exact(&root);
-    let (read, public) = (RouteSpec::new(Read).json_errors(), RouteSpec::new(Public));
+    let read = RouteSpec::new(Read).json_errors();
+    let public = RouteSpec::new(Public);
     let delete = RouteSpec::new(DeleteSelected).changes("delete-matching").json_errors();
     let preflight = public.counted(Handler::ApiOptions);
     vec![

@@ -51,7 +51,8 @@ fn without_lone_surrogates<'a>(
         let digits = body.get(at..at + REPLACEMENT.len())?.strip_prefix(br"\u")?;
         u16::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
     };
-    let (mut result, mut at) = (Cow::Borrowed(body), 0);
+    let mut result = Cow::Borrowed(body);
+    let mut at = 0;
     while let Some(skipped) = body.get(at..).and_then(|rest| memchr::memchr(b'\\', rest)) {
         at += skipped;
         let end = at + REPLACEMENT.len();

@@ -37,7 +37,8 @@ impl HealthLogger {
     pub(super) fn log(&mut self, inputs: &HealthInputs, now: Instant) {
         let (due, resolved) = self.update(inputs, now);
         for finding in due {
-            let (reason, remedy) = (finding.issue.name(), &finding.remedy);
+            let reason = finding.issue.name();
+            let remedy = &finding.remedy;
             if finding.issue.is_critical() {
                 tracing::error!(reason, detail = finding.text, remedy, "health issue detected");
             } else {
@@ -45,7 +46,8 @@ impl HealthLogger {
             }
         }
         for (issue, lasted) in resolved {
-            let (reason, seconds) = (issue.name(), lasted.as_secs());
+            let reason = issue.name();
+            let seconds = lasted.as_secs();
             tracing::info!(reason, seconds, "health issue resolved");
         }
     }

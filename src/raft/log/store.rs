@@ -283,7 +283,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             spans.extend(traces::span_of(&entry, |trace| trace.child("append and fsync")));
             self.traced.remember(&entry);
             let bytes = convert::encode_entry(&entry);
-            let (index, len) = (entry.log_id.index, bytes.len());
+            let index = entry.log_id.index;
+            let len = bytes.len();
             records.push(Record { index, bytes });
             kept.push((entry, len));
         }

@@ -49,7 +49,9 @@ impl Members {
         by_operator: bool,
     ) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
-        let (id, name, address) = (joining.node_id, joining.name, joining.address);
+        let id = joining.node_id;
+        let name = joining.name;
+        let address = joining.address;
         let target = if by_operator {
             self.target_after_add(membership, id, &name)
         } else {
@@ -72,7 +74,8 @@ impl Members {
             return self.submit(metrics, ChangeMembers::SetNodes(updated)).await;
         }
         let replaced = self.replaced_by(metrics, &member.name)?;
-        let (name, address) = (member.name.clone(), member.address.clone());
+        let name = member.name.clone();
+        let address = member.address.clone();
         let changes = vec![
             ChangeMembers::SetNodes(updated),
             ChangeMembers::RemoveNodes(replaced),

@@ -109,7 +109,8 @@ impl Housekeeper {
     /// Takes one step towards two snapshots at the end of the log, so that all of it can be purged.
     async fn free_space(&self, is_oversized: bool) -> Result<(), Fatal> {
         let metrics = self.core.raft.metrics().borrow_watched().clone();
-        let (newest, older) = (metrics.snapshot.index(), self.snapshots.second_newest_index());
+        let newest = metrics.snapshot.index();
+        let older = self.snapshots.second_newest_index();
         if metrics.purged.index() < older || self.snapshots.is_postponed() {
             return Ok(());
         }

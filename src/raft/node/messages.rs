@@ -259,7 +259,8 @@ fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
             rest(here, silent)
         ),
         BootstrapBlocker::Count { here, silent } if here.len() < expect => {
-            let (count, names) = (here.len(), here.join(", "));
+            let count = here.len();
+            let names = here.join(", ");
             format!("{count} of {expect} replicas are here: {names}; {}", rest(here, silent))
         }
         BootstrapBlocker::Count { here, .. } => format!(

@@ -22,7 +22,8 @@ impl ReadOnlyDataDir {
         let lock = lock_shared(path)?;
         let copy = TempCopy::create(path)?;
         let replica = OfflineReplica::read(copy.path()).map_err(|err| {
-            let (copy, path) = (copy.path().to_string_lossy(), path.to_string_lossy());
+            let copy = copy.path().to_string_lossy();
+            let path = path.to_string_lossy();
             Error::InCopy(err.to_string().replace(&*copy, &path))
         })?;
         Ok(ReadOnlyDataDir { replica, _lock: lock })

@@ -121,7 +121,8 @@ impl PeerInfo {
         // Older versions lack some fields, so infer them from the others.
         let is_unread = !pb.initialized && pb.incarnation == 0 && !is_fenced;
         let is_older = claim.served.is_none();
-        let (name, address) = (pb.name.clone(), pb.address.clone());
+        let name = pb.name.clone();
+        let address = pb.address.clone();
         Ok(PeerInfo {
             contact: Contact::Called,
             reached_at: pb.address.clone(),
@@ -270,7 +271,8 @@ pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Optio
 /// Encodes a cluster's origin. A copy uses `copy_of`: older versions stop if `replaces` names them.
 pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
     let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
-    let (sources, none) = (bytes(&lineage.sources), Vec::new());
+    let sources = bytes(&lineage.sources);
+    let none = Vec::new();
     let (replaces, copy_of) =
         if lineage.replaces_sources { (sources, none) } else { (none, sources) };
     v1::Claim {

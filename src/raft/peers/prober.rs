@@ -183,7 +183,8 @@ impl Prober {
             };
             let failure = response.as_ref().err().cloned();
             self.table.record_member(**id, &member.name, sent, response, committed);
-            let (name, address) = (member.address.clone(), member.address.clone());
+            let name = member.address.clone();
+            let address = member.address.clone();
             let result = peer.ok_or_else(|| Cause::Call(failure.unwrap_or(CallError::Timeout)));
             ProbeResult { is_listed: self.join.contains(&name), name, address, result }
         });

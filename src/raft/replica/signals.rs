@@ -87,7 +87,8 @@ impl Replica {
                 return gauges;
             }
             let usage = self.local().data_dir.set_aside_usage();
-            let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
+            let set_aside_directories = usage.directories;
+            let set_aside_bytes = usage.bytes;
             StateGauges { set_aside_directories, set_aside_bytes, ..gauges }
         })
     }

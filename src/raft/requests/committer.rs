@@ -324,7 +324,8 @@ impl Committer {
         let command = Command(bytes, batch.span.context().clone());
         let failed = match timeout_at(deadline, self.client_write(command, after)).await {
             Ok(Ok(Ok(response))) => {
-                let (index, term) = (response.log_id.index, response.log_id.leader_id.term);
+                let index = response.log_id.index;
+                let term = response.log_id.leader_id.term;
                 batch.span.set_log_id(index, term);
                 batch.failure = None;
                 let Reply { outcomes, repeats } = response.data;

@@ -67,7 +67,8 @@ impl Service {
             return Err(CallError::Refused("this replica belongs to another cluster".to_owned()));
         }
         if ![0, identity.node].contains(&route.to) {
-            let (me, to) = (NodeId(identity.node), NodeId(route.to));
+            let me = NodeId(identity.node);
+            let to = NodeId(route.to);
             let text = format!("node {to} is not here, this is {} (node {me})", identity.name);
             return Err(CallError::Refused(text));
         }

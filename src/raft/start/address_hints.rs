@@ -18,7 +18,8 @@ pub(super) fn encode(known: &KnownAddresses, me: &str) -> String {
 pub(super) fn decode(lines: &str, me: &str) -> KnownAddresses {
     let valid = lines.lines().filter_map(|stored| {
         let mut fields = stored.split(' ');
-        let (name, address) = (fields.next()?, fields.next()?.parse().ok()?);
+        let name = fields.next()?;
+        let address = fields.next()?.parse().ok()?;
         (line(name, address, me)? == stored).then_some((name, address))
     });
     let mut known = KnownAddresses::new();

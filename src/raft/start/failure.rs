@@ -36,7 +36,8 @@ async fn wait_for_failure(running: &Arc<Running>) -> Error {
     let initial = votes.get();
     let mut has_exited = false;
     let mut ticks = running.ticks.every(INTERVAL);
-    let (mut leader, mut previous_term) = (None, None);
+    let mut leader = None;
+    let mut previous_term = None;
     let check_dir = async || {
         let running = Arc::clone(running);
         let check = move || storage::check_present(&running.data_dir, &running.log);

@@ -22,7 +22,8 @@ use crate::raft::types::{Member, TypeConfig};
 pub(super) async fn announce(replica: Replica, was_member: bool) {
     let Ok(running) = replica.running() else { return };
     let state = replica.state();
-    let (name, address) = (state.identity.name.clone(), state.options.address.clone());
+    let name = state.identity.name.clone();
+    let address = state.options.address.clone();
     let me = Member { name, address, ..Member::default() };
     let throttle = LogThrottle::default();
     let joiner = Joiner { replica: &replica, running: &running, me, throttle };

@@ -134,7 +134,8 @@ impl Starting {
         let run = self.run.clone();
         let state = self.replica.state();
         let Identity { cluster, node: from, .. } = state.identity;
-        let (incarnation, process) = (state.incarnation(), state.process);
+        let incarnation = state.incarnation();
+        let process = state.process;
         let route = Route { cluster, from, to: 0, incarnation, process };
         let known = self.data_dir.peer_durable_indexes()?;
         let table = Arc::clone(replica.peer_table());

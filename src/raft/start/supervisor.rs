@@ -216,7 +216,8 @@ impl Supervisor {
         replica.local().change_state(|state| {
             (state.disk, state.phase, state.since) = (Disk::Empty, Phase::Loading, Instant::now());
         });
-        let (node, path) = (NodeId(identity.node), moved_to.display());
+        let node = NodeId(identity.node);
+        let path = moved_to.display();
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
             Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),

@@ -332,7 +332,8 @@ fn pieces(
     let mut position = Some(Vec::from(last_applied.encode()));
     std::iter::from_fn(move || {
         position.as_ref()?;
-        let (mut piece, mut bytes) = (Vec::new(), 0);
+        let mut piece = Vec::new();
+        let mut bytes = 0;
         while let Some((key, value)) =
             changes.next_if(|_| piece.len() < PIECE_CHANGES && bytes < PIECE_BYTES)
         {

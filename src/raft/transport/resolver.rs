@@ -190,7 +190,9 @@ impl Resolver {
 
     /// Starts a lookup unless one is running. Returns when it began, and how many came before it.
     fn start(&self, name: &str, record: &watch::Sender<Record>) -> (Instant, u64) {
-        let (mut since, mut lookups, mut is_new) = (Instant::now(), 0, false);
+        let mut since = Instant::now();
+        let mut lookups = 0;
+        let mut is_new = false;
         record.send_modify(|record| {
             is_new = record.running_since.is_none();
             (since, lookups) = (*record.running_since.get_or_insert(since), record.lookups);
@@ -205,7 +207,8 @@ impl Resolver {
 
 fn look_up_on_thread(name: &str, done: Done) {
     // `done` is handed over afterwards, because a failed spawn would drop it.
-    let (name, (hand_over, handed)) = (name.to_owned(), std::sync::mpsc::sync_channel::<Done>(1));
+    let name = name.to_owned();
+    let (hand_over, handed) = std::sync::mpsc::sync_channel::<Done>(1);
     let work = move || {
         let found = name.to_socket_addrs().map(Iterator::collect);
         if let Ok(done) = handed.recv() {

@@ -163,7 +163,8 @@ impl LogEngine {
             _ if rewritten < REWRITE_BYTES_MIN => 0,
             last => last.unwrap_or(0).saturating_add(1),
         };
-        let (dir, rewrite_end) = (dir.to_path_buf(), rewrite_end.into());
+        let dir = dir.to_path_buf();
+        let rewrite_end = rewrite_end.into();
         Ok(LogEngine { engine, files, dir, rewrite_end, broken: false.into() })
     }
 

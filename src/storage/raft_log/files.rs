@@ -89,7 +89,8 @@ pub(super) struct LogFileWriter {
 impl LogFileSystem {
     /// Wraps an opened file and records it as needed; a `.raftlog` file also becomes `newest`.
     fn track(&self, inner: InnerHandle, path: &Path) -> io::Result<LogFile> {
-        let (content, path) = (Arc::new(File::open(path)?), path.to_path_buf());
+        let content = Arc::new(File::open(path)?);
+        let path = path.to_path_buf();
         if path.extension().is_some_and(|extension| extension == APPEND_EXTENSION) {
             *self.newest.lock() = Some((Arc::clone(&content), path.clone()));
         }

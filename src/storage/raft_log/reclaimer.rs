@@ -19,7 +19,8 @@ impl Reclaimer {
     pub(super) fn start(engine: &Arc<LogEngine>, shared: &Arc<Shared>) -> io::Result<Reclaimer> {
         let (sender, requests) = sync_channel(1);
         let thread = std::thread::Builder::new().name("raft-log-purge".into()).spawn({
-            let (engine, shared) = (engine.clone(), shared.clone());
+            let engine = engine.clone();
+            let shared = shared.clone();
             move || {
                 while requests.recv().is_ok() {
                     reclaim(&engine, &shared);

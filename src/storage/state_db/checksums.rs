@@ -44,7 +44,8 @@ impl Checksums {
     /// Accounts for a new value, and returns the key and value to store.
     pub(super) fn put(&mut self, key: &[u8], value: &[u8]) -> (Vec<u8>, Vec<u8>) {
         self.subtract(key);
-        let (key_hash, stored_key) = (hash_key(key), [&[ITEM], key].concat());
+        let key_hash = hash_key(key);
+        let stored_key = [&[ITEM], key].concat();
         let hash = hash(&stored_key, value);
         self.add(key_hash, hash);
         (stored_key, [&hash.to_le_bytes(), value].concat())
@@ -95,7 +96,8 @@ impl Checksums {
     pub(super) fn verify(&mut self, flushed: u64) -> Result<(), Unusable> {
         let claimed = self.expected;
         if (claimed.items, claimed.sum) != (self.totals.items, self.totals.sum) {
-            let (found, expected) = (self.totals.items, claimed.items);
+            let found = self.totals.items;
+            let expected = claimed.items;
             return Err(Corrupt(format!(
                 "its items do not match the stored totals: {found} found, {expected} expected"
             )));

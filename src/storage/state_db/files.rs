@@ -28,8 +28,10 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn new(data_dir: &DataDir) -> Files {
-        let (parent, state) = (data_dir.path().to_path_buf(), data_dir.state());
-        let (mark, opening) = (parent.join("state-mark"), parent.join("state.opening"));
+        let parent = data_dir.path().to_path_buf();
+        let state = data_dir.state();
+        let mark = parent.join("state-mark");
+        let opening = parent.join("state.opening");
         Files { parent, state, mark, opening, synced_blobs: BTreeSet::new() }
     }
 

@@ -38,9 +38,12 @@ impl BulkDeletion {
         budget: usize,
         mut emit: impl FnMut(&Line) -> usize,
     ) {
-        let (total, mut used, mut jobs) = (groups.len(), 0, BTreeSet::new());
+        let total = groups.len();
+        let mut used = 0;
+        let mut jobs = BTreeSet::new();
         while groups.len() > 0 && used < budget {
-            let (mut line, mut bytes) = (self.line(total), 0);
+            let mut line = self.line(total);
+            let mut bytes = 0;
             while bytes < LIST_BYTES
                 && let Some(mut labels) = groups.next()
             {

@@ -51,7 +51,9 @@ impl Destination {
     /// Writes the lines in `rest`. After an error, `rest` holds the bytes to retry.
     pub(super) fn write(&mut self, rest: &mut &[u8]) -> io::Result<()> {
         self.rotate_if_needed(rest.len() as u64)?;
-        let (all, is_regular, required) = (*rest, self.is_regular, self.config.required);
+        let all = *rest;
+        let is_regular = self.is_regular;
+        let required = self.config.required;
         let file = self.file()?;
         let before = file.metadata()?;
         let sync = |()| if required && before.is_file() { file.sync_data() } else { Ok(()) };
@@ -65,7 +67,8 @@ impl Destination {
 
     /// Switches to a new file if the current one was deleted, or `bytes` more would exceed its limit.
     fn rotate_if_needed(&mut self, bytes: u64) -> io::Result<()> {
-        let (stat, max) = (self.file()?.metadata()?, self.config.max_bytes);
+        let stat = self.file()?.metadata()?;
+        let max = self.config.max_bytes;
         if stat.is_file() && stat.nlink() == 0 {
             self.close();
         } else if self.is_regular && max > 0 && stat.len() > 0 && stat.len() + bytes > max {
@@ -126,7 +129,8 @@ fn open_for_append(path: &Path, previous: Option<&Metadata>) -> io::Result<File>
 
 /// Whether the file lacks a final newline, as after a power failure.
 fn has_partial_last_line(path: &str) -> io::Result<bool> {
-    let (file, mut last) = (File::open(path)?, *b"\n");
+    let file = File::open(path)?;
+    let mut last = *b"\n";
     file.read_at(&mut last, file.metadata()?.len().saturating_sub(1))?;
     Ok(last != *b"\n")
 }

@@ -105,7 +105,9 @@ impl Line {
         &mut self,
         groups: impl ExactSizeIterator<Item = impl Labels<'a>>,
     ) {
-        let (is_single, mut bytes, mut jobs) = (groups.len() == 1, 0, BTreeSet::new());
+        let is_single = groups.len() == 1;
+        let mut bytes = 0;
+        let mut jobs = BTreeSet::new();
         for mut labels in groups {
             if is_single {
                 self.set_group(labels.clone());

@@ -139,7 +139,8 @@ impl Record {
 
     /// Queues the line, at most once. Returns its sequence number, or `None` if it was not queued.
     fn enqueue(&mut self) -> Option<u64> {
-        let (queue, mut sequence) = (QUEUE.get()?, None);
+        let queue = QUEUE.get()?;
+        let mut sequence = None;
         std::mem::take(&mut self.0).update(|line| sequence = queue.push(line));
         sequence
     }

@@ -26,7 +26,8 @@ pub(super) fn limit(value: u64) -> u64 {
 /// Reads a column of netstat's `IpExt:` table, which is a line of names and a line of values.
 fn ip_counter(netstat: &str, column: &str) -> Option<u64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
-    let (names, numbers) = (lines.next()?, lines.next()?);
+    let names = lines.next()?;
+    let numbers = lines.next()?;
     let mut columns = names.split_whitespace().zip(numbers.split_whitespace());
     columns.find(|(name, _)| *name == column)?.1.parse().ok()
 }

@@ -69,7 +69,8 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(settings: &Settings, new_transport: NewTransport) -> Client {
-        let (grpc, gzip) = (settings.protocol == Protocol::Grpc, settings.gzip);
+        let grpc = settings.protocol == Protocol::Grpc;
+        let gzip = settings.gzip;
         let mut headers = settings.headers.clone();
         headers.entry(USER_AGENT).or_insert_with(|| HeaderValue::from_static(AGENT));
         let mut set =

@@ -40,7 +40,8 @@ impl Context {
             return Context::default();
         }
         let state = if state.len() <= TRACESTATE_BYTES_MAX { state } else { "" };
-        let (empty, headers) = (opentelemetry::Context::new(), Headers { parent, state });
+        let empty = opentelemetry::Context::new();
+        let headers = Headers { parent, state };
         Context::from_otel(&TraceContextPropagator::new().extract_with_context(&empty, &headers))
     }
 
@@ -92,7 +93,8 @@ impl Context {
     /// Clears the sampled flag and keeps the ids, so that no child span is recorded.
     pub(crate) fn unsampled(self) -> Context {
         let Some(ids) = self.sampled() else { return self };
-        let (flags, state) = (ids.trace_flags().with_sampled(false), ids.trace_state().clone());
+        let flags = ids.trace_flags().with_sampled(false);
+        let state = ids.trace_state().clone();
         Context(Some(Arc::new(SpanContext::new(ids.trace_id(), ids.span_id(), flags, true, state))))
     }
 }

@@ -52,7 +52,8 @@ struct Exporter {
 impl Exporter {
     async fn run(mut self, queue: &Queue) {
         let to = self.settings.to_string();
-        let (mut last_failure, mut last_partial_success) = (None, None);
+        let mut last_failure = None;
+        let mut last_partial_success = None;
         loop {
             sleep_until(self.throttled_until).await;
             let request = self.request(queue.take().await);

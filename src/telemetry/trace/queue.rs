@@ -45,7 +45,8 @@ struct State {
 
 impl Queue {
     pub(super) fn new(len_max: usize, batch_len: usize, delay: Duration) -> Queue {
-        let (due, batch_finished) = (Notify::new(), Condvar::new());
+        let due = Notify::new();
+        let batch_finished = Condvar::new();
         Queue { len_max, batch_len, delay, state: Mutex::default(), due, batch_finished }
     }
 

@@ -199,7 +199,8 @@ fn endpoint(name: &str, url: &str, protocol: Protocol, insecure: bool) -> Result
     else {
         return Err(malformed());
     };
-    let (host, address) = (authority.host(), authority.as_str().trim_end_matches(':'));
+    let host = authority.host();
+    let address = authority.as_str().trim_end_matches(':');
     if address.contains('@') {
         return Err(StartError::CredentialsInEndpoint(name.to_owned()));
     }

@@ -148,7 +148,9 @@ impl Span {
     pub(crate) fn link(&self, to: &Context) {
         if let (Some(span), Some(to)) = (&self.open, to.sampled()) {
             // Omit the trace state: a batch can have hundreds of links.
-            let (trace, id, flags) = (to.trace_id(), to.span_id(), to.trace_flags());
+            let trace = to.trace_id();
+            let id = to.span_id();
+            let flags = to.trace_flags();
             span.add_link(SpanContext::new(trace, id, flags, to.is_remote(), TraceState::NONE));
         }
     }

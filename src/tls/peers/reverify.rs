@@ -35,7 +35,8 @@ impl<S> ReverifyingStream<S> {
         if self.verified_at.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
             return Ok(());
         }
-        let (trust, now) = (self.trust.current(), UnixTime::now());
+        let trust = self.trust.current();
+        let now = UnixTime::now();
         let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
         // Signature checks are slow; their result holds until a reload or an expiry.
         let is_unchanged = Arc::ptr_eq(&self.verified_with, &trust)

@@ -114,7 +114,8 @@ impl Trust {
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.alpn_protocols.clone_from(&client.alpn_protocols);
-        let (client, server) = (Arc::new(client), Arc::new(server));
+        let client = Arc::new(client);
+        let server = Arc::new(server);
         Ok(Trust { verifier, client, server, identity, origin })
     }
 

@@ -62,13 +62,14 @@ impl Pusher {
         utf8_names: bool,
     ) -> Result<Outcome, Failure> {
         let path = format!("/{}", group.key().push_path(utf8_names));
-        let (body, content_type) = (Bytes::from(encode_body(group)), PROTOBUF.content_type());
+        let body = Bytes::from(encode_body(group));
+        let content_type = PROTOBUF.content_type();
         let mode = [self.mode, if group.is_aggregated() { ";aggregated" } else { "" }].concat();
         let mut headers =
             vec![(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key), (IMPORT, &*mode)];
         let Deadlines { ttl, expected, .. } = group.deadlines();
-        let (ttl, every) =
-            (ttl.map(period::format), expected.map(|push| period::format(push.every)));
+        let ttl = ttl.map(period::format);
+        let every = expected.map(|push| period::format(push.every));
         headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
         headers.extend(every.as_deref().map(|every| (EXPECT_EVERY, every)));
         let deadline = Instant::now() + self.timeout;

@@ -33,7 +33,8 @@ impl Native {
             return Ok(None);
         }
         // Adding 0 turns -0 into 0.
-        let (schema, threshold) = (h.schema(), h.zero_threshold() + 0.0);
+        let schema = h.schema();
+        let threshold = h.zero_threshold() + 0.0;
         require((SCHEMA_MIN..=SCHEMA_MAX).contains(&schema), "a schema from -4 to 8")?;
         require((0.0..=f64::MAX).contains(&threshold), "a finite zero threshold of at least 0")?;
         require(!has_overflowing_spans(&h), "span offsets that add up to less than 2^31")?;
@@ -230,7 +231,9 @@ fn spans(buckets: &[(i64, Count)]) -> impl Iterator<Item = BucketSpan> {
 
 /// The differences between integer counts, or else the float counts.
 fn encode_counts(buckets: &[(i64, Count)], is_float: bool) -> (Vec<i64>, Vec<f64>) {
-    let (mut deltas, mut floats, mut before) = (Vec::new(), Vec::new(), 0_u64);
+    let mut deltas = Vec::new();
+    let mut floats = Vec::new();
+    let mut before = 0_u64;
     for (_, count) in buckets {
         let (integer, float) = split(*count, is_float);
         let delta = |count: u64| count.wrapping_sub(std::mem::replace(&mut before, count));

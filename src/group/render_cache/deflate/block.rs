@@ -49,8 +49,8 @@ impl Encoder {
     /// may be needed to align it, it takes no more space than a stored block.
     pub(super) fn write(&mut self, plain: &[u8], tokens: &[Token], out: &mut Output) {
         let counts = count::<{ SYMBOLS + DISTANCES }>(tokens);
-        let (symbols, distances) =
-            (Leaves::new(&counts[..SYMBOLS]), Leaves::new(&counts[SYMBOLS..]));
+        let symbols = Leaves::new(&counts[..SYMBOLS]);
+        let distances = Leaves::new(&counts[SYMBOLS..]);
         let cost = |codes: &Codes| {
             DYNAMIC.len + symbols.cost(&codes.symbols) + distances.cost(&codes.distances)
         };
@@ -64,7 +64,8 @@ impl Encoder {
             push_lengths(&distances, &codes.distances, &mut self.runs),
         ];
         let header = Header::new(sizes, &self.runs);
-        let (fixed, dynamic) = (cost(&FIXED_CODES), header.len + cost(&codes));
+        let fixed = cost(&FIXED_CODES);
+        let dynamic = header.len + cost(&codes);
         let len = fixed.min(dynamic);
         if len >= plain.len() * 8 {
             return store(plain, out);

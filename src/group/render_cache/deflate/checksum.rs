@@ -36,7 +36,8 @@ impl Checksum {
 #[expect(clippy::indexing_slicing, reason = "evaluated by the compiler")]
 const fn shifts() -> [[u32; 256]; size_of::<usize>()] {
     let mut shifts = [[ONE; 256]; size_of::<usize>()];
-    let (mut place, mut unit) = (0, BYTE);
+    let mut place = 0;
+    let mut unit = BYTE;
     while place < shifts.len() {
         let mut digit = 1;
         while digit < 256 {
@@ -51,7 +52,8 @@ const fn shifts() -> [[u32; 256]; size_of::<usize>()] {
 
 /// Multiplies two polynomials modulo the CRC-32 polynomial.
 const fn product(a: u32, mut b: u32) -> u32 {
-    let (mut sum, mut bit) = (0, u32::BITS);
+    let mut sum = 0;
+    let mut bit = u32::BITS;
     while bit > 0 {
         bit -= 1;
         // Branchless, because the bits are unpredictable.

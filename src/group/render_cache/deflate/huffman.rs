@@ -103,7 +103,8 @@ impl<const N: usize> Leaves<N> {
         // is the next leaf or the next inner node.
         let mut weights = [u32::MAX; N];
         let (mut leaf_parents, mut inner_parents) = ([0_u16; N], [0_u16; N]);
-        let (mut leaf, mut inner) = (0, 0);
+        let mut leaf = 0;
+        let mut inner = 0;
         let root = sorted.len() - 2;
         for parent in 0..=root {
             let mut weight = 0;

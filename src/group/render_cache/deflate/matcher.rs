@@ -120,7 +120,8 @@ impl Matcher {
     }
 
     fn push_match(&mut self, found: Match) {
-        let (mut left, distance) = (found.end - found.start, Token::distance(found.distance));
+        let mut left = found.end - found.start;
+        let distance = Token::distance(found.distance);
         while left > MAX_LENGTH {
             let length = MAX_LENGTH.min(left - MIN_LENGTH);
             self.tokens.extend([Token::length(length), distance]);

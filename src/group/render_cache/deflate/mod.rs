@@ -48,7 +48,8 @@ impl Deflater {
     ///
     /// It is at most 5 bytes longer than `plain` for each block of up to 65,535 bytes.
     pub(crate) fn deflate(&mut self, plain: &[u8]) -> Deflated {
-        let (mut out, mut len) = (Output::default(), 0);
+        let mut out = Output::default();
+        let mut len = 0;
         self.matcher.reset();
         for block in plain.chunks(MAX_BLOCK) {
             let start = len;

@@ -150,10 +150,14 @@ fn addition(
     };
     let is_dropped =
         |family: &FamilyRef<'_>| options.mode == AddMode::Add && has_created_times(family, &list);
-    let (mut rules, mut reasons, mut scratch) = (Vec::new(), Reasons::default(), Vec::new());
-    let (mut asked, mut has_dropped) = (asked.iter().copied(), false);
+    let mut rules = Vec::new();
+    let mut reasons = Reasons::default();
+    let mut scratch = Vec::new();
+    let mut asked = asked.iter().copied();
+    let mut has_dropped = false;
     for family in &list {
-        let (is_kept, mut unpacked) = (!is_dropped(family), None);
+        let is_kept = !is_dropped(family);
+        let mut unpacked = None;
         has_dropped |= !is_kept;
         for (at, (_, value)) in family.series().enumerate() {
             let rule = options.rule(family, asked.next().flatten());

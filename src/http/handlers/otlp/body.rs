@@ -49,7 +49,8 @@ impl BodyParser for PendingExport {
     }
 
     fn parse(self, body: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<Translated> {
-        let (start, settings) = (Instant::now(), self.state.settings());
+        let start = Instant::now();
+        let settings = self.state.settings();
         let options = otlp::Options {
             group_by: self.group_by,
             rules: ParseRules::new(&settings.limits, settings.utf8_names),

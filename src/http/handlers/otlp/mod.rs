@@ -100,7 +100,8 @@ impl Commit<'_> {
 
     /// Commits the additions together, in the order of their resources.
     async fn additions(&self, mut resources: Vec<Resource>) -> ApiResult<Tally> {
-        let (mut mutations, mut has_addition) = (Vec::new(), Vec::new());
+        let mut mutations = Vec::new();
+        let mut has_addition = Vec::new();
         for Resource { position, key, change, .. } in &mut resources {
             let addition = change.take().filter(|change| matches!(change, Change::Addition(_)));
             let mutation = addition.zip(key.as_ref()).map(|(change, key)| Mutation {
@@ -162,7 +163,8 @@ fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Ta
 fn report_partial_success(ctx: &RequestContext, points: u64, reason: &str) {
     let reason = redact::without_values(reason);
     let err = &*shorten(&reason, REFUSAL_BYTES_LOGGED);
-    let (logged_source, path) = (ctx.exchange.peer, ctx.head.uri.path());
+    let logged_source = ctx.exchange.peer;
+    let path = ctx.head.uri.path();
     warn_about_client!(logged_source, path, "OTLP points rejected", %logged_source, points, err);
     Span::current().set_text("quorumgate.refusal", err);
     audit::update_current(|line| {

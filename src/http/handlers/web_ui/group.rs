@@ -91,7 +91,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let mut budget = PageBudget::new();
     let utf8_names = page.options.settings.utf8_names;
     let group = GroupSummary::new(stored, &mut budget, utf8_names, page.now);
-    let (path, queries) = (commands::path(&key, utf8_names), commands::queries(&key));
+    let path = commands::path(&key, utf8_names);
+    let queries = commands::queries(&key);
     for (_, query) in &queries {
         budget.charge_text(query);
     }

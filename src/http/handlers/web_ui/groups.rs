@@ -50,7 +50,8 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         found.retain(fails);
     }
     let mut budget = PageBudget::new();
-    let (utf8_names, now) = (page.options.settings.utf8_names, page.now);
+    let utf8_names = page.options.settings.utf8_names;
+    let now = page.now;
     let row = |group| {
         budget.has_remaining().then(|| GroupSummary::new(group, &mut budget, utf8_names, now))
     };

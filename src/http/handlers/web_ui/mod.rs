@@ -92,7 +92,8 @@ pub(crate) async fn status_page(
     let base = commands::base(&options, host);
     let has_selector = parameters.text("match").is_some();
     let render = move || {
-        let (view, options) = (&view, &options);
+        let view = &view;
+        let options = &options;
         let page = PageContext { view, options, parameters, base, now, clock_error, log_format };
         let content = content(&page)?;
         let nonce = page.parameters.text("bare").is_none().then_some(nonce.as_str());
@@ -136,7 +137,8 @@ fn policy(nonce: &str) -> String {
 /// The paths that the delete buttons of all groups use.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn delete_paths(view: &crate::group::View, utf8_names: bool) -> Vec<String> {
-    let (mut budget, now) = (page_budget::PageBudget::new(), view.last_at());
+    let mut budget = page_budget::PageBudget::new();
+    let now = view.last_at();
     let path = |stored| {
         drop(family::FamilyTable::all(stored, &mut budget, now));
         group::GroupSummary::new(stored, &mut budget, utf8_names, now).delete_path

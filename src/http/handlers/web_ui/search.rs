@@ -19,7 +19,8 @@ struct Word {
 
 impl Search {
     pub(super) fn parse(text: &str) -> ApiResult<Search> {
-        let (mut quoted, mut escaped) = (false, false);
+        let mut quoted = false;
+        let mut escaped = false;
         // Braces and commas also separate words, so that a selector can be pasted.
         let is_separator = |c: char| {
             quoted ^= c == '"' && !escaped;

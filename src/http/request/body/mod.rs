@@ -332,7 +332,8 @@ impl BodyReader {
         let bytes_max = self.bodies.limits.body_bytes;
         let discard = async move {
             let _in_progress = in_progress;
-            let (mut frames, mut discarded) = (0_usize, 0_usize);
+            let mut frames = 0_usize;
+            let mut discarded = 0_usize;
             while !body.is_end_stream()
                 && let Some(Ok(frame)) = body.frame().await
             {

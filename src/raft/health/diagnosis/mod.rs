@@ -332,7 +332,8 @@ fn members_down(inputs: &HealthInputs) -> Option<Finding> {
 
 /// The finding for voters that were removed or never joined, as opposed to members that are down.
 fn too_few_voters(inputs: &HealthInputs) -> Option<Finding> {
-    let (count, target) = (voters(inputs).count(), inputs.target_voters);
+    let count = voters(inputs).count();
+    let target = inputs.target_voters;
     (count < target).then(|| {
         let names: Vec<_> = inputs.members.iter().map(|member| member.name.as_str()).collect();
         let text =

@@ -104,7 +104,8 @@ pub(super) fn silent_peers(input: &Input<'_>) -> Option<Action> {
 pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action> {
     let fence = input.state.metadata.fence.as_ref().filter(|fence| fence.kind == kind)?;
     // The operator turns a clone into a separate cluster by giving it a label.
-    let (label, before) = (&input.me.label, &fence.by.label);
+    let label = &input.me.label;
+    let before = &fence.by.label;
     let is_relabelled = kind == FenceKind::Duplicate && !label.is_empty() && label != before;
     let has_other_label = input.round.silent.iter().any(|silent| {
         matches!(&silent.cause, Cause::Foreign(it, Mismatch::Label)

@@ -101,7 +101,8 @@ fn outdated(input: &Input<'_>) -> Option<Distrust> {
 
 /// The finding that this log ends before an entry that `peer` knows to have been durable here.
 pub(super) fn missing_entries(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
-    let (last_index, known_index) = (me.last_index, peer.known_index);
+    let last_index = me.last_index;
+    let known_index = peer.known_index;
     Distrust::Outdated { last_index, known_index, peer: peer.member.name.clone() }
 }
 
