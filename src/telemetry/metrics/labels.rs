@@ -158,19 +158,26 @@ label_values! {
 impl HealthIssue {
     /// Whether a replica with this issue accepts no pushes.
     pub(crate) fn is_critical(self) -> bool {
-        !matches!(
-            self,
-            HealthIssue::Behind
-                | HealthIssue::Disagrees
-                | HealthIssue::DiskFull
-                | HealthIssue::DiskStalled
-                | HealthIssue::ForeignReplica
-                | HealthIssue::LinkDown
-                | HealthIssue::MemberDown
-                | HealthIssue::MemberRefuses
-                | HealthIssue::Slow
-                | HealthIssue::TooFewVoters
-        )
+        match self {
+            Self::Failed
+            | Self::LeaderUnreachable
+            | Self::NoCluster
+            | Self::NoLeader
+            | Self::NoQuorum
+            | Self::NoRoom
+            | Self::Removed
+            | Self::Unaudited => true,
+            Self::Behind
+            | Self::Disagrees
+            | Self::DiskFull
+            | Self::DiskStalled
+            | Self::ForeignReplica
+            | Self::LinkDown
+            | Self::MemberDown
+            | Self::MemberRefuses
+            | Self::Slow
+            | Self::TooFewVoters => false,
+        }
     }
 
     pub(crate) fn severity(self) -> &'static str {
