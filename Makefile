@@ -193,7 +193,7 @@ soak: test-deps ## break it for HOURS with overlapping faults
 		--seconds $(or $(SECONDS),60)
 
 .PHONY: bench-deps
-bench-deps: ## fetch the peers of the benchmarks: the Pushgateway, VictoriaMetrics and etcd
+bench-deps: ## fetch what the benchmarks run: the Pushgateway, VictoriaMetrics, etcd and node_exporter
 	scripts/install-test-deps bench
 
 # The build that idle CPU, restart time and disk use are compared with, unless BASE names a program.
