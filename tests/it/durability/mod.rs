@@ -19,10 +19,11 @@ mod stop_in_recovery;
 mod sync_error;
 
 use std::path::Path;
+use std::time::Duration;
 
 use crate::harness::eventually;
 use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command_in};
-use crate::support::tools;
+use crate::support::{http, tools};
 
 use load::{Ledger, Load};
 
@@ -56,7 +57,9 @@ fn check(server: &Server, ledger: &Ledger) {
 
 /// All pushed data with its timestamps, from `/metrics` and from `/api/v1/metrics`.
 fn exposed_state(server: &Server) -> (String, String) {
-    let [scrape, api] = ["/metrics", "/api/v1/metrics"].map(|target| server.get(target));
+    // The JSON of a large state takes a test build seconds of CPU time, while other tests share the cores.
+    let get = |target| http::send(server.addr(), "GET", target, b"", Duration::from_mins(3));
+    let [scrape, api] = ["/metrics", "/api/v1/metrics"].map(|it| get(it).unwrap().ok_text());
     let is_pushed = |line: &&str| !line.contains("pushgateway_build_info");
     (scrape.lines().filter(is_pushed).map(|line| format!("{line}\n")).collect(), api)
 }
