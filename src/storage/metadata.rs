@@ -105,7 +105,7 @@ pub(crate) struct UpgradeRecord {
 pub(crate) struct NodeMetadata {
     /// Increases with each start of Raft on this disk or a copy of it. The low bits are random.
     pub(crate) incarnation: u64,
-    /// The `--cluster.bootstrap-expect` value that this node last reported to the cluster.
+    /// The `--cluster.bootstrap-expect` value that this node first had, or last reported to the cluster.
     pub(crate) bootstrap_expect: u64,
     /// Why the data on this disk must not be used; empty if it may be.
     pub(crate) distrust_reason: String,

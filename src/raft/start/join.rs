@@ -157,9 +157,7 @@ async fn update_target_voters(replica: &Replica, running: &Running) {
         return;
     }
     let change = Change::WantVoters(u32::try_from(expect).unwrap_or(u32::MAX));
-    while before > 0
-        && let Err(err) =
-            running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
+    while let Err(err) = running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
     {
         if let MembershipError::Permanent(err) = err {
             tracing::warn!(

@@ -295,6 +295,10 @@ impl Supervisor {
             (meta.incarnation, meta.fence) = (incarnation, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
+            // Before the replica serves: after a crash, a changed flag must not count as the first one.
+            if meta.bootstrap_expect == 0 {
+                meta.bootstrap_expect = self.starting.run.voters.expect as u64;
+            }
         })?;
         replica.local().change_state(|state| state.phase = Phase::Joining);
         Ok(())
