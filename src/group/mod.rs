@@ -42,7 +42,7 @@ pub use change::{
     AddLimits, AddMode, Addition, Batch, BatchHeader, Change, DecodeError, Deletion, Import,
     Mutation, PushMode, PushedFamily, StateLimits,
 };
-pub(crate) use change::{JobLimit, JobQuota};
+pub(crate) use change::{JobLimit, JobQuota, Source, Sources, WriterLimits};
 pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
 pub(crate) use check::suffix_collision;
 pub(crate) use combine::{Context as CombineContext, combine};
@@ -52,6 +52,7 @@ pub use model::{
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PackedFamilies, RequestId, Schedule, StoredFamily,
 };
 pub(crate) use model::{FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten};
+pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
 pub use render::body::Exposition;
 pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};

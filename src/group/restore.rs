@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::group::apply::load::{LoadError, LoadedGroup};
-use crate::group::model::{
-    BatchFormat, Deadlines, GroupTimes, GroupingKey, HashKey, Hashes, Outcome, RequestId,
-};
+use crate::group::model::{BatchFormat, GroupingKey, HashKey, Hashes, Writer};
 use crate::group::state::{
-    DecodedItem, DirtyKeys, FamilyItem, GroupStore, JobUsage, LoadedFamilies, LoadedMeta,
-    RecentEntry, Stamp, Totals, decode_item, decode_snapshot_item,
+    DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, LoadedFamilies,
+    LoadedMeta, RecentEntry, Remembered, Stamp, Totals, decode_item, decode_snapshot_item,
 };
 use crate::instrument::fault_injection::{self, Bug};
-use crate::pb::v1::StateMeta;
+use crate::pb::internal::v1::StateMeta;
 use crate::time::clock::UnixNanos;
 
 /// Why persisted items do not form a valid state.
@@ -64,23 +62,22 @@ pub enum RestoreError {
 pub struct Restore {
     hashes: Hashes,
     groups: BTreeMap<GroupingKey, GroupItems>,
-    recent: BTreeMap<u64, (Stamp, Vec<(RequestId, Outcome)>)>,
+    recent: BTreeMap<u64, (Stamp, Vec<Remembered>)>,
     meta: Option<LoadedMeta>,
 }
 
 /// The items read so far for one group.
 #[derive(Debug, Default)]
 struct GroupItems {
-    times: Option<GroupTimes>,
-    deadlines: Option<Arc<Deadlines>>,
-    is_aggregated: bool,
+    group: Option<GroupItem>,
+    writers: Vec<Arc<Writer>>,
     families: BTreeMap<FamilyItem, LoadedFamilies>,
 }
 
 impl GroupItems {
     /// Adds the group to `store`.
     fn load(self, key: &GroupingKey, store: &mut GroupStore) -> Result<(), RestoreError> {
-        let times = self.times.ok_or_else(|| RestoreError::NoGroup(format!("{key:?}")))?;
+        let item = self.group.ok_or_else(|| RestoreError::NoGroup(format!("{key:?}")))?;
         let corrupt = || RestoreError::Damaged(format!("{key:?}"));
         let mut families = Vec::new();
         for ((item, loaded), number) in self.families.iter().zip(0..) {
@@ -94,9 +91,7 @@ impl GroupItems {
             families
                 .extend(list.into_iter().zip(times).map(|(it, (at, series))| (it, *at, series)));
         }
-        let deadlines = self.deadlines;
-        let is_aggregated = self.is_aggregated;
-        let group = LoadedGroup { key, times, deadlines, is_aggregated, failure: None, families };
+        let group = LoadedGroup { key, item, failure: None, families, writers: self.writers };
         store.load_group(group).map_err(|error| match error {
             LoadError::Malformed => corrupt(),
             LoadError::Conflict(name) => RestoreError::Inconsistent(name),
@@ -123,10 +118,15 @@ impl Restore {
             DecodedItem::Families { key, item, families } => {
                 self.groups.entry(key).or_default().families.insert(item, families).is_some()
             }
-            DecodedItem::Group { key, times, deadlines, is_aggregated } => {
-                let loaded = self.groups.entry(key).or_default();
-                (loaded.deadlines, loaded.is_aggregated) = (deadlines.into_stored(), is_aggregated);
-                loaded.times.replace(times).is_some()
+            DecodedItem::Group { key, item } => {
+                self.groups.entry(key).or_default().group.replace(item).is_some()
+            }
+            DecodedItem::Writer(mut writer) => {
+                let writers = &mut self.groups.entry((*writer.key).clone()).or_default().writers;
+                // A copy of the key for each writer would triple their memory.
+                writer.key = writers.first().map_or(writer.key, |first| Arc::clone(&first.key));
+                writers.push(Arc::new(writer));
+                false
             }
             DecodedItem::Recent { index, stamp, requests } => {
                 self.recent.insert(index, (stamp, requests)).is_some()
@@ -173,6 +173,7 @@ impl Restore {
         let hashes = hash_key.as_ref().map_or(self.hashes, Hashes::new);
         let mut store = GroupStore::empty(hashes, Totals::new(format, hash_key));
         store.advance(meta.applied_index, UnixNanos(meta.last_at_nanos));
+        store.set_writer_retention(meta.writer_retention_ms);
         let mut has_family_items = false;
         for (key, items) in self.groups {
             has_family_items |= items.families.keys().any(|it| matches!(it, FamilyItem::Family(_)));

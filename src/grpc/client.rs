@@ -17,13 +17,13 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
-use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
-use crate::pb::v1::cluster_client::ClusterClient;
-use crate::pb::v1::forwarding_client::ForwardingClient;
-use crate::pb::v1::{
+use crate::pb::internal::v1::cluster_client::ClusterClient;
+use crate::pb::internal::v1::forwarding_client::ForwardingClient;
+use crate::pb::internal::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
     ReadIndexRequest, ReadIndexResponse,
 };
+use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
 use crate::raft::{
     Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Transport,
 };

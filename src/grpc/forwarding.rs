@@ -7,8 +7,8 @@ use prost::Message as _;
 use tokio::sync::mpsc;
 
 use crate::limits::BATCH_BYTES_MAX;
-use crate::pb::v1::mutation::Change;
-use crate::pb::v1::{ProposeReply, ProposeRequest};
+use crate::pb::internal::v1::mutation::Change;
+use crate::pb::internal::v1::{ProposeReply, ProposeRequest};
 use crate::raft::{CallError, RequestStream, ResponseFuture, ResponseStream, Route};
 
 /// Whether `request` goes over a stream. Packed pushes and additions exist only in a cluster of log format
@@ -75,7 +75,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::pb::v1;
+    use crate::pb::internal::v1;
 
     const DELAY: Duration = Duration::from_millis(10);
     /// The peer rejects the request with this number.

@@ -2,7 +2,7 @@
 
 use tonic::Response;
 
-use crate::pb::v1::{ProposeReply, ProposeResponse};
+use crate::pb::internal::v1::{ProposeReply, ProposeResponse};
 
 const REPEATS: &str = "quorumgate-repeats";
 
@@ -26,7 +26,7 @@ pub(super) fn read(response: Response<ProposeResponse>) -> Response<ProposeReply
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pb::v1::Proposed;
+    use crate::pb::internal::v1::Proposed;
 
     #[test]
     fn round_trip() {

@@ -17,11 +17,13 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CALLER_PING_INTERVAL, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
+use crate::pb::internal::v1::cluster_server::{Cluster, ClusterServer};
+use crate::pb::internal::v1::forwarding_server::{Forwarding, ForwardingServer};
+use crate::pb::internal::v1::{
+    self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse,
+};
 use crate::pb::links::links_server::{Links, LinksServer};
 use crate::pb::links::{CheckRequest, CheckResponse};
-use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
-use crate::pb::v1::forwarding_server::{Forwarding, ForwardingServer};
-use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
 use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
 
 /// Pause after a failed accept, for example when file descriptors have run out.

@@ -50,6 +50,8 @@ named! {
     NoDedupe = "no-dedupe",
     /// A retried addition is counted again. Needs a lost response.
     RetryAddsTwice = "retry-adds-twice",
+    /// A forgotten cumulative writer counts as new. Needs a writer that pushes after it was forgotten.
+    ForgottenWriterCounts = "forgotten-writer-counts",
     /// Applying an entry uses the local clock for its timestamp. Needs two replicas.
     ApplyLocalTime = "apply-local-time",
     /// A scrape orders a family's groups differently in each process. Needs two replicas and groups.

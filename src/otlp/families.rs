@@ -137,7 +137,7 @@ impl<'a> Families<'a> {
         let mode = if rules.contains(&Rule::Sum) { AddMode::Add } else { AddMode::Set };
         let families = packer.finish();
         let schedule = Schedule::default();
-        Ok(Addition { key: key.clone(), mode, families, rules, limits, schedule })
+        Ok(Addition { key: key.clone(), mode, families, rules, limits, schedule, sources: None })
     }
 }
 

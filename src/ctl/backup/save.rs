@@ -22,7 +22,7 @@ use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::{self, Lane, offline};
 
 pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Answer, Failure> {

@@ -9,8 +9,8 @@ use tokio::time::{Instant, sleep};
 use crate::ctl::Failure;
 use crate::ctl::remote::failover::{admin_failure, send_once};
 use crate::ctl::remote::peers::Cluster;
-use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change as MemberChange;
+use crate::pb::internal::v1;
+use crate::pb::internal::v1::change_members_request::Change as MemberChange;
 use crate::raft::{Lane, Peer as _};
 
 /// The delay before retrying a request that was rejected temporarily.

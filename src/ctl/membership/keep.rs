@@ -15,8 +15,8 @@ use crate::ctl::args::Keep;
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure};
-use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change as MemberChange;
+use crate::pb::internal::v1;
+use crate::pb::internal::v1::change_members_request::Change as MemberChange;
 use crate::raft::Lane;
 
 /// How long after `--drain` a member stays unready, which leaves time to remove it.

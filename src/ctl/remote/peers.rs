@@ -10,7 +10,7 @@ use crate::client::{self, Endpoint};
 use crate::ctl::Failure;
 use crate::ctl::table::cell;
 use crate::grpc::Connection;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::{Call, CallError, Lane, Peer as _, ResponseFuture, Route};
 use crate::tls::peers::PeerCredentials;
 

@@ -5,81 +5,126 @@
 use crate::group::apply::overdue;
 use crate::group::apply::push::malformed;
 use crate::group::change::{AddMode, Addition, BatchHeader};
-use crate::group::check::{MergeError, MergeSettings, Merger, NEVER, Plan, Planner};
+use crate::group::check::{
+    Effects, MergeError, MergeSettings, Merger, NEVER, Plan, Planner, Pushed, Room,
+};
 use crate::group::combine::Context;
 use crate::group::model::{
-    BatchFormat, Deadlines, GroupGauge, Outcome, PUSH_OVERDUE, is_time_family,
+    BatchFormat, Deadlines, GroupGauge, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Rule,
+    StoredFamily, is_time_family,
 };
 use crate::group::state::GroupStore;
 
+/// Every run of `quorumgate run` pushes the first metric, but only a successful one the second.
+const RUN_SUCCESS: &str = "batch_job_success";
+const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
+
 impl GroupStore {
-    pub(super) fn add(&mut self, header: BatchHeader, addition: &Addition) -> Outcome {
-        let Addition { key, mode, schedule, .. } = addition;
-        if header.format < BatchFormat::V4 || !key.is_exposable() {
+    pub(super) fn add(
+        &mut self,
+        header: BatchHeader,
+        addition: &Addition,
+        remarks: &mut Remarks,
+    ) -> Outcome {
+        let Addition { key, mode, schedule, sources, .. } = addition;
+        if header.format < addition.format() || !key.is_exposable() {
             return malformed();
         }
-        let empty = Plan::empty(self, key);
-        let deadlines =
-            empty.deadlines().after_success(schedule, header.agreed_at.unwrap_or(header.at));
+        let now = header.agreed_at.unwrap_or(header.at);
+        let before = self.groups.get(key).map(|group| group.deadlines()).unwrap_or_default();
+        let deadlines = before.after_success(schedule, now);
         let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
-        let settings = merge_settings(header, addition, deadlines);
-        match self.plan_addition(empty, addition, &settings, not_overdue.as_ref()) {
-            Ok(plan) => {
+        match self.plan_within_limits(header, addition, deadlines, not_overdue.as_ref()) {
+            Ok((plan, effects)) => {
                 let is_aggregated = *mode == AddMode::Add || plan.is_aggregated();
-                self.check_and_store(header, plan, schedule, deadlines, is_aggregated)
+                let outcome =
+                    self.check_and_store(header, plan, schedule, deadlines, is_aggregated);
+                if let (Outcome::Applied, Some(sources)) = (&outcome, sources) {
+                    self.move_baselines(key, sources, effects.moves, now);
+                }
+                *remarks = effects.remarks;
+                outcome
             }
             Err(MergeError::Malformed) => malformed(),
             Err(MergeError::Invalid(reason)) => self.record_failure(header, key, schedule, reason),
-            Err(MergeError::OverLimit(text)) => Outcome::OverLimit(text),
+            Err(MergeError::OverLimit(text)) => self.record_over_limit(header, key, schedule, text),
         }
     }
 
-    /// Fills an empty plan with the merged families, and with the removal of the expired ones.
+    /// Plans an addition. An export that exceeds a limit is planned again without what grows, because an
+    /// SDK never sends rejected points again.
+    fn plan_within_limits<'a>(
+        &self,
+        header: BatchHeader,
+        addition: &'a Addition,
+        deadlines: Deadlines,
+        not_overdue: Option<&'a GroupGauge>,
+    ) -> Result<(Plan<'a>, Effects), MergeError> {
+        let mut settings = merge_settings(header, addition, deadlines);
+        loop {
+            let (plan, effects) = self.plan_addition(addition, &settings, not_overdue)?;
+            let exceeded =
+                addition.is_export().then(|| self.exceeded_limit(header, &plan.growth()));
+            settings.room = match (exceeded.flatten(), settings.room) {
+                (Some(text), Room::Any) => Room::NoNewSeries(text),
+                (Some(text), Room::NoNewSeries(_)) => Room::NoGrowth(text),
+                _ => return Ok((plan, effects)),
+            };
+        }
+    }
+
+    /// Plans the merged families, and the removal of the deleted and expired ones.
     fn plan_addition<'a>(
         &self,
-        mut plan: Plan<'a>,
         addition: &'a Addition,
         settings: &MergeSettings,
         not_overdue: Option<&'a GroupGauge>,
-    ) -> Result<Plan<'a>, MergeError> {
-        let families = addition.families.list().ok_or(MergeError::Malformed)?;
+    ) -> Result<(Plan<'a>, Effects), MergeError> {
+        let mut plan = Plan::empty(self, &addition.key);
+        let families = Pushed::list(addition).ok_or(MergeError::Malformed)?;
         let owns_overdue = not_overdue.is_some() || plan.deadlines().expected.is_some();
-        let mut merger = Merger::new(
-            Planner::new(self, plan.key, &plan.hasher),
-            plan.group.as_deref(),
-            settings,
-        );
+        let planner = Planner::new(self, plan.key, &plan.hasher);
+        let mut merger = Merger::new(planner, plan.group.as_deref(), addition, settings);
         plan.pushed.reserve_exact(families.len() + usize::from(not_overdue.is_some()));
-        let mut remaining = &*addition.rules;
+        let mut deleted = Vec::new();
         let mut before = &[][..];
-        for family in families {
-            let name = family.shape.name;
-            let rules = remaining
-                .split_off(..family.shape.series().count())
-                .ok_or(MergeError::Malformed)?;
+        for pushed in families {
+            let name = pushed.family.shape.name;
             if name <= std::mem::replace(&mut before, name) || is_time_family(name) {
                 return Err(MergeError::Malformed);
             }
-            if owns_overdue && name == PUSH_OVERDUE.as_bytes() {
+            if pushed.rules.contains(&Rule::Delete) {
+                deleted.push(name);
+            } else if owns_overdue && name == PUSH_OVERDUE.as_bytes() {
                 // The group's own gauge replaces this family, or has ended and must not be continued.
                 if not_overdue.is_none() {
-                    plan.pushed.push(merger.replace(family)?);
+                    plan.pushed.push(merger.replace(pushed.family)?);
                 }
-            } else if !rules.is_empty() {
-                plan.pushed.push(merger.merge(family, rules)?);
+            } else if !pushed.rules.is_empty() {
+                plan.pushed.extend(merger.merge(pushed)?);
             }
         }
-        if !remaining.is_empty() {
-            return Err(MergeError::Malformed);
+        if plan.pushed.is_empty() {
+            merger.require_no_rejection()?;
         }
         if let Some(gauge) = not_overdue {
             let at = plan.pushed.partition_point(|it| it.name() < PUSH_OVERDUE);
             plan.pushed.insert(at, merger.replace(gauge.packed())?);
         }
-        if settings.expired_before != NEVER {
-            plan.remove_others(|family| family.is_older_than(settings.expired_before));
+        let mut effects = merger.finish();
+        plan.writer_bytes = effects.writer_bytes;
+        for name in deleted.iter().filter(|name| plan.stored_named(name).is_none()) {
+            effects.remarks.add(
+                RemarkKind::Other,
+                1,
+                name,
+                "was not deleted: the group does not have it",
+            );
         }
-        Ok(plan)
+        if settings.expired_before != NEVER || !deleted.is_empty() {
+            plan_removals(&mut plan, settings, &deleted);
+        }
+        Ok((plan, effects))
     }
 
     /// The accounted size of the stored families that an addition rewrites.
@@ -96,6 +141,18 @@ impl GroupStore {
     }
 }
 
+/// Removes the families that have expired, and those with the sorted names `deleted`.
+fn plan_removals(plan: &mut Plan<'_>, settings: &MergeSettings, deleted: &[&[u8]]) {
+    let is_expired = |family: &StoredFamily| family.is_older_than(settings.expired_before);
+    let is_run = settings.format >= BatchFormat::V5
+        && (plan.pushed(RUN_SUCCESS).is_some()
+            || plan.stored_named(RUN_SUCCESS.as_bytes()).is_some_and(|it| !is_expired(it)));
+    plan.remove_others(|family| {
+        deleted.binary_search(&family.name().as_bytes()).is_ok()
+            || is_expired(family) && !(is_run && family.name() == RUN_LAST_SUCCESS)
+    });
+}
+
 /// The settings for an addition after which its group has these deadlines.
 fn merge_settings(header: BatchHeader, addition: &Addition, deadlines: Deadlines) -> MergeSettings {
     let renewed_at = header.agreed_at.unwrap_or(header.at);
@@ -105,5 +162,12 @@ fn merge_settings(header: BatchHeader, addition: &Addition, deadlines: Deadlines
         .map_or(NEVER, |end| header.at.min(renewed_at).minus(end.since(renewed_at)));
     let context =
         Context { at: header.at, mode: addition.mode, buckets_max: addition.limits.buckets };
-    MergeSettings { context, series_max: addition.limits.family_series, renewed_at, expired_before }
+    MergeSettings {
+        format: header.format,
+        room: Room::Any,
+        context,
+        series_max: addition.limits.family_series,
+        renewed_at,
+        expired_before,
+    }
 }

@@ -1,9 +1,9 @@
 //! Applies a log entry: deduplicates its requests, applies each change and advances the digest.
 
 use crate::group::apply::remove;
-use crate::group::change::{Batch, BatchHeader, Change};
-use crate::group::model::{Outcome, RequestId, clamp_future};
-use crate::group::state::{EntryReport, GroupStore, RecentEntry, outcome_to_store};
+use crate::group::change::{Batch, BatchHeader, Change, Mutation};
+use crate::group::model::{Outcome, Remarks, clamp_future};
+use crate::group::state::{EntryReport, GroupStore, RecentEntry, Remembered};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::time::clock::UnixNanos;
@@ -14,6 +14,12 @@ const CHEAP_COST_MAX: u64 = 50_000;
 const BYTES_PER_COST: usize = 4;
 /// The most bytes of stored families that the additions of a cheap entry rewrite.
 const CHEAP_REWRITE_BYTES_MAX: u64 = 4 << 20;
+
+/// Whether an export has so many points that adding them all to one large histogram would be slow.
+fn is_large_export(change: &Change) -> bool {
+    const CHEAP_VALUES_BYTES_MAX: usize = 32 << 10;
+    matches!(change, Change::Addition(it) if it.is_export() && it.families.values.len() > CHEAP_VALUES_BYTES_MAX)
+}
 
 impl GroupStore {
     /// Applies one log entry and returns the outcome of each request. The outcomes and the new state
@@ -39,7 +45,7 @@ impl GroupStore {
         self.report = EntryReport::default();
         let (mutations, job_limits) = batch.requests_and_limits();
         self.job_limits = job_limits.cloned();
-        let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(mutations.len());
+        let mut requests: Vec<Remembered> = Vec::with_capacity(mutations.len());
         let mut outcomes = Vec::with_capacity(mutations.len());
         for mutation in mutations {
             let so_far = (index, &*requests);
@@ -47,18 +53,19 @@ impl GroupStore {
             let is_addition = matches!(mutation.change, Change::Addition(_));
             let is_forgotten = fault_injection::bug(Bug::NoDedupe)
                 || (is_addition && fault_injection::bug(Bug::RetryAddsTwice));
-            if let Some(previous) = previous.filter(|_| !is_forgotten) {
+            let (outcome, remarks) = if let Some(previous) = previous.filter(|_| !is_forgotten) {
                 self.report.repeats.push(outcomes.len());
-                outcomes.push(previous);
-                continue;
-            }
-            self.make_way_for_overdue(header, &mutation.change);
-            let before = self.totals;
-            let outcome = self.apply_change(header, mutation);
-            self.charge_push(&mutation.change, &outcome, &before);
-            if let Some(outcome) = outcome_to_store(&outcome) {
-                self.recent.index_request(&self.hashes, mutation.id, index);
-                requests.push((mutation.id, outcome));
+                (previous.outcome, previous.remarks)
+            } else {
+                let (outcome, Remarks(remarks)) = self.apply_request(header, mutation);
+                if let Some(request) = Remembered::new(mutation.id, &outcome, &remarks) {
+                    self.recent.index_request(&self.hashes, mutation.id, index);
+                    requests.push(request);
+                }
+                (outcome, remarks)
+            };
+            if !remarks.is_empty() {
+                self.report.remarks.push((outcomes.len(), remarks));
             }
             outcomes.push(outcome);
         }
@@ -76,6 +83,20 @@ impl GroupStore {
         outcomes
     }
 
+    /// Applies a request that is not a retry, with its effects on other groups.
+    fn apply_request(&mut self, header: BatchHeader, mutation: &Mutation) -> (Outcome, Remarks) {
+        self.make_way_for_overdue(header, &mutation.change);
+        let before = self.totals;
+        let mut remarks = Remarks::default();
+        let outcome = self.apply_change(header, mutation, &mut remarks);
+        self.charge_push(&mutation.change, &outcome, &before);
+        self.limit_baselines(&mutation.change);
+        if outcome != Outcome::Applied {
+            remarks.0.clear();
+        }
+        (outcome, remarks)
+    }
+
     /// Whether this entry may be slow to apply even if it is small: it rehashes the state, matches
     /// selectors, changes many or large groups, adds to large families, or gives long grouping labels to
     /// many series.
@@ -83,6 +104,7 @@ impl GroupStore {
         let mut changes = batch.mutations.iter().map(|mutation| &mutation.change);
         if changes.clone().map(Change::encoded_len).sum::<usize>() > BATCH_BYTES_MAX
             || self.rewrites_much(batch)
+            || changes.clone().any(is_large_export)
         {
             return true;
         }
@@ -95,7 +117,9 @@ impl GroupStore {
                 let group = change.key().and_then(|key| self.groups.get(key));
                 // The size of the entry, which is limited above, accounts for what a push replaces in kind.
                 let replaced = (change.encoded_len() / BYTES_PER_COST) as u64;
-                sum += group.map_or(0, |group| remove::cost(group).saturating_sub(replaced));
+                let drops_writers = matches!(change, Change::Delete { .. } | Change::Import(_));
+                let cost = if drops_writers { remove::cost } else { remove::families_cost };
+                sum += group.map_or(0, |group| cost(group).saturating_sub(replaced));
                 sum > CHEAP_COST_MAX
                     || !self.overdue_conflicts(batch.terms.format, change).is_empty()
                     || change.is_bulk()

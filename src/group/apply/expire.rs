@@ -1,4 +1,4 @@
-//! Removes expired groups and marks overdue ones.
+//! Removes expired groups, marks overdue ones, and forgets idle writers.
 
 use std::sync::Arc;
 
@@ -9,9 +9,10 @@ use crate::group::state::{GroupStore, RemovalCause};
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
-    /// The earliest deadline of any group: when the next [`crate::group::Change::Expire`] is needed.
+    /// The earliest deadline of any group or writer: when the next [`crate::group::Change::Expire`] is needed.
     pub fn next_deadline(&self) -> Option<UnixNanos> {
-        self.deadline_queue.iter().next().map(|(at, _)| *at)
+        let of_groups = self.deadline_queue.iter().next().map(|(at, _)| *at);
+        of_groups.into_iter().chain(self.next_writer_deadline()).min()
     }
 
     /// Removes or marks as overdue up to `most` groups whose deadline is at or before `until`.
@@ -31,6 +32,9 @@ impl GroupStore {
             self.mark_overdue(group, at);
         }
         self.remove_and_report(id, RemovalCause::Expiry, expired);
+        self.forget_writers_while(most as usize, |store| {
+            store.next_writer_deadline().is_some_and(|at| at <= until)
+        });
         Outcome::Applied
     }
 

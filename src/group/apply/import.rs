@@ -7,7 +7,8 @@ use crate::group::apply::{overdue, push::malformed};
 use crate::group::change::{BatchHeader, Change, Import, Mutation, PushMode, StateLimits, pack};
 use crate::group::check::Plan;
 use crate::group::model::{
-    Deadlines, GROUP_EXISTS, GroupGauge, Outcome, PackedFamilies, RequestId,
+    BatchFormat, Deadlines, GROUP_EXISTS, GroupGauge, Outcome, PackedFamilies, RequestId,
+    encode_time,
 };
 use crate::group::state::GroupStore;
 
@@ -28,7 +29,13 @@ impl GroupStore {
             Ok(plan) => {
                 let now = header.agreed_at.unwrap_or(header.at);
                 let deadlines = Deadlines::default().after_success(&import.schedule, now);
+                let writers: Vec<_> =
+                    plan.group.iter().flat_map(|it| it.writers()).cloned().collect();
                 self.store_push(plan, header.at, deadlines, import.aggregated);
+                // The imported totals may include what any running writer has pushed.
+                if header.format >= BatchFormat::V5 && (import.aggregated || !writers.is_empty()) {
+                    self.forget_writers(&import.key, &writers, now);
+                }
                 Outcome::Applied
             }
             Err(outcome) => outcome,
@@ -43,8 +50,8 @@ impl GroupStore {
         id: RequestId,
         import: &Import,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
-        if let Some(outcome) = self.recent.find(&self.hashes, id, (0, &[])) {
-            return Err(outcome);
+        if let Some(earlier) = self.recent.find(&self.hashes, id, (0, &[])) {
+            return Err(earlier.outcome);
         }
         let families = import.stored_families();
         let plan = self.plan_import(header, import, &families)?;
@@ -64,7 +71,7 @@ impl GroupStore {
     fn plan_import<'a>(
         &self,
         header: BatchHeader,
-        Import { key, replace, .. }: &'a Import,
+        Import { key, replace, aggregated, .. }: &'a Import,
         (families, not_overdue): &'a ImportedFamilies,
     ) -> Result<Plan<'a>, Outcome> {
         let group = self.groups.get(key);
@@ -76,6 +83,9 @@ impl GroupStore {
         let families = overdue::add_to_push(families, not_overdue.as_ref());
         let mut plan =
             self.plan(key, PushMode::Replace, families, header.at).ok_or_else(malformed)?;
+        if *aggregated && header.format >= BatchFormat::V5 {
+            mark_as_added(&mut plan, header).ok_or_else(malformed)?;
+        }
         if not_overdue.is_none() {
             self.drop_conflicting_overdue(header.format, &mut plan);
         }
@@ -85,4 +95,11 @@ impl GroupStore {
         self.exceeded_limit(header, &plan.growth())
             .map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
     }
+}
+
+/// Gives the families series times, as additions do, so that a shared push leaves them alone.
+fn mark_as_added(plan: &mut Plan<'_>, header: BatchHeader) -> Option<()> {
+    let series = plan.pushed.iter().map(|it| it.family.shape.series().count());
+    let times: Vec<_> = series.map(|count| vec![encode_time(header.at); count]).collect();
+    plan.set_series_times(times.iter().map(Vec::as_slice))
 }

@@ -4,16 +4,15 @@ use std::sync::Arc;
 
 use crate::group::change::PushMode;
 use crate::group::check::Plan;
-use crate::group::model::{Deadlines, FamilyRef, GroupTimes, GroupingKey, SeriesTime};
-use crate::group::state::{GroupStore, RecentEntry};
+use crate::group::model::{FamilyRef, GroupingKey, SeriesTime, Writer};
+use crate::group::state::{GroupItem, GroupStore, RecentEntry};
 use crate::time::clock::UnixNanos;
 
 /// A group of a persisted state, or of a store with another hash key.
 pub(crate) struct LoadedGroup<'a> {
     pub(crate) key: &'a GroupingKey,
-    pub(crate) times: GroupTimes,
-    pub(crate) deadlines: Option<Arc<Deadlines>>,
-    pub(crate) is_aggregated: bool,
+    pub(crate) item: GroupItem,
+    pub(crate) writers: Vec<Arc<Writer>>,
     pub(crate) failure: Option<Arc<str>>,
     /// Sorted by name, each with its push time and any series times.
     pub(crate) families: Vec<(FamilyRef<'a>, UnixNanos, &'a [SeriesTime])>,
@@ -30,7 +29,7 @@ pub(crate) enum LoadError {
 impl GroupStore {
     /// Adds a group that the store does not have. Does not update the usage of its job.
     pub(crate) fn load_group(&mut self, loaded: LoadedGroup<'_>) -> Result<(), LoadError> {
-        let LoadedGroup { key, times, deadlines, is_aggregated, failure, families } = loaded;
+        let LoadedGroup { key, item, writers, failure, families } = loaded;
         let plan =
             Plan::new(self, key, PushMode::Merge, families.iter().map(|(it, at, _)| (*it, *at)));
         let mut plan = plan.ok_or(LoadError::Malformed)?;
@@ -39,11 +38,13 @@ impl GroupStore {
         if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {
             return Err(LoadError::Conflict(name.to_owned()));
         }
-        self.write(plan, times.created, |group| {
-            (group.times, group.deadlines, group.failure) = (times, deadlines, failure);
-            group.is_aggregated = is_aggregated;
+        self.write(plan, item.times.created, |group| {
+            group.times = item.times;
+            group.deadlines = item.deadlines.into_stored();
+            group.is_aggregated = item.is_aggregated;
+            group.failure = failure;
         });
-        Ok(())
+        self.load_writers(key, writers, item.forgotten_until).ok_or(LoadError::Malformed)
     }
 
     /// Adds the outcomes of one log entry to the deduplication window, without evicting any.

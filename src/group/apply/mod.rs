@@ -11,5 +11,7 @@ mod overdue;
 mod push;
 pub(super) mod rekey;
 mod remove;
+mod shared;
 mod usage;
 mod write;
+mod writers;

@@ -1,12 +1,11 @@
 //! Dispatches each kind of change, and applies successful and failed pushes.
 
-use crate::group::apply::overdue;
 use crate::group::apply::usage::truncate_reason;
+use crate::group::apply::{overdue, shared};
 use crate::group::change::{BatchHeader, Change, Mutation, PushMode};
 use crate::group::check::{Checker, Growth, Plan};
 use crate::group::model::{
-    BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, PackedFamilies,
-    Schedule,
+    BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, Remarks, Schedule,
 };
 use crate::group::state::{GroupStore, RemovalCause};
 use crate::time::clock::UnixNanos;
@@ -24,23 +23,24 @@ pub(super) fn malformed() -> Outcome {
 }
 
 impl GroupStore {
-    /// Applies one change.
+    /// Applies one change. The `remarks` are valid only if the outcome is [`Outcome::Applied`].
     pub(crate) fn apply_change(
         &mut self,
         header: BatchHeader,
         Mutation { id, change }: &Mutation,
+        remarks: &mut Remarks,
     ) -> Outcome {
         let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
-            Change::Push { key, mode, .. } | Change::PackedPush { key, mode, .. } => {
-                let families = change.packed_families();
-                let pushed = families.and_then(|it| self.push(header, key, schedule, *mode, &it));
-                pushed.unwrap_or_else(malformed)
+            Change::Push { key, mode, .. }
+            | Change::PackedPush { key, mode, .. }
+            | Change::SharedPush { key, mode, .. } => {
+                self.push(header, key, *mode, change, remarks).unwrap_or_else(malformed)
             }
             Change::FailedPush { key, reason, .. } => {
                 self.record_failure(header, key, schedule, reason.clone())
             }
-            Change::Addition(addition) => self.add(header, addition),
+            Change::Addition(addition) => self.add(header, addition, remarks),
             Change::Import(import) => self.import(header, import),
             Change::Delete { key } => {
                 self.remove(self.groups.get(key).into_iter().cloned().collect());
@@ -81,12 +81,16 @@ impl GroupStore {
         &mut self,
         header: BatchHeader,
         key: &GroupingKey,
-        schedule: &Schedule,
         mode: PushMode,
-        families: &PackedFamilies,
+        change: &Change,
+        remarks: &mut Remarks,
     ) -> Option<Outcome> {
+        let schedule = &change.schedule().copied().unwrap_or_default();
+        let families = change.packed_families()?;
+        let is_shared =
+            matches!(change, Change::SharedPush { .. }) && header.format >= BatchFormat::V5;
         let before = match self.groups.get(key) {
-            Some(group) if group.is_aggregated() => {
+            Some(group) if group.is_aggregated() && !is_shared => {
                 return Some(self.record_failure(header, key, schedule, AGGREGATED.to_owned()));
             }
             group => group.map(|group| group.deadlines()).unwrap_or_default(),
@@ -94,8 +98,12 @@ impl GroupStore {
         let deadlines = before.after_success(schedule, header.agreed_at.unwrap_or(header.at));
         let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
         let families = overdue::add_to_push(families.list()?, not_overdue.as_ref());
-        let plan = self.plan(key, mode, families, header.at)?;
-        Some(self.check_and_store(header, plan, schedule, deadlines, false))
+        let mut plan = self.plan(key, mode, families, header.at)?;
+        if is_shared {
+            shared::keep_added(&mut plan, remarks);
+        }
+        let is_aggregated = plan.is_aggregated();
+        Some(self.check_and_store(header, plan, schedule, deadlines, is_aggregated))
     }
 
     /// Stores a planned push if it is consistent and within the limits. The group then has these
@@ -120,7 +128,8 @@ impl GroupStore {
             return self.record_failure(header, key, schedule, reason);
         }
         if let Some(text) = self.exceeded_limit(header, &plan.growth()) {
-            return Outcome::OverLimit(text);
+            drop(plan);
+            return self.record_over_limit(header, key, schedule, text);
         }
         self.store_push(plan, header.at, deadlines, is_aggregated);
         Outcome::Applied
@@ -163,6 +172,20 @@ impl GroupStore {
                 ))
             })
         })
+    }
+
+    /// Records a push that exceeds a limit as a failure, if its group exists.
+    pub(super) fn record_over_limit(
+        &mut self,
+        header: BatchHeader,
+        key: &GroupingKey,
+        schedule: &Schedule,
+        text: String,
+    ) -> Outcome {
+        if header.format >= BatchFormat::V5 && self.groups.get(key).is_some() {
+            self.record_failure(header, key, schedule, text.clone());
+        }
+        Outcome::OverLimit(text)
     }
 
     /// Records a failed push on its group, creating the group if that is valid and within the limits.

@@ -6,7 +6,7 @@
 use crate::group::apply::load::LoadedGroup;
 use crate::group::change::BatchHeader;
 use crate::group::model::{Group, HashKey, Hashes};
-use crate::group::state::{DirtyKeys, GroupStore, Totals, View};
+use crate::group::state::{DirtyKeys, GroupItem, GroupStore, Totals, View};
 
 /// A copy of the state, rehashed under a new key.
 #[derive(Debug)]
@@ -55,6 +55,7 @@ impl Rekeyed {
             series += group.series();
         }
         store.copy_recent(&now);
+        store.set_writer_retention(now.totals.writer_retention_ms);
         store.totals.format = now.totals.format;
         store.advance(now.applied_index(), now.last_at());
         store.dirty = DirtyKeys::default();
@@ -97,9 +98,8 @@ impl GroupStore {
             families.map(|it| (it.packed(), it.pushed_at(), it.series_times())).collect();
         let group = LoadedGroup {
             key: source.key(),
-            times: source.times,
-            deadlines: source.deadlines.clone(),
-            is_aggregated: source.is_aggregated,
+            item: GroupItem::of(source),
+            writers: source.writers().cloned().collect(),
             failure: source.failure.clone(),
             families,
         };

@@ -8,24 +8,31 @@ use std::sync::Arc;
 use hashbrown::HashSet;
 
 use crate::group::model::{Group, Outcome, RequestId, Slot};
-use crate::group::state::{GroupStore, Removal, RemovalCause};
+use crate::group::state::{GroupStore, Idle, Removal, RemovalCause};
 
-/// Removing a family costs about as much as removing this many series.
+/// Removing a family or a writer costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
 /// One pass costs about as much as removing 1/`PASS_FRACTION` of the state group by group.
 const PASS_FRACTION: u64 = 12;
 /// Below this cost the pass is never used, since it drops the rendered text of every family it touches.
 const PASS_COST_MIN: u64 = 50_000;
 
-/// The work of removing or replacing a group, counted in series.
-pub(super) fn cost(group: &Group) -> u64 {
+/// The work of removing or replacing the families of a group, counted in series.
+pub(super) fn families_cost(group: &Group) -> u64 {
     group.series() + FAMILY_COST * group.families.len() as u64
+}
+
+/// The work of removing a group, counted in series.
+pub(super) fn cost(group: &Group) -> u64 {
+    families_cost(group) + FAMILY_COST * group.writer_count()
 }
 
 impl GroupStore {
     /// The work of removing everything group by group, counted in series.
     pub(super) fn total_cost(&self) -> u64 {
-        self.totals.series + FAMILY_COST * (self.totals.family_items + 2 * self.totals.groups)
+        self.totals.series
+            + FAMILY_COST
+                * (self.totals.family_items + 2 * self.totals.groups + self.totals.writers)
     }
 
     /// Like [`Self::remove`], and adds the groups to the entry's report.
@@ -60,7 +67,10 @@ impl GroupStore {
     }
 
     /// Removes a stored group without updating its job's usage.
-    pub(super) fn unlink(&mut self, group: &Group) {
+    pub(super) fn unlink(&mut self, group: &Arc<Group>) {
+        if group.writer_count() > 0 {
+            self.dirty.mark_removed(vec![Arc::clone(group)]);
+        }
         self.dirty.mark_group(group);
         self.groups.remove(group);
         group.families().for_each(|family| self.drop_family(family));
@@ -85,10 +95,17 @@ impl GroupStore {
         self.dirty.mark_removed(groups);
     }
 
-    /// Removes a group from the deadline queue, the group count and the digest, and frees its slot.
+    /// Removes a group from the queues, the counts and the digest, and frees its slot.
     fn subtract_group(&mut self, group: &Group) {
         self.deadline_queue.remove(group);
         self.free_slots.push(group.slot);
+        for writer in group.writers() {
+            self.writer_queue.remove(&Idle(Arc::clone(writer)));
+        }
+        if let Some(writers) = &group.writers {
+            self.totals.subtract_writers(writers);
+        }
+        self.totals.aggregated -= u64::from(group.is_aggregated);
         self.totals.groups -= 1;
         self.totals.digest = self.totals.digest.minus(group.digest);
     }

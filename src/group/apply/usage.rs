@@ -25,6 +25,7 @@ impl GroupStore {
                 job.groups -= 1;
                 job.series -= group.series();
                 job.bytes -= group.bytes();
+                job.baselines -= group.baseline_count();
             }
             (job.groups > 0).then_some(job)
         });
@@ -44,6 +45,7 @@ impl GroupStore {
             job.groups = job.groups + after.groups - before.groups;
             job.series = job.series + after.series - before.series;
             job.bytes = job.bytes + after.state_bytes - before.state_bytes;
+            job.baselines = job.baselines + after.baselines - before.baselines;
             job.pushes += u64::from(is_push);
             job.refused += u64::from(*outcome != Outcome::Applied);
             job.groups

@@ -19,7 +19,7 @@ impl GroupStore {
         now: UnixNanos,
         change: impl FnOnce(&mut Group),
     ) {
-        let Plan { key, hasher, group, pushed, removed } = plan;
+        let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));
         let times_before = existing.as_ref().map(|group| group.times);
@@ -28,7 +28,9 @@ impl GroupStore {
         self.dirty.mark_group(group);
         self.deadline_queue.remove(group);
         let total_before = self.totals.digest;
+        self.totals.aggregated -= u64::from(group.is_aggregated);
         change(group);
+        self.totals.aggregated += u64::from(group.is_aggregated);
         self.write_families(group, pushed, &removed);
         self.write_times(group, &hasher, times_before);
         let digest = hasher.group(group.times, group.deadlines.as_deref(), group.is_aggregated);
@@ -47,6 +49,7 @@ impl GroupStore {
             times: GroupTimes { created: now, succeeded: None, failed: None },
             deadlines: None,
             is_aggregated: false,
+            writers: None,
             failure: None,
             slot: self.free_slots.pop().unwrap_or_else(next),
             mark: hasher.mark,

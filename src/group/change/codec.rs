@@ -8,16 +8,16 @@ use prost::Message;
 
 use super::{
     AddLimits, AddMode, Addition, Batch, BatchHeader, Change, Deletion, Import, JobLimits,
-    Mutation, PushMode, PushedFamily, StateLimits,
+    Mutation, PushMode, PushedFamily, Sources, StateLimits,
 };
 use crate::group::model::{
     BatchFormat, GroupingKey, PackedFamilies, Rule, Schedule, decode_hash_key, decode_kind,
     decode_request_id, kind_number, millis,
 };
 use crate::group::select::Selection;
-use crate::pb::v1;
-use crate::pb::v1::mutation::Change as Encoded;
-use crate::pb::v1::scheduled::Change as Scheduled;
+use crate::pb::internal::v1;
+use crate::pb::internal::v1::mutation::Change as Encoded;
+use crate::pb::internal::v1::scheduled::Change as Scheduled;
 use crate::time::clock::UnixNanos;
 
 /// Why a batch cannot be decoded. The replica must stop: skipping a log entry would make it diverge
@@ -120,7 +120,9 @@ pub(crate) fn decode_mutations(encoded: Vec<v1::Mutation>) -> Result<Vec<Mutatio
             && let Some(first) = push.shapes_of
         {
             push.shapes = match decoded.get(first as usize).map(|it| &it.change) {
-                Some(Change::PackedPush { families, .. }) => families.shapes.clone(),
+                Some(Change::PackedPush { families, .. } | Change::SharedPush { families, .. }) => {
+                    families.shapes.clone()
+                }
                 Some(Change::Addition(addition)) => addition.families.shapes.clone(),
                 _ => return Err(DecodeError::Malformed("reference to shapes")),
             };
@@ -148,10 +150,12 @@ fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
                 None => Encoded::Push(push),
             }
         }
-        Change::PackedPush { key, mode, families, schedule } => {
+        Change::PackedPush { key, mode, families, schedule }
+        | Change::SharedPush { key, mode, families, schedule } => {
+            let shared = matches!(mutation.change, Change::SharedPush { .. });
             let schedule = schedule.as_deref().copied().unwrap_or_default();
             let push = encode_packed(key, families, &schedule);
-            Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), ..push })
+            Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), shared, ..push })
         }
         Change::Addition(addition) => Encoded::Addition(encode_addition(addition)),
         Change::FailedPush { key, reason, schedule } => {
@@ -195,6 +199,7 @@ fn encode_packed(
     v1::PackedPush {
         key: canonical.into(),
         mode: 0,
+        shared: false,
         shapes: families.shapes.clone(),
         shapes_of: None,
         values: families.values.clone(),
@@ -216,7 +221,7 @@ fn decode_packed(
 }
 
 fn encode_addition(addition: &Addition) -> v1::Addition {
-    let Addition { key, mode, families, rules, limits, schedule } = addition;
+    let Addition { key, mode, families, rules, limits, schedule, sources } = addition;
     let mode = match mode {
         AddMode::Add => v1::AddMode::Add,
         AddMode::Set => v1::AddMode::Set,
@@ -227,6 +232,7 @@ fn encode_addition(addition: &Addition) -> v1::Addition {
         rules: rules.iter().map(|rule| rule.number()).collect(),
         family_series_max: limits.family_series,
         buckets_max: limits.buckets,
+        sources: sources.as_ref().map(Sources::to_pb),
     }
 }
 
@@ -244,7 +250,8 @@ fn decode_addition(addition: v1::Addition) -> Result<Addition, DecodeError> {
     }
     let limits =
         AddLimits { family_series: addition.family_series_max, buckets: addition.buckets_max };
-    Ok(Addition { key, mode, families, rules, limits, schedule })
+    let sources = addition.sources.map(Sources::from_pb);
+    Ok(Addition { key, mode, families, rules, limits, schedule, sources })
 }
 
 fn encode_mode(mode: PushMode) -> i32 {
@@ -296,8 +303,11 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         }
         Encoded::PackedPush(push) => {
             let mode = decode_mode(push.mode)?;
+            let is_shared = push.shared;
             let (key, families, schedule) = decode_packed(push)?;
-            Change::PackedPush { key, mode, families, schedule: None }.scheduled(schedule)
+            Change::PackedPush { key, mode, families, schedule: None }
+                .scheduled(schedule)
+                .shared(is_shared)
         }
         Encoded::Addition(addition) => Change::Addition(Box::new(decode_addition(addition)?)),
         Encoded::FailedPush(push) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::group::model::Group;
 use crate::group::select::Selection;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
 /// A request to delete the groups that match a selection.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 
 /// The most series or groups that a job may have.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -8,6 +8,7 @@ mod limited_entry;
 mod mutation;
 
 pub use addition::{AddLimits, AddMode, Addition};
+pub(crate) use addition::{Source, Sources, WriterLimits};
 pub use codec::DecodeError;
 pub(crate) use codec::{decode_mutations, encode_batch, encode_mutations};
 pub use deletion::Deletion;

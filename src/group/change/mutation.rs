@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message as _;
 
-use super::{Addition, Deletion, JobLimits};
+use super::{Addition, Deletion, JobLimits, Sources};
 use crate::group::model::{
     BatchFormat, GroupingKey, HashKey, PackedFamilies, Packer, RequestId, Schedule,
 };
@@ -124,6 +124,16 @@ pub enum Change {
     AnnounceHashKey(HashKey),
     /// Combines pushed series with the stored ones.
     Addition(Box<Addition>),
+    /// Like [`Change::PackedPush`], but leaves alone what additions have stored in the group. This is
+    /// how `quorumgate run` reports. Needs log format 5.
+    #[doc(hidden)]
+    #[non_exhaustive]
+    SharedPush {
+        key: GroupingKey,
+        mode: PushMode,
+        families: PackedFamilies,
+        schedule: Option<Box<Schedule>>,
+    },
 }
 
 /// A change with the id of the request that submitted it.
@@ -158,6 +168,7 @@ impl Change {
         match self {
             Change::Push { schedule, .. }
             | Change::PackedPush { schedule, .. }
+            | Change::SharedPush { schedule, .. }
             | Change::FailedPush { schedule, .. } => {
                 *schedule = (settings != Schedule::default()).then(|| Box::new(settings));
             }
@@ -172,6 +183,7 @@ impl Change {
         match self {
             Change::Push { schedule, .. }
             | Change::PackedPush { schedule, .. }
+            | Change::SharedPush { schedule, .. }
             | Change::FailedPush { schedule, .. } => schedule.as_deref(),
             Change::Import(import) => {
                 Some(&import.schedule).filter(|it| **it != Schedule::default())
@@ -188,6 +200,7 @@ impl Change {
         match self {
             Change::Push { key, .. }
             | Change::PackedPush { key, .. }
+            | Change::SharedPush { key, .. }
             | Change::FailedPush { key, .. }
             | Change::Delete { key } => Some(key),
             Change::Import(import) => Some(&import.key),
@@ -211,7 +224,9 @@ impl Change {
     pub(crate) fn packed_families(&self) -> Option<Cow<'_, PackedFamilies>> {
         match self {
             Change::Push { key, families, .. } => pack(key, families).map(Cow::Owned),
-            Change::PackedPush { families, .. } => Some(Cow::Borrowed(families)),
+            Change::PackedPush { families, .. } | Change::SharedPush { families, .. } => {
+                Some(Cow::Borrowed(families))
+            }
             _ => None,
         }
     }
@@ -223,6 +238,19 @@ impl Change {
         {
             *self =
                 Change::Push { key: key.clone(), mode: *mode, families, schedule: schedule.take() };
+        }
+    }
+
+    /// Converts between [`Change::PackedPush`] and [`Change::SharedPush`]. Other changes are unaffected.
+    pub(crate) fn shared(self, is_shared: bool) -> Change {
+        match self {
+            Change::PackedPush { key, mode, families, schedule } if is_shared => {
+                Change::SharedPush { key, mode, families, schedule }
+            }
+            Change::SharedPush { key, mode, families, schedule } if !is_shared => {
+                Change::PackedPush { key, mode, families, schedule }
+            }
+            other => other,
         }
     }
 
@@ -239,8 +267,9 @@ impl Change {
     /// The oldest log format that can express this change.
     pub fn format(&self) -> BatchFormat {
         match self {
+            Change::SharedPush { .. } => BatchFormat::V5,
+            Change::Addition(addition) => addition.format(),
             Change::PackedPush { .. }
-            | Change::Addition(_)
             | Change::Import(_)
             | Change::DeleteGroups(_)
             | Change::JobLimits(_)
@@ -262,9 +291,15 @@ impl Change {
         match self {
             Change::Push { key, families, .. } => push_len(key, families),
             // Unpacked: that is what an older format logs, and what applying hashes.
-            Change::PackedPush { key, families, .. } => key_len(key) + families.unpacked_len(key),
+            Change::PackedPush { key, families, .. } | Change::SharedPush { key, families, .. } => {
+                key_len(key) + families.unpacked_len(key)
+            }
             Change::Addition(it) => {
-                key_len(&it.key) + 2 * FIELD + it.families.unpacked_len(&it.key) + it.rules.len()
+                key_len(&it.key)
+                    + 2 * FIELD
+                    + it.families.unpacked_len(&it.key)
+                    + it.rules.len()
+                    + it.sources.as_ref().map_or(0, Sources::encoded_len)
             }
             Change::Import(import) => push_len(&import.key, &import.families),
             Change::FailedPush { key, reason, .. } => key_len(key) + FIELD + reason.len(),

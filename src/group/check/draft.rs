@@ -2,10 +2,35 @@
 
 use crate::exposition::wire::put_delimited;
 use crate::group::model::{
-    Content, FamilyRef, FamilySum, SeriesRun, SeriesTime, ShapeRef, StoredFamily, TimedHasher,
-    TimedSeries, Values, decode_time, encode_time,
+    Content, Delimited, FamilyRef, FamilySum, SeriesRun, SeriesTime, ShapeRef, StoredFamily,
+    TimedHasher, TimedSeries, Values, decode_time, encode_time,
 };
 use crate::time::clock::UnixNanos;
+
+/// The series that an addition stores in one family, in order.
+#[derive(Debug, Default)]
+pub(super) struct Updates<'s> {
+    pub(super) list: Vec<Update<'s>>,
+    /// Their new values, length-delimited.
+    pub(super) values: Vec<u8>,
+}
+
+#[derive(Debug)]
+pub(super) struct Update<'s> {
+    pub(super) own: &'s [u8],
+    /// The stored series from this one on, or from its place if it is new.
+    pub(super) from: SeriesRun<'s>,
+}
+
+impl<'s> Updates<'s> {
+    pub(super) fn iter(
+        &self,
+        pushed_at: UnixNanos,
+    ) -> impl Iterator<Item = (&Update<'s>, TimedSeries<'_>)> {
+        let pairs = self.list.iter().zip(Delimited { rest: &self.values });
+        pairs.map(move |(it, value)| (it, TimedSeries { own: it.own, value, pushed_at }))
+    }
+}
 
 /// A family with series times, while it is written. One draft serves all families of a push.
 #[derive(Debug, Default)]
@@ -22,12 +47,35 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    /// Starts a family that continues `base`, and of which `changed` series are pushed.
-    pub(super) fn start(
+    /// Writes the updated series, and those others of `base` whose time passes `is_kept`. Returns how many
+    /// of the updated ones `base` has.
+    pub(super) fn write(
         &mut self,
         hasher: &TimedHasher<'_>,
         base: Option<&StoredFamily>,
-        changed: usize,
+        updates: &Updates<'_>,
+        renewed_at: UnixNanos,
+        is_kept: impl Fn(UnixNanos) -> bool,
+    ) -> usize {
+        self.start(hasher, base, updates);
+        let mut rest = base.map(StoredFamily::timed_series).unwrap_or_default();
+        let mut matched = 0;
+        for (update, series) in updates.iter(renewed_at) {
+            self.keep(hasher, rest.before(&update.from), &is_kept);
+            rest = update.from.clone();
+            let old = rest.next_with(series.own);
+            matched += usize::from(old.is_some());
+            self.put(hasher, series, old);
+        }
+        self.keep(hasher, rest, is_kept);
+        matched
+    }
+
+    fn start(
+        &mut self,
+        hasher: &TimedHasher<'_>,
+        base: Option<&StoredFamily>,
+        updates: &Updates<'_>,
     ) {
         self.labels.clear();
         self.values.clear();
@@ -36,9 +84,11 @@ impl Draft {
         self.sum = None;
         let Some(base) = base else { return };
         let (FamilyRef { shape, values }, times) = (base.packed(), base.series_times());
-        self.labels.reserve(shape.labels.len());
-        self.values.reserve(values.len() + size_of_val(times));
-        self.times.reserve(times.len());
+        // Room for a few new series: a large list that grows is copied once more.
+        let changed = updates.list.len();
+        self.labels.reserve(shape.labels.len() + shape.labels.len() / 64);
+        self.values.reserve(values.len() + updates.values.len() + 2 * size_of_val(times));
+        self.times.reserve(times.len() + changed);
         // An update hashes each changed series twice.
         if 2 * changed < times.len() {
             let header = hasher.header(shape, base.pushed_at(), &mut self.scratch);
@@ -53,7 +103,7 @@ impl Draft {
     }
 
     /// Copies stored series, except those whose time fails `is_kept`.
-    pub(super) fn keep(
+    fn keep(
         &mut self,
         hasher: &TimedHasher<'_>,
         run: SeriesRun<'_>,
@@ -75,7 +125,7 @@ impl Draft {
     }
 
     /// Adds a pushed series, which takes the place of `stored`.
-    pub(super) fn put(
+    fn put(
         &mut self,
         hasher: &TimedHasher<'_>,
         series: TimedSeries<'_>,

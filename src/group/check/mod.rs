@@ -2,12 +2,17 @@
 
 mod consistency;
 mod draft;
+mod export;
 mod merge;
 mod patch;
 mod plan;
+mod pushed;
+mod series;
 mod settings;
 
 pub(crate) use consistency::{COLLECTED_BEFORE, Checker, suffix_collision, wrong_family_kind};
 pub(crate) use merge::{MergeError, Merger};
 pub(crate) use plan::{Growth, NewShape, Plan, PlannedFamily, Planner};
-pub(crate) use settings::{MergeSettings, NEVER};
+pub(crate) use pushed::Pushed;
+pub(crate) use series::{Effects, Moves};
+pub(crate) use settings::{MergeSettings, NEVER, Room};

@@ -23,6 +23,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) pushed: Vec<PlannedFamily<'a>>,
     /// The positions of the group's families that are removed without replacement, ascending.
     pub(crate) removed: Vec<usize>,
+    /// How the accounted size of the group's cumulative writers changes.
+    pub(crate) writer_bytes: Delta,
 }
 
 /// One pushed family.
@@ -79,7 +81,14 @@ impl<'a> Plan<'a> {
     pub(crate) fn empty(store: &GroupStore, key: &'a GroupingKey) -> Self {
         let hasher = store.hashes.group(key);
         let group = store.groups.get(key).cloned();
-        Plan { key, hasher, group, pushed: Vec::new(), removed: Vec::new() }
+        Plan {
+            key,
+            hasher,
+            group,
+            pushed: Vec::new(),
+            removed: Vec::new(),
+            writer_bytes: Delta::default(),
+        }
     }
 
     /// The deadlines that the group has before the push.
@@ -155,6 +164,11 @@ impl<'a> Plan<'a> {
         self.group.as_ref()?.position(name.as_bytes(), usize::MAX)
     }
 
+    /// The family with this name that the group has before the push.
+    pub(crate) fn stored_named(&self, name: &[u8]) -> Option<&StoredFamily> {
+        self.stored(self.group.as_ref()?.position(name, usize::MAX)?)
+    }
+
     fn stored(&self, position: usize) -> Option<&StoredFamily> {
         self.group.as_ref()?.families.get(position)
     }
@@ -165,6 +179,8 @@ impl<'a> Plan<'a> {
             Some(_) => Growth { job: self.key.job(), ..Growth::default() },
             None => Growth::for_new_group(self.key),
         };
+        growth.bytes.added += self.writer_bytes.added;
+        growth.bytes.removed += self.writer_bytes.removed;
         for PlannedFamily { replaced, content, new_shape, .. } in &self.pushed {
             let old = replaced.and_then(|at| self.stored(at));
             let shape = new_shape.as_ref().map(|new| &new.shape);

@@ -1,6 +1,7 @@
 //! The settings of one addition, for a merge and for a change in place.
 
 use crate::group::combine::Context;
+use crate::group::model::BatchFormat;
 use crate::time::clock::UnixNanos;
 
 /// An `expired_before` at which nothing has expired.
@@ -9,6 +10,8 @@ pub(crate) const NEVER: UnixNanos = UnixNanos(i64::MIN);
 /// What all families of one addition share.
 #[derive(Debug)]
 pub(crate) struct MergeSettings {
+    pub(crate) format: BatchFormat,
+    pub(crate) room: Room,
     /// Its time is the push time of the families.
     pub(crate) context: Context,
     /// The most series in a family; 0 means unlimited.
@@ -17,4 +20,13 @@ pub(crate) struct MergeSettings {
     pub(crate) renewed_at: UnixNanos,
     /// Series that were last pushed before this time have expired.
     pub(crate) expired_before: UnixNanos,
+}
+
+/// What the limits on the state and on the job leave to an export. The texts name the limit.
+#[derive(Debug)]
+pub(crate) enum Room {
+    Any,
+    NoNewSeries(String),
+    /// No new series, and no longer values or baselines.
+    NoGrowth(String),
 }

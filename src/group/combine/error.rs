@@ -13,13 +13,13 @@ pub(crate) enum CombineError {
 
 impl CombineError {
     #[cold]
-    pub(super) fn invalid(text: &str) -> CombineError {
+    pub(crate) fn invalid(text: &str) -> CombineError {
         CombineError::Invalid(text.to_owned())
     }
 
     /// No request leads to this: the receiving replica encodes the values.
     #[cold]
-    pub(super) fn malformed() -> CombineError {
+    pub(crate) fn malformed() -> CombineError {
         CombineError::invalid("has a malformed value")
     }
 
@@ -27,8 +27,7 @@ impl CombineError {
     #[cold]
     pub(super) fn overflow(what: &str, outcome: &str) -> CombineError {
         CombineError::Invalid(format!(
-            "would make the stored {what} {outcome}; push less, or reset the series with \
-             clearmode=\"replace\""
+            "would make the stored {what} {outcome}; push less, or reset the series with a push to /set"
         ))
     }
 

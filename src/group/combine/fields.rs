@@ -12,7 +12,7 @@ const DELIMITED: u8 = 2;
 
 /// Which created time a written value gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(crate) enum Origin {
     /// The entry's: the series is new, or restarts.
     New,
     /// The stored one.

@@ -6,6 +6,7 @@
 //! Results are part of the digest, so changing one needs a new log format. They must be equal on all
 //! platforms: use only operations that IEEE 754 defines exactly, and never produce a `NaN`.
 
+mod cumulative;
 mod error;
 mod fields;
 mod histogram;
@@ -19,8 +20,11 @@ use crate::group::model::Rule;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
+pub(crate) use cumulative::{Progress, baseline, increase, is_below};
 pub(crate) use error::CombineError;
-use fields::{Origin, copy_except, last_field, put_bytes, put_message, put_time};
+pub(crate) use fields::Origin;
+use fields::{copy_except, last_field, put_bytes, put_message, put_time};
+pub(crate) use histogram::Upkeep;
 
 /// What all series of an addition share.
 #[derive(Debug, Clone, Copy)]
@@ -42,20 +46,32 @@ pub(crate) fn combine(
     context: &Context,
     out: &mut Vec<u8>,
 ) -> Result<(), CombineError> {
+    combine_with(kind, rule, (stored, pushed), context, None, out).map(drop)
+}
+
+/// Like [`combine`]. With `upkeep`, histograms follow the rules of log format 5.
+pub(crate) fn combine_with(
+    kind: MetricType,
+    rule: Rule,
+    (stored, pushed): (Option<&[u8]>, &[u8]),
+    context: &Context,
+    upkeep: Option<&mut Upkeep<'_>>,
+    out: &mut Vec<u8>,
+) -> Result<Origin, CombineError> {
     let is_plain = matches!(kind, MetricType::Gauge | MetricType::Untyped);
     if replaces(rule) && (is_plain || context.mode == AddMode::Set) {
         out.extend_from_slice(pushed);
-        return Ok(());
+        return Ok(Origin::of(stored.as_ref()));
     }
     let field = value_field(kind);
     let start = out.len();
     let stored = stored.and_then(|stored| last_field(stored, field));
     let pushed = last_field(pushed, field).ok_or_else(CombineError::malformed)?;
     let result = put_message(out, field, |out| {
-        let origin = combine_messages(kind, rule, stored, pushed, context, out)?;
+        let origin = combine_messages(kind, rule, (stored, pushed), context, upkeep, out)?;
         // A gauge histogram has this field too, but may fall.
         let Some(field) = created_field(kind).filter(|_| kind != MetricType::GaugeHistogram) else {
-            return Ok(());
+            return Ok(origin);
         };
         // A series that began without a created time gets none: it was not zero now.
         if origin == Origin::New {
@@ -63,7 +79,7 @@ pub(crate) fn combine(
         } else if let Some(created) = stored.and_then(|stored| last_field(stored, field)) {
             put_bytes(out, field, created);
         }
-        Ok(())
+        Ok(origin)
     });
     result.inspect_err(|_| out.truncate(start))
 }
@@ -75,37 +91,39 @@ pub(crate) fn check(
     pushed: &[u8],
     scratch: &mut Vec<u8>,
 ) -> Result<(), CombineError> {
-    if replaces(rule) {
+    if replaces(rule) || rule == Rule::Delete {
         return Ok(());
     }
+    let rule = if rule == Rule::Cumulative { Rule::Sum } else { rule };
     scratch.clear();
     let context = Context { at: UnixNanos(0), mode: AddMode::Add, buckets_max: 0 };
     combine(kind, rule, None, pushed, &context, scratch)
 }
 
 fn replaces(rule: Rule) -> bool {
-    matches!(rule, Rule::Replace | Rule::ReplaceFamily)
+    matches!(rule, Rule::Replace | Rule::ReplaceFamily | Rule::Latest)
 }
 
 /// Combines two messages of the type `kind`, and writes all fields of the result but its created time.
 fn combine_messages(
     kind: MetricType,
     rule: Rule,
-    stored: Option<&[u8]>,
-    pushed: &[u8],
+    (stored, pushed): (Option<&[u8]>, &[u8]),
     context: &Context,
+    upkeep: Option<&mut Upkeep<'_>>,
     out: &mut Vec<u8>,
 ) -> Result<Origin, CombineError> {
     use MetricType::{Counter, Gauge, GaugeHistogram, Histogram, Summary, Untyped};
     match (kind, rule) {
-        (_, Rule::Replace | Rule::ReplaceFamily) => {
+        (_, Rule::Cumulative | Rule::Delete) => Err(CombineError::malformed()),
+        (_, Rule::Replace | Rule::ReplaceFamily | Rule::Latest) => {
             copy_except(out, pushed, created_field(kind));
             Ok(Origin::of(stored.as_ref()))
         }
         (Counter | Gauge | Untyped, _) => number::combine(kind, rule, stored, pushed, out),
         (Summary, Rule::Sum) => summary::add(stored, pushed, out),
         (Histogram | GaugeHistogram, Rule::Sum) => {
-            histogram::add(stored, pushed, context.buckets_max, out)
+            histogram::add(stored, pushed, context.buckets_max, upkeep, out)
         }
         (_, Rule::Min | Rule::Max) => Err(CombineError::invalid(
             "has no minimum or maximum, because it is not a single number; remove clearmode to add \

@@ -71,3 +71,15 @@ pub(super) fn combine(
     }
     Ok(Origin::of(stored.as_ref()))
 }
+
+/// Writes the increase of a counter; `None`, with nothing written, if a value is unsound.
+pub(super) fn subtract(pushed: &[u8], baseline: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    let [pushed, baseline] = [pushed, baseline]
+        .map(|it| Some(Number::read(it)).filter(|it| it.is_sound(MetricType::Counter)));
+    let increase = pushed?.value - baseline?.value;
+    put_double(out, VALUE, increase);
+    if let Some(exemplar) = pushed?.exemplar.filter(|_| increase > 0.0) {
+        put_bytes(out, EXEMPLAR, exemplar);
+    }
+    Some(())
+}

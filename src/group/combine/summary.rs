@@ -15,10 +15,19 @@ pub(super) fn add(
     out: &mut Vec<u8>,
 ) -> Result<Origin, CombineError> {
     let stored = stored.and_then(|stored| read(stored).ok());
-    let Totals { count, sum } = stored.unwrap_or(Totals::EMPTY).plus(read(pushed)?)?;
+    write(stored.unwrap_or(Totals::EMPTY).plus(read(pushed)?)?, out);
+    Ok(Origin::of(stored.as_ref()))
+}
+
+/// Writes the difference; `None`, with nothing written, if a value or the result is unsound.
+pub(super) fn subtract(pushed: &[u8], baseline: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    write(read(pushed).ok()?.minus(read(baseline).ok()?)?, out);
+    Some(())
+}
+
+fn write(Totals { count, sum }: Totals, out: &mut Vec<u8>) {
     put_integer(out, COUNT, split(count, false).0.expect("both counts are integers"));
     put_double(out, SUM, sum);
-    Ok(Origin::of(stored.as_ref()))
 }
 
 fn read(message: &[u8]) -> Result<Totals, CombineError> {

@@ -28,6 +28,15 @@ pub(super) fn plus(a: Count, b: Count) -> Count {
     }
 }
 
+/// Subtracts valid counts; `None` if `b` is the larger one.
+#[inline]
+pub(super) fn minus(a: Count, b: Count) -> Option<Count> {
+    match (a, b) {
+        (Count::Integer(a), Count::Integer(b)) => a.checked_sub(b).map(Count::Integer),
+        _ => Some(a.as_f64() - b.as_f64()).filter(|it| *it >= 0.0).map(Count::Float),
+    }
+}
+
 pub(super) fn is_less(a: Count, b: Count) -> bool {
     match (a, b) {
         (Count::Integer(a), Count::Integer(b)) => a < b,
@@ -67,6 +76,10 @@ impl Totals {
             )));
         }
         Ok(Totals { count, sum })
+    }
+
+    pub(super) fn minus(self, other: Totals) -> Option<Totals> {
+        Totals::new(minus(self.count, other.count)?, self.sum - other.sum).ok()
     }
 
     #[inline]

@@ -18,11 +18,14 @@ pub enum BatchFormat {
     V3 = 3,
     /// Adds imports, additions, deletions with exemptions and a cost bound, and hash key announcements.
     V4 = 4,
+    /// Adds cumulative writers, shared pushes, series notes, and the rejection of single OTLP points. A
+    /// series that is shown continues, unused bucket bounds expire, and a push over a limit is a failure.
+    V5 = 5,
 }
 
 impl BatchFormat {
     /// The newest format that this version supports.
-    pub const NEWEST: BatchFormat = BatchFormat::V4;
+    pub const NEWEST: BatchFormat = BatchFormat::V5;
 
     /// The format's number on disk and on the wire.
     pub fn number(self) -> u32 {
@@ -31,7 +34,7 @@ impl BatchFormat {
 
     /// The format with this number, if this version knows it.
     pub fn of_number(number: u32) -> Option<BatchFormat> {
-        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3, BatchFormat::V4]
+        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3, BatchFormat::V4, BatchFormat::V5]
             .into_iter()
             .find(|format| format.number() == number)
     }

@@ -10,8 +10,9 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 use super::labels::merge;
 use super::packed::{series_len, unpack_series};
 use super::{
-    BatchFormat, Deadlines, FamilyRef, GroupTimes, GroupingKey, HashKey, Outcome, RequestId,
-    SeriesRun, SeriesTime, ShapeRef, TimedSeries, encode_time, kind_number,
+    Baseline, BatchFormat, Deadlines, FamilyRef, GroupTimes, GroupingKey, HashKey, Note, Outcome,
+    RequestId, SeriesRun, SeriesTime, ShapeRef, TimedSeries, Writer, WriterId, encode_time,
+    kind_number,
 };
 use crate::exposition::wire::put_delimited;
 use crate::time::clock::UnixNanos;
@@ -22,6 +23,8 @@ const SCRATCH_BYTES: usize = 32 << 10;
 /// Tags within a domain. They take the place of a length, and no input is that long.
 const AGGREGATED: u64 = u64::MAX;
 const TIMED: u64 = u64::MAX;
+const WRITER: u64 = u64::MAX - 1;
+const FORGOTTEN: u64 = u64::MAX - 2;
 
 /// Domain separation tags. The numbers are part of the digest: never reuse one.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +38,7 @@ enum Domain {
     Request = 7,
     RecentOutcomes = 8,
     Shape = 9,
+    Retention = 10,
 }
 
 /// The hash of a family name and a label set. Series with equal fingerprints count as identical.
@@ -159,11 +163,11 @@ impl Hashes {
     }
 
     /// The digest contribution of one log entry in the deduplication window.
-    pub(crate) fn recent(
+    pub(crate) fn recent<'a>(
         &self,
         index: u64,
         (format, at): (BatchFormat, UnixNanos),
-        requests: &[(RequestId, Outcome)],
+        requests: impl IntoIterator<Item = (&'a RequestId, &'a Outcome)>,
     ) -> Digest {
         let with_texts = format < BatchFormat::V2;
         let domain = if with_texts { Domain::Recent } else { Domain::RecentOutcomes };
@@ -186,6 +190,13 @@ impl Hashes {
             }
         }
         writer.finish()
+    }
+
+    /// The digest contribution of the time for which idle writers are remembered.
+    pub(crate) fn retention(&self, millis: u64) -> Digest {
+        let mut writer = self.start(Domain::Retention);
+        writer.number(millis);
+        if millis == 0 { Digest::default() } else { writer.finish() }
     }
 
     /// The digest contribution of the applied index and the time of the last entry.
@@ -271,6 +282,21 @@ impl GroupHasher {
         (writer.finish(), metrics_len)
     }
 
+    /// The digest contribution of the latest start of a forgotten writer.
+    pub(super) fn forgotten(&self, until: UnixNanos) -> Digest {
+        let mut hash = self.family;
+        hash.number(FORGOTTEN);
+        hash.number(until.0.cast_unsigned());
+        hash.finish()
+    }
+
+    pub(super) fn writer(&self, id: WriterId) -> WriterHasher {
+        let mut hash = self.family;
+        hash.number(WRITER);
+        hash.0.write(id.to_bytes().as_flattened());
+        WriterHasher(hash)
+    }
+
     /// Returns the hasher for the family `name` of the group `key`, if that has series times.
     #[inline]
     pub(crate) fn timed<'k>(&self, key: &'k GroupingKey, name: &[u8]) -> TimedHasher<'k> {
@@ -278,6 +304,30 @@ impl GroupHasher {
         family.number(TIMED);
         family.bytes(name);
         TimedHasher { family, implied: key.implied_labels() }
+    }
+}
+
+/// Hashes a cumulative writer as the sum of its header and its baselines.
+pub(super) struct WriterHasher(HashWriter);
+
+impl WriterHasher {
+    pub(super) fn mark(&self) -> u32 {
+        self.0.finish_short()
+    }
+
+    pub(super) fn header(&self, writer: &Writer) -> Digest {
+        let mut hash = self.0;
+        hash.number(writer.pushed_at.0.cast_unsigned());
+        // No baseline starts with the byte 0.
+        hash.0.write(&[0, writer.may_be_forgotten.into(), writer.has_gap.into()]);
+        hash.finish()
+    }
+
+    pub(super) fn baseline(&self, baseline: &Baseline) -> Digest {
+        let mut hash = self.0;
+        hash.number(baseline.stream);
+        hash.0.write(&baseline.value);
+        hash.finish()
     }
 }
 
@@ -345,7 +395,7 @@ impl TimedHasher<'_> {
         let texts = (series.own, series.value);
         FamilySum {
             digest: self.part(0, series.pushed_at, texts, scratch),
-            metrics_len: series_len(texts, self.implied),
+            metrics_len: series_len((series.own, Note::split(series.value).1), self.implied),
         }
     }
 

@@ -5,9 +5,11 @@ mod hash;
 mod key;
 pub(crate) mod labels;
 mod metric_type;
+mod note;
 mod packed;
 mod push_path;
 mod rejection;
+mod remarks;
 mod request;
 mod rule;
 mod schedule;
@@ -17,6 +19,8 @@ mod time_families;
 mod timed;
 mod times;
 mod values;
+mod writer;
+mod writers;
 
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
@@ -24,9 +28,11 @@ pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, Timed
 pub use key::GroupingKey;
 pub(crate) use key::{INSTANCE, JOB};
 pub(crate) use metric_type::{decode_kind, kind_number};
+pub(crate) use note::{IdleBound, Note};
 pub use packed::PackedFamilies;
 pub(crate) use packed::{Delimited, FamilyRef, Packer, ShapeRef, unpack_series};
 pub(crate) use rejection::{Reasons, encoded_metric_reason, metric_reason, shorten};
+pub(crate) use remarks::{Remark, RemarkKind, Remarks};
 pub(crate) use request::decode_request_id;
 pub use request::{GROUP_EXISTS, Outcome, RequestId};
 pub(crate) use rule::Rule;
@@ -40,3 +46,5 @@ pub(crate) use timed::{SeriesRun, SeriesTime, TimedSeries, decode_time, encode_t
 pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
 pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};
 pub(crate) use values::{INDEX_STRIDE, Patch, Values};
+pub(crate) use writer::{Baseline, WRITER_BYTES, Writer, WriterId, stable_hash};
+pub(crate) use writers::Writers;

@@ -14,7 +14,7 @@
 use bytes::Bytes;
 
 use super::labels::{Labels, merge, strip};
-use super::{GroupingKey, decode_kind, kind_number};
+use super::{GroupingKey, Note, decode_kind, kind_number};
 use crate::exposition::wire::{
     METRIC_KEY, MetricsIter, put_delimited, put_varint, take_delimited, varint_len,
 };
@@ -100,9 +100,9 @@ impl<'a> ShapeRef<'a> {
 }
 
 impl<'a> FamilyRef<'a> {
-    /// The own labels and the value fields of each series.
+    /// The own labels and the value fields of each series, without its note.
     pub(crate) fn series(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
-        self.shape.series().zip(Delimited { rest: self.values })
+        self.shape.series().zip(Delimited { rest: self.values }.map(|it| Note::split(it).1))
     }
 
     /// The series as encoded metrics (see [`crate::exposition::wire`]), with all their labels.

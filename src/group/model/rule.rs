@@ -14,6 +14,13 @@ pub(crate) enum Rule {
     Replace = 3,
     /// Like [`Rule::Replace`], and the family loses the series that the push does not have.
     ReplaceFamily = 4,
+    /// The pushed value is its writer's total, and the increase over the baseline is added. Only for
+    /// counters, histograms and summaries. This rule and the following ones need log format 5.
+    Cumulative = 5,
+    /// Like [`Rule::Replace`], but rejected if the stored value is an added total.
+    Latest = 6,
+    /// The group loses the family, whatever its type.
+    Delete = 7,
 }
 
 impl Rule {
@@ -24,8 +31,16 @@ impl Rule {
 
     /// The rule with this number, if this version knows it.
     pub(crate) fn of_number(number: u8) -> Option<Rule> {
-        const ALL: [Rule; 5] =
-            [Rule::Sum, Rule::Min, Rule::Max, Rule::Replace, Rule::ReplaceFamily];
+        const ALL: [Rule; 8] = [
+            Rule::Sum,
+            Rule::Min,
+            Rule::Max,
+            Rule::Replace,
+            Rule::ReplaceFamily,
+            Rule::Cumulative,
+            Rule::Latest,
+            Rule::Delete,
+        ];
         ALL.get(usize::from(number)).copied()
     }
 }

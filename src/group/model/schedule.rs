@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
 /// The expiry settings of a push. A zero duration means never.

@@ -12,7 +12,7 @@ use crate::pb::client::MetricType;
 /// Field number of `Metric.label`.
 const METRIC_LABEL: u32 = 1;
 
-/// A validated shape. All groups with an equal shape share one.
+/// A validated shape. Groups with an equal shape share one, unless additions have made it large.
 #[derive(Debug)]
 pub(crate) struct Shape {
     pub(crate) name: Arc<str>,
@@ -55,6 +55,13 @@ impl Shape {
             let needs_escaping = !is_legacy;
             Shape { name, help, labels, series, hash, kind, standalone, needs_escaping }
         })
+    }
+
+    /// Gives a shape more series, whose labels have been validated as part of the shape `from`.
+    /// `labels` are those of all `series`.
+    pub(crate) fn extended(self, from: &Shape, labels: Vec<u8>, series: u32) -> Shape {
+        let needs_escaping = self.needs_escaping || from.needs_escaping;
+        Shape { labels: labels.into(), series, needs_escaping, ..self }
     }
 
     pub(crate) fn as_ref(&self) -> ShapeRef<'_> {

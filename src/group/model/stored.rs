@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::labels::compare_series;
 use super::values::decode_index_entry;
 use super::{
-    Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, SeriesRun,
-    SeriesTime, Shape, ShapeRef, TimedSeries, Values, decode_time, is_time_family,
+    Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, Note,
+    SeriesRun, SeriesTime, Shape, ShapeRef, Values, Writer, Writers, decode_time, is_time_family,
 };
 use crate::exposition::wire::MetricsIter;
 use crate::pb::client::{MetricFamily, MetricType};
@@ -100,9 +100,21 @@ impl StoredFamily {
         SeriesRun::new(self.packed(), self.series_times(), self.pushed_at())
     }
 
-    /// Finds the series with these own labels in a family with series times. Returns it with its number
-    /// and the offset of its value.
-    pub(crate) fn find_series(&self, own: &[u8]) -> Option<(TimedSeries<'_>, (usize, usize))> {
+    /// Advances `rest`, which is the end of [`Self::timed_series`], to the series with these own labels,
+    /// or to its place if there is none.
+    #[inline]
+    pub(crate) fn seek<'a>(&'a self, rest: &mut SeriesRun<'a>, own: &[u8]) {
+        if rest.labels.clone().next().is_none_or(|next| next == own) {
+            return;
+        }
+        if let Some(nearer) = self.indexed_run(own).filter(|it| it.times.len() < rest.times.len()) {
+            *rest = nearer;
+        }
+        rest.skip_before(own, self.key.implied_labels());
+    }
+
+    /// The series from the last index entry that does not follow these own labels.
+    fn indexed_run(&self, own: &[u8]) -> Option<SeriesRun<'_>> {
         let all = self.packed();
         let (times, index) = self.content.values.times_and_index();
         let implied = self.key.implied_labels();
@@ -110,16 +122,12 @@ impl StoredFamily {
             let rest = all.shape.labels.get(decode_index_entry(*entry)[0]..).unwrap_or_default();
             Delimited { rest }.next().is_some_and(|it| compare_series(it, own, implied).is_le())
         });
-        let [labels, values] =
-            index.get(..skipped)?.last().copied().map(decode_index_entry).unwrap_or_default();
+        let [labels, values] = decode_index_entry(*index.get(..skipped)?.last()?);
         let rest = FamilyRef {
             shape: ShapeRef { labels: all.shape.labels.get(labels..)?, ..all.shape },
             values: all.values.get(values..)?,
         };
-        let mut run = SeriesRun::new(rest, times.get(skipped * INDEX_STRIDE..)?, self.pushed_at());
-        let series = run.by_ref().take(INDEX_STRIDE).find(|it| it.own == own)?;
-        let number = times.len().checked_sub(run.times.len() + 1)?;
-        Some((series, (number, all.values.len() - run.values.rest.len() - series.value.len())))
+        Some(SeriesRun::new(rest, times.get(skipped * INDEX_STRIDE..)?, self.pushed_at()))
     }
 
     /// Whether the family and all its series were last pushed before this time.
@@ -156,6 +164,8 @@ pub struct Group {
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) is_aggregated: bool,
+    /// `None` unless the group has had cumulative writers.
+    pub(crate) writers: Option<Box<Writers>>,
     /// The reason of the last failed push. Not persisted.
     pub(crate) failure: Option<Arc<str>>,
     pub(crate) slot: Slot,
@@ -230,7 +240,35 @@ impl Group {
 
     /// The group's share of [`crate::group::View::state_bytes`].
     pub fn bytes(&self) -> u64 {
+        self.family_bytes() + self.writers.as_ref().map_or(0, |it| it.state_bytes)
+    }
+
+    pub(crate) fn family_bytes(&self) -> u64 {
         self.families().map(StoredFamily::state_bytes).sum()
+    }
+
+    /// The cumulative writers that the group remembers.
+    pub(crate) fn writers(&self) -> impl Iterator<Item = &Arc<Writer>> {
+        self.writers.iter().flat_map(|it| it.list.iter())
+    }
+
+    pub(crate) fn writer_count(&self) -> u64 {
+        self.writers.as_ref().map_or(0, |it| it.list.len() as u64)
+    }
+
+    pub(crate) fn baseline_count(&self) -> u64 {
+        self.writers.as_ref().map_or(0, |it| it.baselines)
+    }
+
+    /// Whether a series in this family of the group is an added total, or may be one from format 4.
+    pub(crate) fn has_total_in(&self, family: &StoredFamily) -> bool {
+        self.is_aggregated
+            && !family.series_times().is_empty()
+            && family.timed_series().any(|series| match Note::split(series.value).0 {
+                Note::Added(_) => true,
+                Note::Replaced(_) => false,
+                Note::Unknown => family.kind() != MetricType::Gauge,
+            })
     }
 
     /// The families without the push time families.

@@ -58,9 +58,8 @@ impl<'a> SeriesRun<'a> {
         if self.labels.clone().next()? == own { self.next() } else { None }
     }
 
-    /// Takes the series that precede the one with these labels in the order of exposition.
-    pub(crate) fn take_before(&mut self, own: &[u8], implied: &[u8]) -> SeriesRun<'a> {
-        let all = self.clone();
+    /// Skips the series that precede the one with these labels in the order of exposition.
+    pub(super) fn skip_before(&mut self, own: &[u8], implied: &[u8]) {
         for stride in STRIDES {
             let mut ahead = self.clone();
             while ahead
@@ -70,11 +69,16 @@ impl<'a> SeriesRun<'a> {
                 *self = ahead.clone();
             }
         }
+    }
+
+    /// The series that precede `end`, which is the end of this run.
+    #[inline]
+    pub(crate) fn before(&self, end: &SeriesRun<'_>) -> SeriesRun<'a> {
         SeriesRun {
-            labels: Delimited { rest: without_end(all.labels.rest, self.labels.rest) },
-            values: Delimited { rest: without_end(all.values.rest, self.values.rest) },
-            times: without_end(all.times, self.times),
-            ..all
+            labels: Delimited { rest: without_end(self.labels.rest, end.labels.rest) },
+            values: Delimited { rest: without_end(self.values.rest, end.values.rest) },
+            times: without_end(self.times, end.times),
+            ..*self
         }
     }
 }

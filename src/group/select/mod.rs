@@ -16,7 +16,7 @@ use std::ops::Deref;
 
 use crate::group::model::{Group, GroupingKey, JOB};
 use crate::limits::{SELECTION_EXCEPTED_BYTES_MAX, SELECTION_EXPRESSIONS_MAX};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 use expression::Expression;
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use super::View;
 use super::group_items::{family_key, group_items, group_key, part_key, parts_max};
 use super::items::{meta_item, recent_key, recent_value};
-use crate::group::model::{Group, GroupingKey};
+use super::writers::{writer_key, writer_value};
+use crate::group::model::{Group, GroupingKey, Writer, WriterId};
 
 /// What has changed. A group that changes twice is recorded once.
 #[derive(Debug, Clone, Default)]
@@ -14,6 +15,7 @@ pub(crate) struct DirtyKeys {
     groups: BTreeMap<Arc<GroupingKey>, Obsolete>,
     /// Groups removed in bulk. [`Dirty::into_items`] lists their items later, off the apply path.
     removed: Vec<Arc<Group>>,
+    writers: BTreeSet<(WriterId, Arc<GroupingKey>)>,
     recent: BTreeSet<u64>,
     /// Whether the persisted groups have family items, but the state's format calls for parts.
     needs_packing: bool,
@@ -44,6 +46,10 @@ impl DirtyKeys {
         }
     }
 
+    pub(crate) fn mark_writer(&mut self, writer: &Writer) {
+        self.writers.insert((writer.id, Arc::clone(&writer.key)));
+    }
+
     pub(crate) fn mark_removed(&mut self, groups: Vec<Arc<Group>>) {
         self.removed.extend(groups);
     }
@@ -69,6 +75,7 @@ impl DirtyKeys {
         obsolete.parts = obsolete.parts.max(parts_max(group));
         let names = group.pushed_families().map(|family| Arc::clone(&family.shape.name));
         obsolete.families.extend(names.take_while(|_| with_families));
+        group.writers().for_each(|writer| self.mark_writer(writer));
     }
 }
 
@@ -88,8 +95,9 @@ impl Dirty {
     /// Estimates how many items are removed in bulk: with their groups, or in favour of parts.
     pub(crate) fn removed_in_bulk(&self) -> u64 {
         let with_families = self.keys.has_family_items(self.view.totals.is_packed());
-        let items =
-            |group: &Arc<Group>| if with_families { group.families.len() as u64 } else { 2 };
+        let items = |group: &Arc<Group>| {
+            if with_families { group.families.len() as u64 } else { 2 + group.writer_count() }
+        };
         let packed = if self.keys.needs_packing { self.view.totals.family_items } else { 0 };
         packed + self.keys.removed.iter().map(items).sum::<u64>()
     }
@@ -113,6 +121,11 @@ impl Dirty {
         }
         let meta = meta_item(&view.totals);
         let window = view.recent.clone();
+        let stored = view.groups.clone();
+        let writers = keys.writers.into_iter().map(move |(id, key)| {
+            let writer = stored.get(&key).and_then(|group| group.writers.as_ref()?.list.get(&id));
+            (writer_key(&key, id), writer.map(|writer| writer_value(writer)))
+        });
         let groups = keys.groups.into_iter().flat_map(move |(key, obsolete)| {
             let parts = (0..obsolete.parts).filter(|_| is_packed).map(|part| part_key(&key, part));
             let families = obsolete.families.iter().map(|name| family_key(&key, name));
@@ -125,6 +138,6 @@ impl Dirty {
         let recent = keys.recent.into_iter().map(move |index| {
             (recent_key(index), window.get(&index).map(|recent| recent_value(recent)))
         });
-        groups.chain(recent).chain([(meta.key.into(), Some(meta.value.into()))])
+        groups.chain(writers).chain(recent).chain([(meta.key.into(), Some(meta.value.into()))])
     }
 }

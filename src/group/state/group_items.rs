@@ -14,7 +14,7 @@ use crate::group::model::{
     kind_number,
 };
 use crate::instrument::fault_injection::{self, Bug};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
 pub(super) const FAMILY: u8 = b'f';
@@ -35,7 +35,27 @@ pub(crate) struct LoadedFamilies {
     pub(crate) series_times: Vec<Bytes>,
 }
 
-fn item_key(kind: u8, key: &GroupingKey, suffix: &[u8]) -> Vec<u8> {
+/// The contents of a group item.
+#[derive(Debug)]
+pub(crate) struct GroupItem {
+    pub(crate) times: GroupTimes,
+    pub(crate) deadlines: Deadlines,
+    pub(crate) is_aggregated: bool,
+    pub(crate) forgotten_until: Option<UnixNanos>,
+}
+
+impl GroupItem {
+    pub(crate) fn of(group: &Group) -> GroupItem {
+        GroupItem {
+            times: group.times,
+            deadlines: group.deadlines(),
+            is_aggregated: group.is_aggregated,
+            forgotten_until: group.writers.as_ref().and_then(|it| it.forgotten_until),
+        }
+    }
+}
+
+pub(super) fn item_key(kind: u8, key: &GroupingKey, suffix: &[u8]) -> Vec<u8> {
     let mut out = vec![kind];
     key.write_canonical(&mut out);
     out.extend_from_slice(suffix);
@@ -56,7 +76,7 @@ pub(super) fn part_key(key: &GroupingKey, part: usize) -> Vec<u8> {
 
 /// An upper bound on the number of a group's parts.
 pub(super) fn parts_max(group: &Group) -> usize {
-    usize::try_from(group.bytes().div_ceil(PART_BYTES)).unwrap_or(usize::MAX)
+    usize::try_from(group.family_bytes().div_ceil(PART_BYTES)).unwrap_or(usize::MAX)
 }
 
 /// Encodes a group's items as keys and values. Lazy, since one group can be a large part of the state.
@@ -84,19 +104,27 @@ fn group_value(group: &Group, is_packed: bool) -> Vec<u8> {
         failure_at_nanos: failed.map(|at| at.0),
         deadlines: group.deadlines.as_deref().copied().map(Deadlines::to_pb),
         aggregated: is_packed && group.is_aggregated,
+        forgotten_until_nanos: GroupItem::of(group)
+            .forgotten_until
+            .filter(|_| is_packed)
+            .map(|at| at.0),
     };
     value.encode_to_vec()
 }
 
-/// Decodes the times and deadlines of a group, and whether it has been added to.
-pub(super) fn decode_group(value: &[u8]) -> Option<(GroupTimes, Deadlines, bool)> {
+pub(super) fn decode_group(value: &[u8]) -> Option<GroupItem> {
     let value = v1::StoredGroup::decode(value).ok()?;
     let times = GroupTimes {
         created: UnixNanos(value.created_at_nanos),
         succeeded: value.success_at_nanos.map(UnixNanos),
         failed: value.failure_at_nanos.map(UnixNanos),
     };
-    Some((times, value.deadlines.map(Deadlines::from_pb).unwrap_or_default(), value.aggregated))
+    Some(GroupItem {
+        times,
+        deadlines: value.deadlines.map(Deadlines::from_pb).unwrap_or_default(),
+        is_aggregated: value.aggregated,
+        forgotten_until: value.forgotten_until_nanos.map(UnixNanos),
+    })
 }
 
 fn family_value(family: &StoredFamily) -> Vec<u8> {

@@ -7,19 +7,21 @@
 //! | `m` | `StateMeta` | state |
 //! | `p`, canonical grouping key, number (4 bytes, big endian) | `StoredPart` | part of a group, from format 4 on |
 //! | `q`, log index (8 bytes, big endian) | `RecentRequests` | entry in the deduplication window |
+//! | `w`, canonical grouping key, writer id (16 bytes) | `StoredWriter` | cumulative writer of a group, from format 5 on |
 
 use bytes::Bytes;
 use prost::Message;
 
 use super::group_items::{
-    FAMILY, GROUP, LoadedFamilies, PART, decode_family, decode_group, decode_part,
+    FAMILY, GROUP, GroupItem, LoadedFamilies, PART, decode_family, decode_group, decode_part,
 };
-use super::{RecentEntry, Stamp};
+use super::writers::{WRITER, decode_writer};
+use super::{RecentEntry, Remembered, Stamp};
 use crate::group::model::{
-    BatchFormat, Deadlines, Digest, GroupTimes, GroupingKey, HashKey, Outcome, RequestId,
-    StoredFamily, decode_hash_key, decode_request_id, is_time_family,
+    BatchFormat, Digest, GroupingKey, HashKey, Outcome, StoredFamily, Writer, Writers,
+    decode_hash_key, decode_request_id, is_time_family,
 };
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
 const META: u8 = b'm';
@@ -35,6 +37,12 @@ pub(crate) struct Totals {
     pub(crate) applied_index: u64,
     pub(crate) last_at: UnixNanos,
     pub(crate) groups: u64,
+    /// Number of groups that have been added to.
+    pub(crate) aggregated: u64,
+    pub(crate) writers: u64,
+    pub(crate) baselines: u64,
+    /// For how long an idle writer is remembered, as the last cumulative push has specified. 0: for ever.
+    pub(crate) writer_retention_ms: u64,
     /// Number of families in all groups, excluding the push time families.
     pub(crate) family_items: u64,
     /// Number of log entries in the deduplication window.
@@ -53,6 +61,10 @@ impl Totals {
             applied_index: 0,
             last_at: UnixNanos::default(),
             groups: 0,
+            aggregated: 0,
+            writers: 0,
+            baselines: 0,
+            writer_retention_ms: 0,
             family_items: 0,
             recent_indexes: 0,
             series: 0,
@@ -64,6 +76,20 @@ impl Totals {
     /// Whether the families of a group are persisted in parts, and not one by one.
     pub(crate) fn is_packed(&self) -> bool {
         self.format >= BatchFormat::V4
+    }
+
+    pub(crate) fn add_writers(&mut self, writers: &Writers) {
+        self.writers += writers.list.len() as u64;
+        self.baselines += writers.baselines;
+        self.state_bytes += writers.state_bytes;
+        self.digest = self.digest.plus(writers.digest);
+    }
+
+    pub(crate) fn subtract_writers(&mut self, writers: &Writers) {
+        self.writers -= writers.list.len() as u64;
+        self.baselines -= writers.baselines;
+        self.state_bytes -= writers.state_bytes;
+        self.digest = self.digest.minus(writers.digest);
     }
 
     /// Adds a family to the counters and the digest.
@@ -113,9 +139,10 @@ impl Item {
 #[derive(Debug)]
 pub(crate) enum DecodedItem {
     Families { key: GroupingKey, item: FamilyItem, families: LoadedFamilies },
-    Group { key: GroupingKey, times: GroupTimes, deadlines: Deadlines, is_aggregated: bool },
+    Group { key: GroupingKey, item: GroupItem },
+    Writer(Writer),
     Meta(LoadedMeta),
-    Recent { index: u64, stamp: Stamp, requests: Vec<(RequestId, Outcome)> },
+    Recent { index: u64, stamp: Stamp, requests: Vec<Remembered> },
 }
 
 /// Identifies an item with families among those of its group.
@@ -140,9 +167,10 @@ pub(crate) fn recent_key(index: u64) -> Vec<u8> {
 }
 
 pub(crate) fn recent_value(recent: &RecentEntry) -> Vec<u8> {
-    let request = |(id, rejected): (&RequestId, Option<&str>)| v1::RecentRequest {
+    let request = |Remembered { id, outcome, remarks }| v1::RecentRequest {
         request_id: Bytes::copy_from_slice(&id.0),
-        rejected: rejected.map(str::to_owned),
+        rejected: if let Outcome::Rejected(reason) = outcome { Some(reason) } else { None },
+        remarks,
     };
     let requests = recent.requests().map(request).collect();
     // Format 1 is written as 0, because the first release had no such field.
@@ -159,6 +187,7 @@ pub(crate) fn meta_item(totals: &Totals) -> Item {
         groups: totals.groups,
         families: totals.family_items,
         recent_indexes: totals.recent_indexes,
+        writer_retention_ms: totals.writer_retention_ms,
         digest: Bytes::copy_from_slice(&totals.digest.to_u128().to_be_bytes()),
         hash_key: totals.hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
     };
@@ -181,9 +210,9 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
         }
         (&GROUP, rest) => {
             let (key, []) = GroupingKey::read_canonical(rest)? else { return None };
-            let (times, deadlines, is_aggregated) = decode_group(value)?;
-            Some(DecodedItem::Group { key, times, deadlines, is_aggregated })
+            Some(DecodedItem::Group { key, item: decode_group(value)? })
         }
+        (&WRITER, rest) => decode_writer(rest, value).map(DecodedItem::Writer),
         (&META, []) => {
             let stored = v1::StateMeta::decode(value).ok()?;
             let hash_key = match &*stored.hash_key {
@@ -205,7 +234,11 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
     }
 }
 
-fn read_request(request: v1::RecentRequest) -> Option<(RequestId, Outcome)> {
+fn read_request(request: v1::RecentRequest) -> Option<Remembered> {
     let outcome = request.rejected.map_or(Outcome::Applied, Outcome::Rejected);
-    Some((decode_request_id(&request.request_id)?, outcome))
+    Some(Remembered {
+        id: decode_request_id(&request.request_id)?,
+        outcome,
+        remarks: request.remarks,
+    })
 }

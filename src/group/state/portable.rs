@@ -11,7 +11,7 @@ use super::group_items::group_items;
 use super::items::meta_item;
 use super::{Item, Totals, View};
 use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 
 /// A [`v1::Item`], with the field that only portable snapshots have.
 #[derive(Message)]
@@ -61,7 +61,13 @@ impl View {
         let hashes = Hashes::new(&self.totals.hash_key.unwrap_or(initial_key));
         let groups = self.groups().map(|group| format_3_digest(group, &hashes));
         let digest = groups.fold(hashes.base(self.applied_index(), self.last_at()), Digest::plus);
-        Totals { format: BatchFormat::V3, recent_indexes: 0, digest, ..self.totals }
+        Totals {
+            format: BatchFormat::V3,
+            recent_indexes: 0,
+            writer_retention_ms: 0,
+            digest,
+            ..self.totals
+        }
     }
 }
 

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 
 use crate::group::chunked::{Chunked, Entry};
-use crate::group::model::{BatchFormat, Digest, Hashes, Outcome, RequestId, shorten};
+use crate::group::model::{
+    BatchFormat, Digest, Hashes, Outcome, Remark, RemarkKind, RequestId, shorten,
+};
 use crate::limits::{RECENT_REQUESTS_MAX, RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::time::clock::UnixNanos;
 
@@ -23,6 +25,31 @@ const EVICTIONS_PER_ENTRY: usize = 2;
 /// The format of a log entry, and its timestamp in log time (the same on all replicas).
 pub(crate) type Stamp = (BatchFormat, UnixNanos);
 
+/// A request, with the result that its retries get.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Remembered {
+    pub(crate) id: RequestId,
+    pub(crate) outcome: Outcome,
+    pub(crate) remarks: Vec<Remark>,
+}
+
+impl Remembered {
+    /// Truncates the reason. `None` for a change over a limit: it stored nothing, so a retry should run
+    /// again.
+    pub(crate) fn new(id: RequestId, outcome: &Outcome, remarks: &[Remark]) -> Option<Remembered> {
+        let outcome = match outcome {
+            Outcome::Applied => Outcome::Applied,
+            Outcome::Rejected(reason) => {
+                Outcome::Rejected(shorten(reason, REASON_BYTES_MAX).into_owned())
+            }
+            Outcome::OverLimit(_) => return None,
+        };
+        // Every export of a service can have this remark, and the next one repeats it.
+        let remarks = remarks.iter().filter(|it| it.kind() != RemarkKind::Overwritten);
+        Some(Remembered { id, outcome, remarks: remarks.cloned().collect() })
+    }
+}
+
 /// The request ids and outcomes of one log entry.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RecentEntry {
@@ -32,53 +59,48 @@ pub(crate) struct RecentEntry {
     /// The entry's time.
     pub(crate) at: UnixNanos,
     ids: Box<[RequestId]>,
-    /// Positions in `ids` of the rejected requests, ascending, with their reasons.
-    rejected: Box<[(usize, Box<str>)]>,
+    /// The requests that were rejected or have remarks, by their positions in `ids`.
+    unusual: Box<[(usize, Remembered)]>,
     /// The entry's digest contribution.
     pub(crate) digest: Digest,
 }
 
 impl RecentEntry {
-    /// The outcomes in `requests` must come from [`outcome_to_store`].
     pub(crate) fn new(
         hashes: &Hashes,
         index: u64,
         (format, at): Stamp,
-        requests: Vec<(RequestId, Outcome)>,
+        requests: Vec<Remembered>,
     ) -> Self {
-        let digest = hashes.recent(index, (format, at), &requests);
-        let ids = requests.iter().map(|(id, _)| *id).collect();
-        let reason = |(position, (_, outcome)): (usize, (RequestId, Outcome))| match outcome {
-            Outcome::Rejected(reason) => Some((position, reason.into_boxed_str())),
-            Outcome::Applied | Outcome::OverLimit(_) => None,
-        };
-        let rejected = requests.into_iter().enumerate().filter_map(reason).collect();
-        RecentEntry { index, format, at, ids, rejected, digest }
+        let digest =
+            hashes.recent(index, (format, at), requests.iter().map(|it| (&it.id, &it.outcome)));
+        let ids = requests.iter().map(|it| it.id).collect();
+        let unusual = requests.into_iter().enumerate();
+        let unusual =
+            unusual.filter(|(_, it)| it.outcome != Outcome::Applied || !it.remarks.is_empty());
+        RecentEntry { index, format, at, ids, unusual: unusual.collect(), digest }
     }
 
     /// Copies the entry, with its digest recomputed under another hash key.
     pub(crate) fn rekeyed(&self, hashes: &Hashes) -> Self {
-        let outcome = |reason: Option<&str>| {
-            reason.map_or(Outcome::Applied, |reason| Outcome::Rejected(reason.to_owned()))
-        };
-        let requests = self.requests().map(|(id, rejected)| (*id, outcome(rejected))).collect();
-        RecentEntry::new(hashes, self.index, (self.format, self.at), requests)
+        RecentEntry::new(hashes, self.index, (self.format, self.at), self.requests().collect())
     }
 
-    /// The requests in order, each with the reason if it was rejected.
-    pub(crate) fn requests(&self) -> impl Iterator<Item = (&RequestId, Option<&str>)> {
-        self.ids.iter().enumerate().map(|(position, id)| (id, self.reason(position)))
+    /// The requests in order.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = Remembered> {
+        self.ids.iter().enumerate().map(|(position, id)| self.request(position, *id))
     }
 
-    fn reason(&self, position: usize) -> Option<&str> {
-        let at = self.rejected.binary_search_by_key(&position, |(position, _)| *position).ok()?;
-        self.rejected.get(at).map(|(_, reason)| &**reason)
+    fn request(&self, position: usize, id: RequestId) -> Remembered {
+        let found = self.unusual.binary_search_by_key(&position, |(position, _)| *position);
+        match found.ok().and_then(|at| self.unusual.get(at)) {
+            Some((_, request)) => request.clone(),
+            None => Remembered { id, outcome: Outcome::Applied, remarks: Vec::new() },
+        }
     }
 
-    fn outcome(&self, id: RequestId) -> Option<Outcome> {
-        let position = self.ids.iter().position(|other| *other == id)?;
-        let rejected = self.reason(position).map(|reason| Outcome::Rejected(reason.to_owned()));
-        Some(rejected.unwrap_or(Outcome::Applied))
+    fn find(&self, id: RequestId) -> Option<Remembered> {
+        Some(self.request(self.ids.iter().position(|other| *other == id)?, id))
     }
 }
 
@@ -123,15 +145,13 @@ impl DedupWindow {
         &self,
         hashes: &Hashes,
         id: RequestId,
-        (index, so_far): (u64, &[(RequestId, Outcome)]),
-    ) -> Option<Outcome> {
+        (index, so_far): (u64, &[Remembered]),
+    ) -> Option<Remembered> {
         let hash = hashes.request(&id);
         let location = self.by_id.find(hash, |location| location.hash == hash)?;
         match self.by_index.get(&location.index) {
-            Some(recent) => recent.outcome(id),
-            None if location.index == index => {
-                so_far.iter().find(|(other, _)| *other == id).map(|(_, outcome)| outcome.clone())
-            }
+            Some(recent) => recent.find(id),
+            None if location.index == index => so_far.iter().find(|it| it.id == id).cloned(),
             None => None,
         }
     }
@@ -198,16 +218,4 @@ impl DedupWindow {
 fn is_expired(recent: &RecentEntry, now: UnixNanos) -> bool {
     let age = now.0.saturating_sub(recent.at.0);
     u128::try_from(age).is_ok_and(|age| age > RECENT_SPAN.as_nanos())
-}
-
-/// The outcome to keep in the window, with its reason truncated. `None` for a change over a limit:
-/// it had no effect, so a retry should run again.
-pub(crate) fn outcome_to_store(outcome: &Outcome) -> Option<Outcome> {
-    match outcome {
-        Outcome::Applied => Some(Outcome::Applied),
-        Outcome::Rejected(reason) => {
-            Some(Outcome::Rejected(shorten(reason, REASON_BYTES_MAX).into_owned()))
-        }
-        Outcome::OverLimit(_) => None,
-    }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::group::model::{GroupingKey, RequestId};
+use crate::group::model::{GroupingKey, Remark, RequestId};
 
 /// The keys of the groups that one change removed.
 pub type RemovedKeys = Arc<[Arc<GroupingKey>]>;
@@ -14,6 +14,8 @@ pub(crate) struct EntryReport {
     pub(crate) removals: Vec<Removal>,
     /// The positions of the mutations that were skipped because their request id had been applied.
     pub(crate) repeats: Vec<usize>,
+    /// The remarks on applied mutations, by ascending position. A retry gets those of the first attempt.
+    pub(crate) remarks: Vec<(usize, Vec<Remark>)>,
 }
 
 /// The groups that a change removed without naming them.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{
     DeadlineQueue, DedupWindow, Dirty, DirtyKeys, EntryReport, Families, Groups, JobUsage,
-    RemovedGroups, SeriesIndex, Shapes, Totals, View,
+    RemovedGroups, SeriesIndex, Shapes, Totals, View, WriterQueue,
 };
 use crate::group::change::JobLimits;
 use crate::group::chunked::Chunked;
@@ -22,6 +22,7 @@ pub struct GroupStore {
     pub(crate) shapes: Shapes,
     pub(crate) index: SeriesIndex,
     pub(crate) deadline_queue: DeadlineQueue,
+    pub(crate) writer_queue: WriterQueue,
     pub(crate) report: EntryReport,
     pub(crate) recent: DedupWindow,
     pub(crate) totals: Totals,
@@ -49,6 +50,7 @@ impl GroupStore {
             shapes: Shapes::default(),
             index: SeriesIndex::default(),
             deadline_queue: DeadlineQueue::default(),
+            writer_queue: WriterQueue::default(),
             report: EntryReport::default(),
             recent: DedupWindow::default(),
             totals,

@@ -24,6 +24,8 @@ pub struct JobUsage {
     pub series: u64,
     /// The job's share of [`crate::group::View::state_bytes`].
     pub bytes: u64,
+    /// The baselines of its cumulative writers.
+    pub(crate) baselines: u64,
     /// Pushes processed since the state was loaded, including rejected ones.
     pub pushes: u64,
     /// Pushes rejected since the state was loaded.
@@ -39,7 +41,7 @@ impl JobUsage {
     pub(crate) fn empty(group: &Group) -> JobUsage {
         let key = Arc::clone(&group.key);
         let mark = group.mark;
-        JobUsage { key, mark, groups: 0, series: 0, bytes: 0, pushes: 0, refused: 0 }
+        JobUsage { key, mark, groups: 0, series: 0, bytes: 0, baselines: 0, pushes: 0, refused: 0 }
     }
 
     /// Computes the usage of every job from groups sorted by key.
@@ -49,6 +51,7 @@ impl JobUsage {
                 groups: groups.len() as u64,
                 series: groups.iter().map(|group| group.series()).sum(),
                 bytes: groups.iter().map(|group| group.bytes()).sum(),
+                baselines: groups.iter().map(|group| group.baseline_count()).sum(),
                 ..JobUsage::empty(groups.first()?)
             })
         };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::group_items::group_items;
 use super::items::{meta_item, recent_key, recent_value};
+use super::writers::{writer_key, writer_value};
 use super::{Families, Groups, Item, JobUsage, RecentEntry, Totals};
 use crate::group::chunked::Chunked;
 use crate::group::model::{BatchFormat, Group, GroupingKey};
@@ -62,7 +63,7 @@ impl View {
     }
 
     /// The accounted size of the state: uncompressed metrics, names, help texts and a fixed overhead per
-    /// family. Excludes indexes, caches and allocator overhead.
+    /// family, and the cumulative writers. Excludes indexes, caches and allocator overhead.
     pub fn state_bytes(&self) -> u64 {
         self.totals.state_bytes
     }
@@ -101,8 +102,10 @@ impl View {
     pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
         let recent = self.recent.iter().filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
         let groups = self.groups.iter().flat_map(|it| group_items(it, self.totals.is_packed()));
+        let writers = self.groups().flat_map(Group::writers);
         std::iter::once_with(|| meta_item(&self.totals))
             .chain(groups.map(|(key, value)| Item::new(key, value)))
+            .chain(writers.map(|it| Item::new(writer_key(&it.key, it.id), writer_value(it))))
             .chain(recent.map(|entry| Item::new(recent_key(entry.index), recent_value(entry))))
     }
 }

@@ -13,7 +13,7 @@ use crate::group::{
     AddLimits, AddMode, Addition, DecodeError, Group, Import, PackedFamilies, Schedule,
     decode_mutations, encode_mutations,
 };
-use crate::pb::v1::mutation::Change as Encoded;
+use crate::pb::internal::v1::mutation::Change as Encoded;
 
 /// The series of a valid push as an addition, with these rules over and over.
 pub(super) fn addition_of(push: &Change, mode: AddMode, rules: &[Rule]) -> Addition {
@@ -21,14 +21,22 @@ pub(super) fn addition_of(push: &Change, mode: AddMode, rules: &[Rule]) -> Addit
     let series = families.list().unwrap().iter().map(|it| it.series().count()).sum();
     let rules = rules.iter().copied().cycle().take(series).collect();
     let (limits, schedule) = Default::default();
-    Addition { key: push.key().unwrap().clone(), mode, families, rules, limits, schedule }
+    Addition {
+        key: push.key().unwrap().clone(),
+        mode,
+        families,
+        rules,
+        limits,
+        schedule,
+        sources: None,
+    }
 }
 
 pub(super) fn add(path: &str, body: &str) -> Change {
     Change::Addition(addition_of(&post(path, body), AddMode::Add, &[Rule::Sum]).into())
 }
 
-fn set(path: &str, body: &str) -> Change {
+pub(super) fn set(path: &str, body: &str) -> Change {
     Change::Addition(addition_of(&post(path, body), AddMode::Set, &[Rule::Replace]).into())
 }
 
@@ -47,7 +55,7 @@ pub(super) fn ttl(seconds: u64) -> Schedule {
 
 impl Fixture {
     /// The samples, without the labels that the group `j` implies.
-    fn shown(&self) -> String {
+    pub(super) fn shown(&self) -> String {
         let samples = samples(&self.store.view()).join("; ");
         samples
             .replace(r#"{instance="",job="j"}"#, "")
@@ -55,12 +63,12 @@ impl Fixture {
             .replace('"', "")
     }
 
-    fn group(&self) -> Group {
+    pub(super) fn group(&self) -> Group {
         self.store.view().group(&key("j")).unwrap().clone()
     }
 
     /// Applies a change that must fail with this text, be recorded, and change no sample.
-    fn assert_rejects(&mut self, change: Change, text: &str) {
+    pub(super) fn assert_rejects(&mut self, change: Change, text: &str) {
         let (before, key) = (self.shown(), change.key().unwrap().clone());
         let outcome = self.apply(change);
         assert!(matches!(&outcome, Outcome::Rejected(it) if it.contains(text)), "{outcome:?}");

@@ -7,7 +7,7 @@ use super::additions::add;
 use super::*;
 use crate::group::{Deletion, Import, Schedule, Selection, Selector};
 use crate::instrument::peak_memory::measure;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 
 const GROUPS: usize = 1000;
 /// The memory allowed for the regular expressions of an entry.

@@ -69,8 +69,8 @@ impl Model {
                 Some(previous) => previous.clone(),
                 None => self.change(batch, &mutation.change),
             };
-            if let Some(stored) = crate::group::state::outcome_to_store(&outcome) {
-                self.requests.entry(mutation.id).or_insert(stored);
+            if let Some(stored) = crate::group::state::Remembered::new(mutation.id, &outcome, &[]) {
+                self.requests.entry(mutation.id).or_insert(stored.outcome);
             }
             outcomes.push(outcome);
         }
@@ -102,7 +102,9 @@ impl Model {
             Change::Wipe => self.groups.clear(),
             Change::Delete { key } => drop(self.groups.remove(key)),
             Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),
-            Change::PackedPush { .. } => panic!("`packed.rs` compares it with a plain push"),
+            Change::PackedPush { .. } | Change::SharedPush { .. } => {
+                panic!("`packed.rs` and `totals.rs` test these")
+            }
             Change::Push { key, .. } if self.groups.get(key).is_some_and(|it| it.is_aggregated) => {
                 let reason = "this group has been added to, and an ordinary push would overwrite its \
                               totals: push below /add or /set, or DELETE the group first";
@@ -111,6 +113,13 @@ impl Model {
             Change::Push { .. } | Change::Addition(_) => {
                 return match self.push(batch, change) {
                     Outcome::Rejected(reason) => fail(self, change.key().unwrap(), reason),
+                    Outcome::OverLimit(text)
+                        if batch.terms.format >= BatchFormat::V5
+                            && self.groups.contains_key(change.key().unwrap()) =>
+                    {
+                        fail(self, change.key().unwrap(), text.clone());
+                        Outcome::OverLimit(text)
+                    }
                     outcome => outcome,
                 };
             }
@@ -140,7 +149,12 @@ impl Model {
             Change::Addition(addition) => {
                 let lifetime = group.deadlines.expires_at.map(|end| end.0 - now.0);
                 let expired_before = UnixNanos(lifetime.map_or(i64::MIN, |it| at.min(now).0 - it));
-                match merge(&group.families, addition, Times { at, now, expired_before }) {
+                match merge(
+                    &group.families,
+                    addition,
+                    Times { at, now, expired_before },
+                    batch.terms.format,
+                ) {
                     Ok(families) => group.families = families,
                     Err(outcome) => return outcome,
                 }

@@ -8,7 +8,7 @@ use super::model::Family;
 use crate::exposition::wire::MetricsIter;
 use crate::group::combine::{CombineError, Context, combine};
 use crate::group::model::{Rule, metric_reason};
-use crate::group::{Addition, Outcome};
+use crate::group::{Addition, BatchFormat, Outcome};
 use crate::pb::client::{LabelPair, Metric};
 use crate::time::clock::UnixNanos;
 
@@ -25,11 +25,13 @@ pub(super) fn merge(
     before: &BTreeMap<String, Family>,
     addition: &Addition,
     times: Times,
+    format: BatchFormat,
 ) -> Result<BTreeMap<String, Family>, Outcome> {
     let mut families = before.clone();
     families.retain(|_, it| {
         it.times.iter().chain([&it.pushed_at]).any(|at| *at >= times.expired_before)
     });
+    let continues = format >= BatchFormat::V5;
     let mut rules = addition.rules.iter().copied();
     for pushed in addition.families.list().unwrap() {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
@@ -45,6 +47,7 @@ pub(super) fn merge(
         let replaces = metrics.iter().any(|(_, rule)| *rule == Rule::ReplaceFamily);
         let old = families
             .remove(&name)
+            .or_else(|| before.get(&name).filter(|it| continues && it.kind == kind).cloned())
             .filter(|it| !it.metrics.is_empty() && (it.kind == kind || !replaces));
         if let Some(old) = old.as_ref().filter(|old| old.kind != kind) {
             return Err(Outcome::Rejected(format!(
@@ -55,7 +58,10 @@ pub(super) fn merge(
             )));
         }
         let mut series = old.as_ref().map(series_of).unwrap_or_default();
-        series.retain(|(_, at)| *at >= times.expired_before);
+        series.retain(|(it, at)| {
+            *at >= times.expired_before
+                || continues && metrics.iter().any(|(pushed, _)| pushed.label == it.label)
+        });
         if replaces {
             series.retain(|(it, _)| metrics.iter().any(|(pushed, _)| pushed.label == it.label));
         }

@@ -10,7 +10,7 @@ use super::*;
 use crate::group::model::{FamilyRef, Packer, ShapeRef};
 use crate::group::{DecodeError, Item, PackedFamilies, decode_mutations, encode_mutations};
 use crate::instrument::peak_memory::measure;
-use crate::pb::v1::mutation::Change as Encoded;
+use crate::pb::internal::v1::mutation::Change as Encoded;
 
 fn packed_push(families: PackedFamilies) -> Change {
     Change::PackedPush { key: key("j/i=1"), mode: PushMode::Merge, families, schedule: None }

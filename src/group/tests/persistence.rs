@@ -65,7 +65,7 @@ proptest! {
         let (mut new, mut old) = (Restore::new(HASH_KEY), Restore::new(HASH_KEY));
         for item in store.view().portable_items(HASH_KEY) {
             new.push_encoded(&item).unwrap();
-            let item = crate::pb::v1::Item::decode(&*item).unwrap();
+            let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
             old.push(&item.key, &item.value).unwrap();
         }
         assert_same(&store, &new.finish().unwrap());

@@ -438,7 +438,7 @@ fn old_requests_are_evicted_entry_by_entry() {
     assert_eq!(window, [3, 4, 5, 6]);
     assert_eq!(store.recent.find(&store.hashes, id(2 * per_entry - 1), (6, &[])), None);
     assert_eq!(
-        store.recent.find(&store.hashes, id(2 * per_entry), (6, &[])),
+        store.recent.find(&store.hashes, id(2 * per_entry), (6, &[])).map(|it| it.outcome),
         Some(Outcome::Applied)
     );
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::fault::Fault;
 use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;

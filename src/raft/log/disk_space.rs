@@ -116,6 +116,7 @@ impl DiskSpace {
         match mutation.change {
             Change::Push { .. }
             | Change::PackedPush { .. }
+            | Change::SharedPush { .. }
             | Change::Addition(_)
             | Change::FailedPush { .. }
             | Change::Import(_) => match self.try_reserve(mutation.encoded_len() as u64)? {

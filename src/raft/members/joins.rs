@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive};
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Member, Membership, Metrics, NodeId};

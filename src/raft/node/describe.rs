@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::group::BatchFormat;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::peers::followers::QUORUM_AGE_UNKNOWN;
 use crate::raft::peers::info::lineage_to_pb;
 use crate::raft::peers::table::PeerTable;

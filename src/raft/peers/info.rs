@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::log::sample::Sample;
 use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;

@@ -19,7 +19,7 @@ use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::log::store::LogStore;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::timings::DISK_TIMEOUT;

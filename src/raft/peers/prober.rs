@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
 use crate::raft::transport::resolver::{KnownAddresses, Resolver};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};

@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, stream};
 use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::blocking;
 use crate::raft::state::snapshots::SnapshotData;

@@ -7,7 +7,7 @@ use prost::Message as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::timings::{CALL_WAIT, FOREIGN_FOR};
 use crate::raft::transport::Route;
 use crate::storage::{NO_CLUSTER, ReplicaRef};

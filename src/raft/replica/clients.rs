@@ -9,7 +9,7 @@ use super::Replica;
 use super::read::{self, Consistency, ReadResult};
 use super::timeouts::diagnose;
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
-use crate::pb::v1::change_members_request::Change as PbChange;
+use crate::pb::internal::v1::change_members_request::Change as PbChange;
 use crate::raft::error::Unavailable;
 use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
 use crate::raft::node::running::Running;

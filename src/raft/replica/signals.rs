@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Replica;
 use super::status::{self, ClusterStatus};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::health::ready::{self, Health};
 use crate::raft::health::{
     current_issues, diagnosis::Finding, log_issues, logger::HealthLogger, stale,

@@ -1,8 +1,8 @@
 //! The result of one attempt to commit a batch, and its wire form for forwarded proposals.
 
-use crate::group::Outcome;
-use crate::pb::v1::unavailable::Kind;
-use crate::pb::v1::{self, ProposeReply};
+use crate::group::{Outcome, Remark};
+use crate::pb::internal::v1::unavailable::Kind;
+use crate::pb::internal::v1::{self, ProposeReply};
 use crate::raft::error::Unavailable;
 
 /// The result of a committed and applied change.
@@ -16,6 +16,8 @@ pub(crate) struct Applied {
     pub(crate) term: u64,
     /// Whether it changed nothing, because an earlier request with its id had been applied.
     pub(crate) repeat: bool,
+    /// What the client must know about single series, although the outcome is a success.
+    pub(crate) remarks: Vec<Remark>,
 }
 
 /// The result of an attempt for one mutation.
@@ -123,7 +125,12 @@ fn applied_to_pb(applied: Applied) -> v1::Applied {
         Outcome::Rejected(reason) => Pb::Rejected(reason),
         Outcome::OverLimit(reason) => Pb::OverLimit(reason),
     };
-    v1::Applied { index: applied.index, term: applied.term, outcome: Some(outcome) }
+    v1::Applied {
+        index: applied.index,
+        term: applied.term,
+        outcome: Some(outcome),
+        remarks: applied.remarks,
+    }
 }
 
 fn applied_from_pb(pb: v1::Applied, repeat: bool) -> Option<Applied> {
@@ -133,5 +140,5 @@ fn applied_from_pb(pb: v1::Applied, repeat: bool) -> Option<Applied> {
         Pb::Rejected(reason) => Outcome::Rejected(reason),
         Pb::OverLimit(reason) => Outcome::OverLimit(reason),
     };
-    Some(Applied { outcome, index: pb.index, term: pb.term, repeat })
+    Some(Applied { outcome, index: pb.index, term: pb.term, repeat, remarks: pb.remarks })
 }

@@ -21,7 +21,7 @@ use crate::group::{
 };
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer};
@@ -286,8 +286,13 @@ impl Committer {
             Err(outcome) => {
                 // An import succeeds without an entry only if it has been applied before.
                 let repeat = outcome == Outcome::Applied;
-                let applied =
-                    Applied { outcome, index: after.index, term: after.leader_id.term, repeat };
+                let applied = Applied {
+                    outcome,
+                    index: after.index,
+                    term: after.leader_id.term,
+                    repeat,
+                    remarks: Vec::new(),
+                };
                 (Attempt::decided(vec![MutationResult::Decided(Ok(applied))]), Some(after))
             }
         }
@@ -328,12 +333,14 @@ impl Committer {
                 let term = response.log_id.leader_id.term;
                 batch.span.set_log_id(index, term);
                 batch.failure = None;
-                let Reply { outcomes, repeats } = response.data;
+                let Reply { outcomes, repeats, remarks } = response.data;
+                let mut remarks = remarks.into_iter().peekable();
                 let applied = outcomes.into_iter().enumerate().map(|(at, outcome)| Applied {
                     outcome,
                     index,
                     term,
                     repeat: repeats.binary_search(&at).is_ok(),
+                    remarks: remarks.next_if(|it| it.0 == at).map(|it| it.1).unwrap_or_default(),
                 });
                 let results = applied.map(|applied| MutationResult::Decided(Ok(applied))).collect();
                 return (Attempt::decided(results), Some(response.log_id));

@@ -66,7 +66,13 @@ mod tests {
 
     #[test]
     fn an_internal_retry_is_not_a_repeat() {
-        let repeated = Applied { outcome: Outcome::Applied, index: 2, term: 1, repeat: true };
+        let repeated = Applied {
+            outcome: Outcome::Applied,
+            index: 2,
+            term: 1,
+            repeat: true,
+            remarks: Vec::new(),
+        };
         for proposed in [false, true] {
             assert_eq!(respond(proposed, Ok(repeated.clone())).unwrap().repeat, !proposed);
         }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::READ_QUEUE_LEN;
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderPeer};
 use crate::raft::peers::core::Core;

@@ -16,7 +16,7 @@ use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::fault::Fault;
 use crate::raft::leader::contact::{self, LeaderContact};
 use crate::raft::log::backpressure::{WAITING_APPENDS_MAX, wait_for_capacity};

@@ -9,9 +9,9 @@ use futures_util::{Stream, StreamExt, stream};
 use tokio::time::Instant;
 
 use crate::group::decode_mutations;
+use crate::pb::internal::v1;
+use crate::pb::internal::v1::change_members_request::Change;
 use crate::pb::links::{CheckRequest, CheckResponse, Fault};
-use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change;
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::log::sample::Sample;

@@ -6,8 +6,8 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
-use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change;
+use crate::pb::internal::v1;
+use crate::pb::internal::v1::change_members_request::Change;
 use crate::raft::members::error::MembershipError;
 use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::node::{engine::raft_error, running::Running};

@@ -232,7 +232,7 @@ impl Machine {
             self.record_format(&store.view());
         }
         self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
-        let EntryReport { removals, repeats } = store.take_report();
+        let EntryReport { removals, repeats, remarks } = store.take_report();
         for Removal { id, cause, keys } in &removals {
             match cause {
                 RemovalCause::Expiry => {
@@ -253,7 +253,7 @@ impl Machine {
         for removal in &removals {
             deletions::audit(removal, id.index, batch.terms.at);
         }
-        Reply { outcomes, repeats }
+        Reply { outcomes, repeats, remarks }
     }
 
     /// See [`GroupStore::import_in_older_format`].

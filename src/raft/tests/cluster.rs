@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::net::Net;
 use super::{TIMING, id, push, run_options, soon};
 use crate::group::Outcome;
-use crate::pb::v1::change_members_request::Change;
+use crate::pb::internal::v1::change_members_request::Change;
 use crate::raft::health::members::Role;
 use crate::raft::members::slots::Policy as VoterPolicy;
 use crate::raft::node::running;

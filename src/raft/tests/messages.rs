@@ -11,7 +11,7 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::pb::v1;
+use crate::pb::internal::v1;
 use v1::append_response::Result as Appended;
 use v1::applied::Outcome;
 use v1::change_members_request::Change as MemberChange;
@@ -76,8 +76,14 @@ fn batch() -> v1::Batch {
 }
 
 fn proposed() -> Vec<v1::Proposed> {
-    let applied =
-        |outcome| Proposal::Applied(v1::Applied { index: 8, term: 4, outcome: Some(outcome) });
+    let applied = |outcome| {
+        Proposal::Applied(v1::Applied {
+            index: 8,
+            term: 4,
+            outcome: Some(outcome),
+            remarks: Vec::new(),
+        })
+    };
     let unavailable =
         v1::Unavailable { kind: 2, detail: "full".to_owned(), free_bytes: 10, needed_bytes: 20 };
     let results = [

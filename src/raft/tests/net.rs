@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::Semaphore;
 
+use crate::pb::internal::v1;
 use crate::pb::links::{CheckRequest, CheckResponse};
-use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,

@@ -11,8 +11,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
 use self::resolver::Resolver;
+use crate::pb::internal::v1::{self, ProposeReply};
 use crate::pb::links::{CheckRequest, CheckResponse};
-use crate::pb::v1::{self, ProposeReply};
 
 /// Selects one of the connections to a peer, so that urgent calls never queue behind large ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

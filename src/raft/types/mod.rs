@@ -71,6 +71,8 @@ pub(crate) struct Reply {
     pub(crate) outcomes: Vec<Outcome>,
     /// The positions of the mutations that had been applied before, in ascending order.
     pub(crate) repeats: Vec<usize>,
+    /// The remarks on applied mutations, by ascending position.
+    pub(crate) remarks: Vec<(usize, Vec<crate::group::Remark>)>,
 }
 
 /// A member of the cluster: its name and peer address.

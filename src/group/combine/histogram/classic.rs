@@ -2,7 +2,7 @@
 
 use crate::exposition::wire::Count;
 use crate::group::combine::error::{CombineError, shown};
-use crate::group::combine::totals::{ZERO, is_less, is_valid, plus, split};
+use crate::group::combine::totals::{ZERO, is_less, is_valid, minus, plus, split};
 use crate::pb::client::{self, Exemplar};
 
 struct Bucket {
@@ -70,6 +70,42 @@ impl Classic {
             result.push(bucket);
         }
         Classic(result)
+    }
+
+    /// The increase at these bounds, given that of the `count`; `None` if a bucket has fallen.
+    ///
+    /// Where the baseline lacks a bound, its count at the next lower one is too low. The increase there is
+    /// limited to that at the next higher bound.
+    pub(super) fn minus(mut self, mut baseline: Classic, count: Count) -> Option<Classic> {
+        let mut above = count;
+        for bucket in self.0.iter_mut().rev() {
+            while baseline.0.pop_if(|old| old.bound > bucket.bound).is_some() {}
+            let old = baseline.0.last();
+            let increase = minus(bucket.count, old.map_or(ZERO, |old| old.count))?;
+            let is_exact = matches!(increase, Count::Integer(_))
+                && old.is_some_and(|old| old.bound >= bucket.bound);
+            if !is_less(above, increase) {
+                above = increase;
+            } else if is_exact {
+                return None;
+            }
+            bucket.count = above;
+            bucket
+                .exemplar
+                .take_if(|new| old.is_some_and(|old| old.exemplar.as_ref() == Some(new)));
+        }
+        Some(self)
+    }
+
+    pub(super) fn bounds(&self) -> Vec<f64> {
+        self.0.iter().map(|bucket| bucket.bound).collect()
+    }
+
+    /// Drops the buckets that are not among the ascending bounds `pushed`, and that fail `is_kept`.
+    pub(super) fn retire(&mut self, pushed: &[f64], mut is_kept: impl FnMut(f64) -> bool) {
+        self.0.retain(|it| {
+            pushed.binary_search_by(|bound| bound.total_cmp(&it.bound)).is_ok() || is_kept(it.bound)
+        });
     }
 
     pub(super) fn into_buckets(self, is_float: bool) -> Vec<client::Bucket> {

@@ -44,13 +44,7 @@ pub(in crate::group::combine) fn add(
             bucket.count = bucket.count.checked_add(old.count)?;
             bucket.exemplar = bucket.exemplar.or(old.exemplar);
         }
-        put_message(out, BUCKET, |out| {
-            put_integer(out, COUNT, bucket.count);
-            put_double(out, BOUND, bucket.bound);
-            if let Some(exemplar) = bucket.exemplar {
-                put_bytes(out, EXEMPLAR, exemplar);
-            }
-        });
+        bucket.write(out);
         if bucket.bound == f64::INFINITY {
             return (pushed.finish() && stored.is_none_or(Reader::finish)).then_some(());
         }
@@ -58,11 +52,47 @@ pub(in crate::group::combine) fn add(
     None
 }
 
+/// Like [`add`], for the difference between a pushed histogram and its baseline.
+pub(in crate::group::combine) fn subtract(
+    pushed: &[u8],
+    baseline: &[u8],
+    out: &mut Vec<u8>,
+) -> Option<()> {
+    let mut pushed = Reader::new(pushed)?;
+    let mut baseline = Reader::new(baseline)?;
+    put_integer(out, COUNT, pushed.count.checked_sub(baseline.count)?);
+    put_double(out, SUM, pushed.totals()?.minus(baseline.totals()?)?.sum);
+    let mut below = 0;
+    loop {
+        let new = pushed.bucket()?;
+        let old = baseline.bucket().filter(|old| old.bound.to_bits() == new.bound.to_bits())?;
+        below = new.count.checked_sub(old.count).filter(|count| *count >= below)?;
+        let exemplar = new.exemplar.filter(|_| new.exemplar != old.exemplar);
+        Bucket { count: below, exemplar, ..new }.write(out);
+        if new.bound == f64::INFINITY {
+            return (pushed.finish() && baseline.finish()).then_some(());
+        }
+    }
+}
+
 #[derive(Clone, Copy)]
 struct Bucket<'a> {
     count: u64,
     bound: f64,
     exemplar: Option<&'a [u8]>,
+}
+
+impl Bucket<'_> {
+    #[inline]
+    fn write(self, out: &mut Vec<u8>) {
+        put_message(out, BUCKET, |out| {
+            put_integer(out, COUNT, self.count);
+            put_double(out, BOUND, self.bound);
+            if let Some(exemplar) = self.exemplar {
+                put_bytes(out, EXEMPLAR, exemplar);
+            }
+        });
+    }
 }
 
 /// Reads a histogram whose fields are in the order of their numbers.

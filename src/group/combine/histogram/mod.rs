@@ -4,6 +4,7 @@ mod classic;
 pub(super) mod edges;
 pub(super) mod equal_bounds;
 mod native;
+mod upkeep;
 
 use prost::Message as _;
 
@@ -15,12 +16,14 @@ use crate::pb::client::Histogram;
 
 use classic::Classic;
 use native::Native;
+pub(crate) use upkeep::Upkeep;
 
 /// Writes the sum of two `Histogram` messages, without a created time.
 pub(super) fn add(
     stored: Option<&[u8]>,
     pushed: &[u8],
     buckets_max: u64,
+    upkeep: Option<&mut Upkeep<'_>>,
     out: &mut Vec<u8>,
 ) -> Result<Origin, CombineError> {
     let buckets_max =
@@ -30,7 +33,18 @@ pub(super) fn add(
         return Ok(Origin::of(stored.as_ref()));
     }
     out.truncate(start);
-    add_decoded(stored, pushed, buckets_max, out)
+    add_decoded(stored, pushed, buckets_max, upkeep, out)
+}
+
+/// Writes the increase of a histogram; `None`, with nothing written, unless it continues its baseline.
+pub(super) fn subtract(pushed: &[u8], baseline: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    let start = out.len();
+    if equal_bounds::subtract(pushed, baseline, out).is_none() {
+        out.truncate(start);
+        let increase = Decoded::new(pushed).ok()?.minus(Decoded::new(baseline).ok()?)?;
+        increase.into_message().encode_raw(out);
+    }
+    Some(())
 }
 
 /// The general route, which has all error texts.
@@ -38,16 +52,21 @@ pub(super) fn add_decoded(
     stored: Option<&[u8]>,
     pushed: &[u8],
     buckets_max: usize,
+    upkeep: Option<&mut Upkeep<'_>>,
     out: &mut Vec<u8>,
 ) -> Result<Origin, CombineError> {
     let mut result = Decoded::new(pushed)?;
     let stored = stored.and_then(|stored| Decoded::new(stored).ok());
+    // Writers migrate from classic to native buckets. The reverse fails, so that a rollout restarts once.
+    let replaces_classic = upkeep.is_some() && !result.has_classic_form();
+    let stored = stored.filter(|stored| stored.native.is_some() || !replaces_classic);
     let origin = Origin::of(stored.as_ref());
     // A histogram that does not grow passes, even if the limit has been lowered.
     let allowed = stored.as_ref().map_or(0, Decoded::buckets).max(buckets_max);
-    result = match stored {
-        Some(stored) => stored.plus(result)?,
-        None => Decoded { totals: Totals::EMPTY.plus(result.totals)?, ..result },
+    result = match (stored, upkeep) {
+        (Some(stored), Some(upkeep)) => stored.plus_with_upkeep(result, upkeep)?,
+        (Some(stored), None) => stored.plus(result)?,
+        (None, _) => Decoded { totals: Totals::EMPTY.plus(result.totals)?, ..result },
     };
     while (result.buckets() > allowed || result.is_too_wide())
         && result.native.as_mut().is_some_and(Native::lower_resolution)
@@ -55,7 +74,7 @@ pub(super) fn add_decoded(
     if result.buckets() > allowed {
         return Err(CombineError::OverLimit(format!(
             "would have {} buckets, {buckets_max} are allowed (--limits.buckets-per-series); push \
-             the stored buckets, or reset the series with clearmode=\"replace\"",
+             the stored buckets, or reset the series with a push to /set",
             result.buckets()
         )));
     }
@@ -119,8 +138,8 @@ impl Decoded {
         self.native.as_ref().is_some_and(Native::is_too_wide)
     }
 
-    /// Keeps the forms that both have.
-    fn plus(mut self, mut pushed: Decoded) -> Result<Decoded, CombineError> {
+    /// Drops the classic form unless both have it, and gives both the same kind of counts.
+    fn align(&mut self, pushed: &mut Decoded) -> Result<(), CombineError> {
         if !(self.has_classic_form() && pushed.has_classic_form()) {
             match (&self.native, &pushed.native) {
                 (None, _) => return Err(no_common_form("native", "classic")),
@@ -134,6 +153,44 @@ impl Decoded {
             self.make_float();
             pushed.make_float();
         }
+        Ok(())
+    }
+
+    fn minus(mut self, mut baseline: Decoded) -> Option<Decoded> {
+        baseline.align(&mut self).ok()?;
+        let totals = self.totals.minus(baseline.totals)?;
+        let native = match self.native.zip(baseline.native) {
+            Some((pushed, baseline)) => Some(pushed.minus(baseline)?),
+            None => None,
+        };
+        Some(Decoded {
+            totals,
+            classic: self.classic.minus(baseline.classic, totals.count)?,
+            native,
+        })
+    }
+
+    fn plus_with_upkeep(
+        self,
+        mut pushed: Decoded,
+        upkeep: &mut Upkeep<'_>,
+    ) -> Result<Decoded, CombineError> {
+        let mut native_max = upkeep.native_max;
+        if let Some((stored, pushed)) = self.native.as_ref().zip(pushed.native.as_mut()) {
+            pushed.adopt_schema_if_empty(stored);
+            native_max = native_max.max(stored.len()).max(pushed.len());
+        }
+        let bounds = pushed.classic.bounds();
+        let mut sum = self.plus(pushed)?;
+        sum.classic.retire(&bounds, |bound| upkeep.keeps(bound));
+        while sum.native.as_mut().is_some_and(|it| it.len() > native_max && it.lower_resolution()) {
+        }
+        Ok(sum)
+    }
+
+    /// Keeps the forms that both have.
+    fn plus(mut self, mut pushed: Decoded) -> Result<Decoded, CombineError> {
+        self.align(&mut pushed)?;
         Ok(Decoded {
             totals: self.totals.plus(pushed.totals)?,
             classic: self.classic.plus(pushed.classic),
@@ -158,6 +215,6 @@ impl Decoded {
 fn no_common_form(pushed: &str, stored: &str) -> CombineError {
     CombineError::Invalid(format!(
         "has only {pushed} buckets, but the stored histogram has only {stored} ones; push {stored} \
-         buckets too, or reset the series with clearmode=\"replace\""
+         buckets too, or reset the series with a push to /set"
     ))
 }

@@ -6,7 +6,7 @@ use super::edges::{SCHEMA_MAX, SCHEMA_MIN, outer_edge};
 use crate::exposition::protobuf::histograms::has_overflowing_spans;
 use crate::exposition::wire::Count;
 use crate::group::combine::error::CombineError;
-use crate::group::combine::totals::{ZERO, is_less, is_valid, plus, split};
+use crate::group::combine::totals::{ZERO, is_less, is_valid, minus, plus, split};
 use crate::pb::client::{BucketSpan, Exemplar, Histogram};
 
 const EXEMPLARS_MAX: usize = 10;
@@ -90,18 +90,46 @@ impl Native {
         is_possible
     }
 
+    /// Without buckets the schema means nothing, and must not lower that of `other`.
+    pub(super) fn adopt_schema_if_empty(&mut self, other: &Native) {
+        if self.len() == 0 {
+            self.schema = other.schema;
+        }
+    }
+
     /// Like Prometheus, reconciles the thresholds first, while each side has its own resolution.
-    pub(super) fn plus(mut self, mut pushed: Native) -> Native {
+    fn align(&mut self, pushed: &mut Native) {
         let mut threshold = self.threshold.max(pushed.threshold);
         // An edge of the lower schema is one of both, so this ends after a few rounds.
         while let Some(edge) = self.cut_edge(threshold).or_else(|| pushed.cut_edge(threshold)) {
             threshold = edge;
         }
         let schema = self.schema.min(pushed.schema);
-        for side in [&mut self, &mut pushed] {
+        for side in [self, pushed] {
             side.raise_threshold_to(threshold);
             side.lower_schema_to(schema);
         }
+    }
+
+    /// The increase since `baseline`; `None` if a bucket has fallen.
+    pub(super) fn minus(mut self, mut baseline: Native) -> Option<Native> {
+        baseline.adopt_schema_if_empty(&self);
+        baseline.align(&mut self);
+        self.zero = minus(self.zero, baseline.zero)?;
+        for (buckets, before) in self.signs.iter_mut().zip(baseline.signs) {
+            let mut rest = buckets.iter_mut();
+            for (index, old) in before {
+                let (_, count) = rest.find(|(other, _)| *other == index)?;
+                *count = minus(*count, old)?;
+            }
+            buckets.retain(|(_, count)| is_less(ZERO, *count));
+        }
+        self.exemplars.retain(|it| !baseline.exemplars.contains(it));
+        Some(self)
+    }
+
+    pub(super) fn plus(mut self, mut pushed: Native) -> Native {
+        self.align(&mut pushed);
         self.zero = plus(self.zero, pushed.zero);
         for (buckets, more) in self.signs.iter_mut().zip(pushed.signs) {
             buckets.extend(more);

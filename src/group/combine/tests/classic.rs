@@ -200,7 +200,7 @@ proptest! {
         let (stored, pushed) = (stored.map(|it| it.encode_to_vec()), pushed.encode_to_vec());
         let (mut fast, mut general) = (Vec::new(), Vec::new());
         if equal_bounds::add(stored.as_deref(), &pushed, limit, &mut fast).is_some() {
-            let origin = add_decoded(stored.as_deref(), &pushed, limit, &mut general);
+            let origin = add_decoded(stored.as_deref(), &pushed, limit, None, &mut general);
             prop_assert_eq!((origin, general), (Ok(Origin::of(stored.as_ref())), fast));
         }
     }

@@ -191,6 +191,7 @@ fn addition(
         rules,
         limits: options.limits,
         schedule: Schedule::default(),
+        sources: None,
     }))
 }
 

@@ -1,0 +1,155 @@
+//! Moves the baselines of cumulative writers, and forgets writers. Neither changes a total.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::group::change::{Change, Sources};
+use crate::group::check::Moves;
+use crate::group::model::{
+    GroupHasher, GroupingKey, Outcome, Writer, Writers, clamp_future, millis,
+};
+use crate::group::state::{GroupStore, Idle};
+use crate::time::clock::UnixNanos;
+
+/// How many writers one push forgets beyond the number of its series, after the limit was lowered.
+const EXTRA_EVICTIONS: usize = 64;
+
+impl GroupStore {
+    /// Records that the writers of an applied addition have pushed at `now`. Each has its `moves`.
+    pub(super) fn move_baselines(
+        &mut self,
+        key: &GroupingKey,
+        sources: &Sources,
+        moves: Vec<Moves>,
+        now: UnixNanos,
+    ) {
+        if moves.is_empty() {
+            return;
+        }
+        self.set_writer_retention(millis(sources.limits.retention));
+        // The pushes of one entry have the same time, but must be forgotten in their order.
+        let last =
+            self.writer_queue.last().map_or(now, |it| it.0.pushed_at.plus(Duration::from_nanos(1)));
+        let pushed_at = now.max(clamp_future(last, now));
+        self.change_writers(key, |store, writers, hasher, key| {
+            for (id, Moves { mut baselines, has_gap }) in sources.writers.iter().zip(moves) {
+                let mut writer = match writers.take(hasher, *id).map(Idle) {
+                    Some(known) => {
+                        store.writer_queue.remove(&known);
+                        Arc::unwrap_or_clone(known.0)
+                    }
+                    None if baselines.is_empty() => continue,
+                    None => Writer::new(Arc::clone(key), *id, writers.may_have_forgotten(*id)),
+                };
+                writer.pushed_at = pushed_at;
+                if !baselines.is_empty() {
+                    writer.has_gap = has_gap;
+                }
+                // Streams are distinct, unless their hashes collide.
+                baselines.sort_by_key(|it| it.stream);
+                baselines.dedup_by_key(|it| it.stream);
+                store.dirty.mark_writer(&writer);
+                store.writer_queue.insert(Idle(writers.put(hasher, writer, baselines)));
+            }
+        });
+    }
+
+    /// Gives a loaded group its writers; `None` if one occurs twice.
+    pub(super) fn load_writers(
+        &mut self,
+        key: &GroupingKey,
+        loaded: Vec<Arc<Writer>>,
+        forgotten_until: Option<UnixNanos>,
+    ) -> Option<()> {
+        let expected = self.totals.writers + loaded.len() as u64;
+        if forgotten_until.is_some() || !loaded.is_empty() {
+            self.change_writers(key, |store, writers, hasher, key| {
+                if let Some(until) = forgotten_until {
+                    writers.forget_until(hasher, until);
+                }
+                for source in loaded {
+                    let mut writer =
+                        Writer::new(Arc::clone(key), source.id, source.may_be_forgotten);
+                    writer.pushed_at = source.pushed_at;
+                    writer.has_gap = source.has_gap;
+                    let stored = writers.put(hasher, writer, source.baselines().to_vec());
+                    store.writer_queue.insert(Idle(stored));
+                }
+            });
+        }
+        (self.totals.writers == expected).then_some(())
+    }
+
+    pub(crate) fn set_writer_retention(&mut self, millis: u64) {
+        let before = std::mem::replace(&mut self.totals.writer_retention_ms, millis);
+        let [before, after] = [before, millis].map(|it| self.hashes.retention(it));
+        self.totals.digest = self.totals.digest.minus(before).plus(after);
+    }
+
+    /// When the longest idle writer is to be forgotten.
+    pub(super) fn next_writer_deadline(&self) -> Option<UnixNanos> {
+        let retention = Duration::from_millis(self.totals.writer_retention_ms);
+        Some(
+            self.writer_queue.first().filter(|_| !retention.is_zero())?.0.pushed_at.plus(retention),
+        )
+    }
+
+    /// Enforces the limit on baselines that a cumulative push carries.
+    pub(super) fn limit_baselines(&mut self, change: &Change) {
+        if let Change::Addition(addition) = change
+            && let Some(Sources { series, limits, .. }) = &addition.sources
+            && limits.baselines > 0
+        {
+            let most = series.len() + EXTRA_EVICTIONS;
+            self.forget_writers_while(most, |store| store.totals.baselines > limits.baselines);
+        }
+    }
+
+    /// Forgets up to `most` writers, the longest idle first.
+    pub(super) fn forget_writers_while(&mut self, most: usize, is_due: impl Fn(&Self) -> bool) {
+        for _ in 0..most {
+            let Some(Idle(writer)) = self.writer_queue.first().filter(|_| is_due(self)).cloned()
+            else {
+                return;
+            };
+            let before = self.totals;
+            self.forget_writers(&writer.key, std::slice::from_ref(&writer), writer.id.started);
+            self.update_usage(&writer.key, false, &Outcome::Applied, &before);
+        }
+    }
+
+    /// Forgets some writers of a group. Unknown ones that started up to `until` count as forgotten too.
+    pub(super) fn forget_writers(
+        &mut self,
+        key: &GroupingKey,
+        forgotten: &[Arc<Writer>],
+        until: UnixNanos,
+    ) {
+        self.change_writers(key, |store, writers, hasher, _| {
+            writers.forget_until(hasher, until);
+            for writer in forgotten {
+                writers.forget(hasher, writer.id);
+                store.writer_queue.remove(&Idle(Arc::clone(writer)));
+                store.dirty.mark_writer(writer);
+            }
+        });
+    }
+
+    /// Changes the writers of a stored group, and keeps the totals in step.
+    fn change_writers(
+        &mut self,
+        key: &GroupingKey,
+        change: impl FnOnce(&mut Self, &mut Writers, &GroupHasher, &Arc<GroupingKey>),
+    ) {
+        let slot = self.groups.get(key).map(|group| group.slot);
+        let mut shared = slot.and_then(|slot| self.groups.take(slot)).expect("the group is stored");
+        let group = Arc::make_mut(&mut shared);
+        self.dirty.mark_group(group);
+        let hasher = self.hashes.group(key);
+        let writers = group.writers.get_or_insert_default();
+        self.totals.subtract_writers(writers);
+        change(self, writers, &hasher, &group.key);
+        self.totals.add_writers(writers);
+        self.groups.put(shared);
+    }
+}

@@ -1,0 +1,265 @@
+//! Applies the rule of one pushed series: computes its new value and note, and its writer's baseline.
+
+use super::plan::Delta;
+use super::pushed::Row;
+use super::{MergeSettings, Room};
+use crate::group::change::{Addition, Source};
+use crate::group::combine::{self, CombineError, Progress, Upkeep};
+use crate::group::model::{
+    Baseline, BatchFormat, Group, Note, RemarkKind, Remarks, Rule, ShapeRef, TimedSeries,
+    WRITER_BYTES, Writer,
+};
+use crate::pb::client::MetricType;
+
+/// An SDK keeps 160 buckets for each sign by lowering the scale. Short runs never have to, so their
+/// total does. Changing this requires a new log format.
+const EXPORT_NATIVE_BUCKETS: usize = 320;
+
+const LATE: &str = "is below what its writer pushed before, so nothing was added; unless the request is \
+                    just late, give each process its own writer id, and do not reset its metrics";
+const FORGOTTEN: &str = "was not counted, and only sets its baseline: its writer may have been counted \
+                         and forgotten (--add.writer-retention, --limits.writer-series); later increases count";
+const UNRELATED: &str = "was not counted, and only sets its baseline: its buckets do not continue those \
+                         that its writer pushed before; later increases count";
+const RETRIED: &str =
+    "repeats a push that was not counted in full, and only set baselines; later increases count";
+const OVERWRITTEN: &str = "is cumulative, and has replaced the value of another process; to get their \
+                           total, set --otlp.cumulative=sum, or use delta temporality";
+const RESTARTED: &str =
+    "restarts from zero, because the pushed value cannot be added to the stored one";
+const IS_TOTAL: &str = "would overwrite an added total; push increments (delta temporality), have a \
+                        cumulative counter summed (/sum, --otlp.cumulative=sum), or delete the metric";
+
+/// What an addition does beside storing families.
+#[derive(Debug, Default)]
+pub(crate) struct Effects {
+    /// One for each writer of the addition.
+    pub(crate) moves: Vec<Moves>,
+    pub(crate) writer_bytes: Delta,
+    pub(crate) remarks: Remarks,
+}
+
+/// The new baselines of one writer.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Moves {
+    pub(crate) baselines: Vec<Baseline>,
+    /// Whether any of their values was not counted.
+    pub(crate) has_gap: bool,
+}
+
+/// A writer of the addition, as its group knows it.
+#[derive(Clone, Copy)]
+struct Known<'s> {
+    stored: Option<&'s Writer>,
+    may_be_forgotten: bool,
+    /// A metric that repeats its baseline, if the writer [has a gap](Writer::has_gap).
+    repeated: Option<&'s [u8]>,
+}
+
+/// Combines the series of one addition with the stored ones.
+pub(super) struct Combiner<'s> {
+    settings: &'s MergeSettings,
+    is_aggregated: bool,
+    native_max: usize,
+    writers: Vec<Known<'s>>,
+    pub(super) effects: Effects,
+    /// Buffers for one series.
+    increase: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl<'s> Combiner<'s> {
+    pub(super) fn new(
+        group: Option<&'s Group>,
+        addition: &Addition,
+        settings: &'s MergeSettings,
+    ) -> Self {
+        let all = group.and_then(|group| group.writers.as_deref());
+        let find = |id| {
+            let stored = all.and_then(|all| all.list.get(id)).map(|it| &**it);
+            let may_be_forgotten = stored.map_or_else(
+                || all.is_some_and(|all| all.may_have_forgotten(*id)),
+                |it| it.may_be_forgotten,
+            );
+            Known { stored, may_be_forgotten, repeated: None }
+        };
+        let writers: Vec<_> =
+            addition.sources.iter().flat_map(|it| &it.writers).map(find).collect();
+        Combiner {
+            settings,
+            is_aggregated: group.is_some_and(Group::is_aggregated),
+            native_max: if addition.is_export() { EXPORT_NATIVE_BUCKETS } else { usize::MAX },
+            effects: Effects { moves: vec![Moves::default(); writers.len()], ..Effects::default() },
+            writers,
+            increase: Vec::new(),
+            value: Vec::new(),
+        }
+    }
+
+    /// Appends the new value of a series to `out`. A failure has no effects.
+    pub(super) fn combine(
+        &mut self,
+        shape: ShapeRef<'s>,
+        row: Row<'_>,
+        stored: Option<TimedSeries<'_>>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), CombineError> {
+        let MergeSettings { format, context, expired_before, .. } = self.settings;
+        let live = stored.filter(|it| it.pushed_at >= *expired_before);
+        if *format < BatchFormat::V5 {
+            return combine::combine(
+                shape.kind,
+                row.rule,
+                live.map(|it| it.value),
+                row.value,
+                context,
+                out,
+            );
+        }
+        let mut apply = |stored| match row.rule {
+            Rule::Cumulative => self.add_increase(shape, row, stored, out),
+            _ => self.write(shape, row, stored, out),
+        };
+        // A series past its TTL is still shown, so it restarts only if it cannot continue.
+        match apply(stored) {
+            Err(_) if stored.is_some() && live.is_none() => apply(None),
+            result => result,
+        }
+    }
+
+    /// Adds what a writer has counted since its baseline, and moves the baseline.
+    fn add_increase(
+        &mut self,
+        shape: ShapeRef<'s>,
+        row: Row<'_>,
+        stored: Option<TimedSeries<'_>>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), CombineError> {
+        let Source { writer, stream, points } = row.source;
+        let known = *self.writers.get(writer as usize).ok_or_else(CombineError::malformed)?;
+        let old = known.stored.and_then(|it| it.baseline(stream));
+        let new = combine::baseline(shape.kind, row.value)?;
+        // Until `--otlp.cumulative=sum` was set, this stream may have stored its total as the value.
+        let own = stored
+            .map(|it| Note::split(it.value))
+            .filter(|it| it.0 == Note::Replaced(Some(stream)));
+        let own = own.and_then(|(_, value)| combine::baseline(shape.kind, value).ok());
+        let before = own.or_else(|| old.map(|it| &*it.value));
+        let is_doubtful = before.is_none() && known.may_be_forgotten;
+        self.require_room(old.map(|it| &*it.value), new)?;
+
+        let mut increase = std::mem::take(&mut self.increase);
+        increase.clear();
+        let since = if is_doubtful { Some(new) } else { before };
+        let progress = combine::increase(shape.kind, since, row.value, &mut increase)?;
+        self.write(shape, Row { value: &increase, rule: Rule::Sum, ..row }, stored, out)?;
+        self.increase = increase;
+
+        let (kept, remark) = match progress {
+            _ if is_doubtful => (None, Some((RemarkKind::Uncounted, FORGOTTEN))),
+            Progress::Unrelated => (None, Some((RemarkKind::Uncounted, UNRELATED))),
+            Progress::Ahead => (None, None),
+            Progress::Equal => (before, None),
+            Progress::Behind => (before, Some((RemarkKind::Late, LATE))),
+        };
+        if let Some((kind, what)) = remark {
+            self.effects.remarks.add(kind, points, shape.name, what);
+        }
+        if kept.is_none() || own.is_some() {
+            let new = Baseline { stream, value: kept.unwrap_or(new).into() };
+            let Effects { moves, writer_bytes, .. } = &mut self.effects;
+            writer_bytes.added += new.state_bytes();
+            writer_bytes.removed += old.map_or(0, Baseline::state_bytes);
+            let moves = moves.get_mut(writer as usize).expect("each writer has its moves");
+            moves.has_gap |= matches!(remark, Some((RemarkKind::Uncounted, _)));
+            moves.baselines.push(new);
+        } else if let Some(known) = self.writers.get_mut(writer as usize) {
+            known.repeated = known.stored.filter(|it| it.has_gap).map(|_| shape.name);
+        }
+        Ok(())
+    }
+
+    /// Writes the note and the value that result from any rule but [`Rule::Cumulative`].
+    fn write(
+        &mut self,
+        ShapeRef { kind, name, .. }: ShapeRef<'_>,
+        Row { value: pushed, rule, source, .. }: Row<'_>,
+        stored: Option<TimedSeries<'_>>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), CombineError> {
+        let MergeSettings { context, renewed_at, expired_before, .. } = self.settings;
+        let (note, value) = stored.map(|it| Note::split(it.value)).unzip();
+        if rule == Rule::Latest && stored.is_some_and(|it| self.loses_total(kind, it.value, pushed))
+        {
+            return Err(CombineError::invalid(IS_TOTAL));
+        }
+        let mut upkeep = Upkeep {
+            idle_before: if let Some(Note::Added(bounds)) = note { bounds } else { &[] },
+            idle: Vec::new(),
+            last_pushed: stored.map_or(*renewed_at, |it| it.pushed_at),
+            expired_before: *expired_before,
+            native_max: self.native_max,
+        };
+        self.value.clear();
+        let origin = combine::combine_with(
+            kind,
+            rule,
+            (value, pushed),
+            context,
+            Some(&mut upkeep),
+            &mut self.value,
+        )?;
+        self.require_room(value, &self.value)?;
+        let new_note = match rule {
+            Rule::Sum | Rule::Min | Rule::Max => Note::Added(&upkeep.idle),
+            _ if kind == MetricType::Gauge => Note::Unknown,
+            _ => Note::Replaced(Some(source.stream).filter(|stream| *stream != 0)),
+        };
+        match (note, new_note) {
+            (Some(_), _) if origin == combine::Origin::New => {
+                self.effects.remarks.add(RemarkKind::Other, 1, name, RESTARTED);
+            }
+            (Some(Note::Replaced(Some(old))), Note::Replaced(Some(new))) if old != new => {
+                self.effects.remarks.add(RemarkKind::Overwritten, source.points, name, OVERWRITTEN);
+            }
+            _ => {}
+        }
+        new_note.write(out);
+        out.extend_from_slice(&self.value);
+        Ok(())
+    }
+
+    /// Whether replacing a stored value would lose an added total.
+    fn loses_total(&self, kind: MetricType, stored: &[u8], pushed: &[u8]) -> bool {
+        match Note::split(stored) {
+            (Note::Added(_), _) => true,
+            (Note::Replaced(_), _) => false,
+            // Format 4 and imports do not record which series are totals, so none of them may fall.
+            (Note::Unknown, value) => {
+                self.is_aggregated
+                    && kind != MetricType::Gauge
+                    && combine::is_below(kind, pushed, value)
+            }
+        }
+    }
+
+    fn require_room(&self, old: Option<&[u8]>, new: &[u8]) -> Result<(), CombineError> {
+        match &self.settings.room {
+            Room::NoGrowth(limit) if old.is_none_or(|old| old.len() < new.len()) => {
+                Err(CombineError::OverLimit(format!("cannot grow: {limit}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn finish(mut self) -> Effects {
+        for (known, moves) in self.writers.iter().zip(&self.effects.moves) {
+            if !moves.baselines.is_empty() {
+                self.effects.writer_bytes.added += known.stored.map_or(WRITER_BYTES, |_| 0);
+            } else if let Some(name) = known.repeated {
+                self.effects.remarks.add(RemarkKind::Uncounted, 0, name, RETRIED);
+            }
+        }
+        self.effects
+    }
+}

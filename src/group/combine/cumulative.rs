@@ -1,0 +1,83 @@
+//! Computes by how much a writer's own total has increased since its baseline.
+
+use super::error::CombineError;
+use super::fields::{last_field, put_message};
+use super::totals::is_less;
+use super::{histogram, number, summary};
+use crate::exposition::wire::{Count, Fields, Wire, value_field};
+use crate::pb::client::MetricType;
+
+/// How a pushed total compares with its baseline. The count of a histogram or summary decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Progress {
+    Ahead,
+    Equal,
+    Behind,
+    /// The count is higher, but the buckets cannot have grown from those of the baseline.
+    Unrelated,
+}
+
+/// The part of a pushed value that becomes its baseline.
+pub(crate) fn baseline(kind: MetricType, pushed: &[u8]) -> Result<&[u8], CombineError> {
+    let message = last_field(pushed, value_field(kind)).ok_or_else(CombineError::malformed)?;
+    Ok(match Fields::new(message).next_encoded() {
+        // Without its exemplar and created time, a counter needs no allocation.
+        Some((1, _, value)) if kind == MetricType::Counter => value,
+        _ => message,
+    })
+}
+
+/// Appends the value to add. Unless the pushed one is ahead, that is zero, which still renews the series.
+pub(crate) fn increase(
+    kind: MetricType,
+    baseline: Option<&[u8]>,
+    pushed: &[u8],
+    out: &mut Vec<u8>,
+) -> Result<Progress, CombineError> {
+    let Some(baseline) = baseline else {
+        out.extend_from_slice(pushed);
+        return Ok(Progress::Ahead);
+    };
+    let field = value_field(kind);
+    let pushed = last_field(pushed, field).ok_or_else(CombineError::malformed)?;
+    let subtract = match kind {
+        MetricType::Counter => number::subtract,
+        MetricType::Summary => summary::subtract,
+        MetricType::Histogram => histogram::subtract,
+        _ => return Err(CombineError::malformed()),
+    };
+    let [before, now] = [baseline, pushed].map(count);
+    put_message(out, field, |out| {
+        let progress = if is_less(now, before) {
+            Progress::Behind
+        } else if !is_less(before, now) {
+            Progress::Equal
+        } else if subtract(pushed, baseline, out).is_some() {
+            return Ok(Progress::Ahead);
+        } else {
+            Progress::Unrelated
+        };
+        subtract(pushed, pushed, out).map(|()| progress).ok_or_else(CombineError::malformed)
+    })
+}
+
+/// Whether the number or the count in the value `a` is below that in `b`.
+pub(crate) fn is_below(kind: MetricType, a: &[u8], b: &[u8]) -> bool {
+    let [a, b] = [a, b].map(|value| last_field(value, value_field(kind)).map(count));
+    a.zip(b).is_some_and(|(a, b)| is_less(a, b))
+}
+
+/// Field 1 is the value of a counter, and the count of the others. Field 4 is a histogram's float count.
+fn count(message: &[u8]) -> Count {
+    let mut integer = None;
+    let mut float = None;
+    for field in Fields::new(message) {
+        match field {
+            (1, Wire::Fixed64(bits)) => return Count::Float(f64::from_bits(bits)),
+            (1, Wire::Varint(count)) => integer = Some(count),
+            (4, Wire::Fixed64(bits)) => float = Some(f64::from_bits(bits)),
+            _ => {}
+        }
+    }
+    Count::new(integer, float)
+}

@@ -1,0 +1,52 @@
+//! Series notes: what an addition records about a series beside its value, from log format 5 on.
+//!
+//! A note precedes the value, as a protobuf field that `Metric` does not have. So it is stored, copied
+//! and hashed with the value. Scrapes and the accounted size omit it.
+
+use crate::exposition::wire::{put_delimited, take_delimited};
+
+/// The encoded keys of the length-delimited fields 14 and 15.
+const REPLACED: u8 = 0x72;
+const ADDED: u8 = 0x7a;
+
+/// A bucket bound that the last push lacked, and when a push last had it. Both are little endian.
+pub(crate) type IdleBound = [[u8; 8]; 2];
+
+/// How a series got its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Note<'a> {
+    /// From an ordinary push, an import or an older format. Replaced gauges have no note either.
+    Unknown,
+    /// It is a total. A histogram lists its idle bounds, ascending.
+    Added(&'a [IdleBound]),
+    /// It was stored as pushed; by this stream, if it is a writer's own total.
+    Replaced(Option<u64>),
+}
+
+impl<'a> Note<'a> {
+    /// Splits a stored value into its note and the fields that scrapes show.
+    #[inline]
+    pub(crate) fn split(stored: &'a [u8]) -> (Note<'a>, &'a [u8]) {
+        let [key @ (ADDED | REPLACED), rest @ ..] = stored else { return (Note::Unknown, stored) };
+        match take_delimited(rest) {
+            Some((note, value)) if *key == ADDED => {
+                (Note::Added(note.as_chunks().0.as_chunks().0), value)
+            }
+            Some((note, value)) => {
+                (Note::Replaced(note.try_into().ok().map(u64::from_le_bytes)), value)
+            }
+            None => (Note::Unknown, stored),
+        }
+    }
+
+    pub(crate) fn write(self, out: &mut Vec<u8>) {
+        let (key, note): (u8, &[u8]) = match self {
+            Note::Unknown => return,
+            Note::Added(bounds) => (ADDED, bounds.as_flattened().as_flattened()),
+            Note::Replaced(None) => (REPLACED, &[]),
+            Note::Replaced(Some(stream)) => (REPLACED, &stream.to_le_bytes()),
+        };
+        out.push(key);
+        put_delimited(out, note);
+    }
+}

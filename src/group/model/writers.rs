@@ -1,0 +1,98 @@
+//! The cumulative writers of one group, with their share of the state's size and digest.
+
+use std::sync::Arc;
+
+use super::{Baseline, Digest, GroupHasher, WRITER_BYTES, Writer, WriterId};
+use crate::group::chunked::{Chunked, Entry};
+use crate::instrument::fault_injection::{self, Bug};
+use crate::time::clock::UnixNanos;
+
+/// Average number of writers per chunk.
+const CHUNK_WRITERS: u32 = 64;
+
+impl Entry for Arc<Writer> {
+    type Key = WriterId;
+    type Cache = ();
+
+    fn key(&self) -> &WriterId {
+        &self.id
+    }
+
+    fn opens_chunk(&self) -> bool {
+        self.mark.is_multiple_of(CHUNK_WRITERS)
+    }
+}
+
+/// A clone shares all writers.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Writers {
+    pub(crate) list: Chunked<Arc<Writer>>,
+    /// The latest start of a writer that the group has forgotten.
+    pub(crate) forgotten_until: Option<UnixNanos>,
+    pub(crate) baselines: u64,
+    pub(crate) state_bytes: u64,
+    pub(crate) digest: Digest,
+}
+
+impl Writers {
+    /// Whether an unknown writer may have been counted before.
+    pub(crate) fn may_have_forgotten(&self, id: WriterId) -> bool {
+        Some(id.started) <= self.forgotten_until
+            && !fault_injection::bug(Bug::ForgottenWriterCounts)
+    }
+
+    /// Records that unknown writers that started up to this time may have been counted.
+    pub(crate) fn forget_until(&mut self, hasher: &GroupHasher, started: UnixNanos) {
+        let hash =
+            |until: Option<UnixNanos>| until.map(|it| hasher.forgotten(it)).unwrap_or_default();
+        let before = hash(self.forgotten_until);
+        self.forgotten_until = self.forgotten_until.max(Some(started));
+        self.digest = self.digest.minus(before).plus(hash(self.forgotten_until));
+    }
+
+    /// Takes a writer out in order to change it. Its baselines stay counted.
+    pub(crate) fn take(&mut self, hasher: &GroupHasher, id: WriterId) -> Option<Arc<Writer>> {
+        let writer = self.list.remove(&id)?;
+        self.state_bytes -= WRITER_BYTES;
+        self.digest = self.digest.minus(hasher.writer(id).header(&writer));
+        Some(writer)
+    }
+
+    /// Stores a writer that is new or was [taken](Self::take), and sets baselines of distinct streams.
+    pub(crate) fn put(
+        &mut self,
+        hasher: &GroupHasher,
+        mut writer: Writer,
+        moved: Vec<Baseline>,
+    ) -> Arc<Writer> {
+        let hasher = hasher.writer(writer.id);
+        for baseline in &moved {
+            self.baselines += 1;
+            self.state_bytes += baseline.state_bytes();
+            self.digest = self.digest.plus(hasher.baseline(baseline));
+        }
+        writer.set_baselines(moved, |old| self.subtract(old, hasher.baseline(old)));
+        writer.mark = hasher.mark();
+        self.state_bytes += WRITER_BYTES;
+        self.digest = self.digest.plus(hasher.header(&writer));
+        let writer = Arc::new(writer);
+        self.list.insert(Arc::clone(&writer));
+        writer
+    }
+
+    /// Removes a writer with its baselines.
+    pub(crate) fn forget(&mut self, hasher: &GroupHasher, id: WriterId) {
+        let Some(writer) = self.take(hasher, id) else { return };
+        self.forget_until(hasher, id.started);
+        let hasher = hasher.writer(id);
+        for baseline in writer.baselines() {
+            self.subtract(baseline, hasher.baseline(baseline));
+        }
+    }
+
+    fn subtract(&mut self, baseline: &Baseline, digest: Digest) {
+        self.baselines -= 1;
+        self.state_bytes -= baseline.state_bytes();
+        self.digest = self.digest.minus(digest);
+    }
+}
