@@ -18,5 +18,6 @@ ingress:
       pathType: ImplementationSpecific
       backend: &gateway
         service: {name: kfuse-pushgateway, port: {name: http}}
+    - {path: /sum, pathType: Prefix, backend: *gateway}
     - {path: /add/metrics, pathType: Prefix, backend: *gateway}
     - {path: /set/metrics, pathType: Prefix, backend: *gateway}

@@ -90,7 +90,7 @@ jobLimits:
   # Such as {job: "ci-*", series: 5000, groups: unlimited}. They take precedence, and are reloaded without a restart.
   rules: []
 
-# Aggregation; see docs/aggregation.md. The paths below /add and /set work without these values.
+# Aggregation; see docs/aggregation.md. The paths below /sum, /add and /set work without these values.
 add:
   # Patterns, such as "lambda-*", of the jobs whose pushes to /metrics/job/... are added.
   jobs: []
@@ -104,6 +104,9 @@ add:
 # OpenTelemetry metrics at POST /v1/metrics; see docs/otlp.md.
 otlp:
   enabled: false
+  # What happens to cumulative points, which SDKs send by default: sum adds up the totals of all processes;
+  # replace (also when empty) keeps the last one.
+  cumulative: ""
   # Resource attributes that become grouping labels besides the job. service.instance.id needs a TTL.
   groupBy: []
 

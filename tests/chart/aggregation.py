@@ -42,11 +42,13 @@ def otlp(chart: Chart) -> None:
         ({"otlp": None}, []),
         ({"otlp": on}, ["--otlp.enable", *groups]),
         ({"otlp": on, "extraArgs": own}, own),
+        ({"otlp": {"cumulative": "sum"}}, ["--otlp.cumulative=sum"]),
+        ({"otlp": {"cumulative": "sum"}, "extraArgs": ["--otlp.cumulative=replace"]}, ["--otlp.cumulative=replace"]),
     ]
     for values, wanted in cases:
         found = [flag for flag in container(chart, values)["args"] if "otlp." in flag]
         expect(found == wanted, f"{values}: {found}")
-    for key, value in ("groupBy", "a.b"), ("enable", True):
+    for key, value in ("groupBy", "a.b"), ("enable", True), ("cumulative", "add"):
         expect(not chart.renders(nested(f"otlp.{key}", value)), f"otlp.{key} accepts {value}")
 
 
@@ -57,4 +59,4 @@ def otlp(chart: Chart) -> None:
 def paths(chart: Chart) -> None:
     (rule,) = chart.render(read(chart.folder / "values-kfuse.yaml")).one("Ingress")["spec"]["rules"]
     prefixes = {path["path"] for path in rule["http"]["paths"] if path["pathType"] == "Prefix"}
-    expect(prefixes == {"/metrics/job", "/add/metrics", "/set/metrics"}, f"the prefixes are {prefixes}")
+    expect(prefixes == {"/metrics/job", "/sum", "/add/metrics", "/set/metrics"}, f"the prefixes are {prefixes}")

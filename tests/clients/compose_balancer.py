@@ -65,6 +65,8 @@ def retries_count_once(site: Site, replicas: list[str]) -> None:
         *((path, {}) for path in (f"/add/{group}", f"/add//{group}", f"//add/{group}", "/metrics", "/metrics/")),
         (f"/add/{group}", {"Idempotency-Key": "own"}),
         (f"/add/{group}", {"Idempotency-Key": ""}),
+        (f"/sum/1700000000-a/{group}", {}),
+        (f"/sum/1700000000-b//{group}", {}),
         (f"/set/{group}", {}),
     ]
     for path, headers in cases:
@@ -75,7 +77,8 @@ def retries_count_once(site: Site, replicas: list[str]) -> None:
         assert found == (200, [200, 200], {"retried_total": total}), f"{path} {headers}: {found} {text}"
 
     attempts.clear()
-    metric = {"name": "retried", "sum": {"aggregationTemporality": 1, "isMonotonic": True, "dataPoints": [{"asInt": 1}]}}
+    point = {"asInt": 1, "timeUnixNano": "1700000000000000000"}
+    metric = {"name": "retried", "sum": {"aggregationTemporality": 1, "isMonotonic": True, "dataPoints": [point]}}
     service = {"attributes": [{"key": "service.name", "value": {"stringValue": "retried"}}]}
     export = json.dumps({"resourceMetrics": [{"resource": service, "scopeMetrics": [{"metrics": [metric]}]}]})
     request(balancer, "POST", "/v1/metrics", export, {"Content-Type": "application/json"})

@@ -1,4 +1,5 @@
 # Totals of OpenTelemetry metrics, by service and environment.
 otlp:
   enabled: true
+  cumulative: sum
   groupBy: [deployment.environment.name]

@@ -31,6 +31,7 @@
   "--add.jobs" $add.jobs
   "--add.default-job" (list $add.defaultJob | compact)
   "--add.gauges" (list $add.gauges | compact)
+  "--otlp.cumulative" (list $otlp.cumulative | compact)
   "--otlp.group-by" $otlp.groupBy
   "--limits.series-per-added-family" (kindIs "invalid" $add.seriesPerFamily | ternary list (list (int64 $add.seriesPerFamily)))
 }}
