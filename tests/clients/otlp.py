@@ -1,14 +1,16 @@
-"""Tests the OTLP receiver with the real SDKs, and against Prometheus's translation. Run by `make otlp-test`."""
+"""Tests OTLP and /sum with real clients, and OTLP against Prometheus's translation. Run by `make otlp-test`."""
 
 import argparse
 import os
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import compose_balancer
+import cumulative
 import otlp_prometheus
 import otlp_sdks
 from otlp_sdks import WAVE, WAVES_MAX
-from replicas import PATIENCE, await_ready, new_site
+from replicas import PATIENCE, Site, await_ready, new_site
 
 FLAGS = "--otlp.enable", f"--read.timeout={PATIENCE // 2}s"
 
@@ -22,28 +24,35 @@ def check_replica() -> None:
         print(f"ok   {otlp_prometheus.same_series.__doc__}: {compared}", flush=True)
         otlp_sdks.identical_exports(site, replica)
         print(f"ok   {otlp_sdks.identical_exports.__doc__}", flush=True)
+        cumulative.forked_workers(site, replica)
+        print(f"ok   {cumulative.forked_workers.__doc__}", flush=True)
 
 
-def check_cluster(waves: int) -> None:
+def check_cluster(check: Callable[[Site, list[str], str, int], str], waves: int, *flags: str) -> None:
     with new_site() as site:
-        replicas = site.cluster(*FLAGS)
+        replicas = site.cluster(*FLAGS, *flags)
         balancer = compose_balancer.start(site, replicas, health_checks=True)
-        exported = otlp_sdks.totals_survive_failover(site, replicas, balancer, waves)
-        print(f"ok   {otlp_sdks.totals_survive_failover.__doc__}: {exported}", flush=True)
+        exported = check(site, replicas, balancer, waves)
+        print(f"ok   {check.__doc__}: {exported}", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     sizes = range(2 * WAVE, WAVES_MAX * WAVE + 1, WAVE)
-    parser.add_argument("processes", type=int, choices=sizes, help="SDK processes that export to the cluster")
+    parser.add_argument("processes", type=int, choices=sizes, help="SDK processes that export to each cluster")
     parser.add_argument("--record", metavar="HOST:PORT", help="first rewrite the recording, from this Prometheus")
     arguments = parser.parse_args()
     os.environ["no_proxy"] = "*"
     if arguments.record:
         otlp_prometheus.record(arguments.record)
-    # Both mostly wait.
+    waves = arguments.processes // WAVE
+    # They mostly wait.
     with ThreadPoolExecutor() as pool:
-        for check in pool.submit(check_replica), pool.submit(check_cluster, arguments.processes // WAVE):
+        for check in (
+            pool.submit(check_replica),
+            pool.submit(check_cluster, otlp_sdks.totals_survive_failover, waves),
+            pool.submit(check_cluster, cumulative.totals_survive_failover, waves, "--otlp.cumulative=sum"),
+        ):
             check.result()
 
 

@@ -5,6 +5,8 @@ import re
 import signal
 import sys
 import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from prometheus_client.parser import text_string_to_metric_families
@@ -77,15 +79,19 @@ def last_index(replica: str) -> int:
     return int(json.loads(get(replica, "/api/v1/cluster"))["data"]["log"]["last_index"])
 
 
-def release_and_kill_leader(site: Site, replicas: list[str], wave: list[Export]) -> int:
+def release(wave: list[Export]) -> None:
+    for export in wave:
+        export.release()
+
+
+def kill_leader_during(site: Site, replicas: list[str], send: Callable[[], None]) -> int:
     """Kills the leader between sending an entry and responding, so that applied exports are retried. Returns it."""
     leader = find_leader(replicas)
     followers = [site.processes[f"gate-{n}"] for n in range(3) if n != leader]
     before = last_index(replicas[leader])
     for follower in followers:
         follower.send_signal(signal.SIGSTOP)
-    for export in wave:
-        export.release()
+    send()
     # A leader that was deposed in the meantime appends nothing.
     deadline = time.monotonic() + 2
     while last_index(replicas[leader]) == before and time.monotonic() < deadline:
@@ -127,9 +133,8 @@ def totals_survive_failover(site: Site, replicas: list[str], balancer: str, wave
         wave = [Export(site, balancer, (PYTHON, NODE)[slot % 2], slot, 4**number) for slot in range(WAVE)]
         for export in wave:
             export.await_recorded()
-        killed = release_and_kill_leader(site, replicas, wave) if number % 2 else None
-        for export in wave:
-            export.release()
+        killed = kill_leader_during(site, replicas, partial(release, wave)) if number % 2 else None
+        release(wave)
         outcomes |= {export: export.is_acknowledged() for export in wave}
         if killed is not None:
             failed_over += sum(outcomes[export] for export in wave)
