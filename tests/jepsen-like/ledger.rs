@@ -72,7 +72,7 @@ const fn scenario(
 }
 
 /// One scenario for each bug described in `src/instrument/fault_injection.rs`.
-const SCENARIOS: [Scenario; 18] = [
+const SCENARIOS: [Scenario; 19] = [
     scenario("local-read", STALE_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {
         bug: "ack-before-fsync",
@@ -92,6 +92,7 @@ const SCENARIOS: [Scenario; 18] = [
         Faults::Plan("kill-leader"),
     ),
     scenario("retry-adds-twice", &["counters"], Kind::Puts, Faults::Plan("kill-leader")),
+    scenario("forgotten-writer-counts", &["writers"], Kind::Puts, Faults::Plan("kill-leader")),
     scenario("apply-local-time", DIVERGENCE, Kind::Puts, Faults::Plan("transfer")),
     scenario("hash-order", DIVERGENCE, Kind::Puts, Faults::Plan("transfer")),
     scenario("snapshot-forgets", DIVERGENCE, Kind::Inconsistent, Faults::Plan("wipe")),

@@ -3,8 +3,8 @@
 
 use super::Finding;
 use super::case::Case;
-use crate::history::totals::{self, Answer, Increment, Scrape};
-use crate::history::{self, Action, Request};
+use crate::history::totals::{self, Answer, Increment, Scrape, Totals};
+use crate::history::{self, Action, Request, ScrapeContents};
 
 pub(super) const NAME: &str = "counters";
 
@@ -18,17 +18,22 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 fn check_totals(case: &Case<'_>) -> Result<(), String> {
     let requests = history::merge_attempts(&case.history.additions);
     let increments: Vec<Increment> = requests.iter().filter_map(increment).collect();
-    let scrapes = scrapes(case, false);
+    let scrapes = scrapes(case, false, |it| &it.totals);
     totals::check_at_most_once(&increments, &scrapes)?;
-    let mut acknowledged = requests.iter().filter(|request| request.index().is_some());
-    if !(case.is_single_lineage() && acknowledged.all(|request| case.must_survive(request))) {
+    if !keeps_all(case, &requests) {
         // The operator may have lost increments. The others must be in the final reads.
         let survives = |it: &&Request<'_>| it.index().is_some() && case.must_survive(it);
         let kept: Vec<_> = requests.iter().filter(survives).filter_map(increment).collect();
-        return check_between_wipes(case, &kept, &self::scrapes(case, true));
+        return check_between_wipes(case, &kept, &self::scrapes(case, true, |it| &it.totals));
     }
     check_between_wipes(case, &increments, &scrapes)?;
     wipes(case).try_for_each(|wipe| check_wiped(wipe, &increments, &scrapes))
+}
+
+/// Whether there was only one cluster, which must keep all acknowledged requests.
+pub(super) fn keeps_all(case: &Case<'_>, requests: &[Request<'_>]) -> bool {
+    let mut acknowledged = requests.iter().filter(|request| request.index().is_some());
+    case.is_single_lineage() && acknowledged.all(|request| case.must_survive(request))
 }
 
 fn increment(request: &Request<'_>) -> Option<Increment> {
@@ -41,13 +46,17 @@ fn increment(request: &Request<'_>) -> Option<Increment> {
     Some(Increment { number, sent: request.called, answer })
 }
 
-fn scrapes<'a>(case: &Case<'a>, only_final: bool) -> Vec<Scrape<'a>> {
+pub(super) fn scrapes<'a>(
+    case: &Case<'a>,
+    only_final: bool,
+    totals: fn(&ScrapeContents) -> &Totals,
+) -> Vec<Scrape<'a>> {
     let reads = case.reads.iter().filter(|read| read.op.last || !only_final);
     let scrapes = reads.map(|read| Scrape {
         name: read.op.name(),
         started: read.op.called,
         ended: read.op.returned,
-        totals: &read.picture.totals,
+        totals: totals(read.picture),
     });
     scrapes.collect()
 }
@@ -58,7 +67,7 @@ fn wipes<'a>(case: &'a Case<'a>) -> impl Iterator<Item = &'a Request<'a>> {
 }
 
 /// Checks each period in which no wipe can have taken effect, with the increments sent in it.
-fn check_between_wipes(
+pub(super) fn check_between_wipes(
     case: &Case<'_>,
     increments: &[Increment],
     scrapes: &[Scrape<'_>],

@@ -51,10 +51,13 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     }
     let is_failure = |op: &&&Op| matches!(op.action, Action::Inconsistent { .. });
     let failed_pushes = acknowledged.iter().filter(is_failure).count();
-    let additions = case.history.additions.iter().filter_map(Op::position).count();
+    let added = case.history.additions.iter().filter(|op| op.position().is_some());
+    let (sums, additions): (Vec<_>, Vec<_>) =
+        added.partition(|op| matches!(op.action, Action::Sum(_)));
     let counts = [
         ("acknowledged writes", acknowledged.len() as u64, due.acknowledged),
-        ("acknowledged additions", additions as u64, due.additions),
+        ("acknowledged additions", additions.len() as u64, due.additions),
+        ("acknowledged cumulative pushes", sums.len() as u64, due.additions),
         ("scrapes", scrapes.len() as u64, due.scrapes),
         ("recorded push failures", failed_pushes as u64, due.failed_pushes),
         ("faults", evidence.faults.len() as u64, due.faults),

@@ -215,7 +215,7 @@ pub(crate) struct LogIndexes {
 pub(crate) struct RequiredCoverage {
     /// Minimum number of acknowledged writes.
     pub(crate) acknowledged: u64,
-    /// Minimum number of acknowledged additions.
+    /// Minimum number of acknowledged additions, and of cumulative pushes.
     #[serde(default)]
     pub(crate) additions: u64,
     /// Longest allowed time under load without an acknowledged write; 0 disables the check.

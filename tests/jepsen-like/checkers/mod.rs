@@ -35,6 +35,7 @@ mod sweeps;
 mod truth;
 mod verdict;
 mod way_out;
+mod writers;
 mod zones;
 
 pub(crate) use audit::{Audit, Defect, REACTION_LIMIT, View};
@@ -59,7 +60,7 @@ enum Checked {
 type Checker = fn(&Case<'_>) -> Finding;
 
 /// All checkers, the most informative first.
-const CHECKERS: [(&str, Checker); 26] = [
+const CHECKERS: [(&str, Checker); 27] = [
     (no_lost_push::NAME, no_lost_push::check),
     (one_truth::NAME, one_truth::check),
     (one_cluster::NAME, one_cluster::check),
@@ -70,6 +71,7 @@ const CHECKERS: [(&str, Checker); 26] = [
     (no_phantom::NAME, no_phantom::check),
     (at_most_once::NAME, at_most_once::check),
     (counters::NAME, counters::check),
+    (writers::NAME, writers::check),
     (same_bytes::NAME, same_bytes::check),
     (monotone_reads::NAME, monotone_reads::check),
     (push_times::NAME, push_times::check),
@@ -89,9 +91,10 @@ const CHECKERS: [(&str, Checker); 26] = [
 ];
 
 /// The checkers that apply even if the operator may have created several clusters or lost pushes.
-const ALWAYS_APPLICABLE: [&str; 8] = [
+const ALWAYS_APPLICABLE: [&str; 9] = [
     no_lost_push::NAME,
     counters::NAME,
+    writers::NAME,
     one_truth::NAME,
     one_cluster::NAME,
     way_out::NAME,

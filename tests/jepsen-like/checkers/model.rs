@@ -18,7 +18,7 @@ pub(super) fn after(state: Option<&Cells>, action: &Action) -> State {
         }
         Action::Delete { .. } | Action::Wipe => None,
         Action::Inconsistent { .. } => Some(state.cloned().unwrap_or_default()),
-        Action::Add { .. } | Action::Scrape => state.cloned(),
+        Action::Add { .. } | Action::Sum(_) | Action::Scrape => state.cloned(),
     }
 }
 
@@ -32,7 +32,7 @@ pub(super) fn families<'a>(requests: &[&'a Request<'_>]) -> BTreeSet<&'a Family>
 /// it happened, another write replaced them before any read.
 pub(super) fn is_ignorable(action: &Action, families: &BTreeSet<&Family>) -> bool {
     match action {
-        Action::Post { .. } | Action::Add { .. } | Action::Scrape => true,
+        Action::Post { .. } | Action::Add { .. } | Action::Sum(_) | Action::Scrape => true,
         // A PUT removes the families that it omits, which a read could see.
         Action::Put { cells, .. } => cells.len() == families.len(),
         Action::Delete { .. } | Action::Inconsistent { .. } | Action::Wipe => false,

@@ -108,6 +108,8 @@ fn effect(action: &Action, family: &Family) -> (bool, bool) {
         Action::Put { cells, .. } => (cells.contains_key(family), !cells.contains_key(family)),
         Action::Post { cells, .. } => (cells.contains_key(family), false),
         Action::Delete { .. } | Action::Wipe => (false, true),
-        Action::Inconsistent { .. } | Action::Add { .. } | Action::Scrape => (false, false),
+        Action::Inconsistent { .. } | Action::Add { .. } | Action::Sum(_) | Action::Scrape => {
+            (false, false)
+        }
     }
 }

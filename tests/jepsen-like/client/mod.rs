@@ -15,6 +15,10 @@ const PADDING: usize = 360;
 
 /// The family of the increments.
 const COUNTER: &str = "increments_total";
+/// The family of the cumulative writers.
+const SUM: &str = "steps_total";
+/// The start time of writer 0, in Unix seconds. Only the order of start times matters.
+const FIRST_START: u64 = 1_700_000_000;
 
 /// `CODE; applied=no|unknown|yes`; see `docs/errors.md`.
 const ERROR_HEADER: &str = "X-Quorumgate-Error";
@@ -45,6 +49,12 @@ pub(crate) fn perform(
                 format!("# TYPE {COUNTER} counter\n{COUNTER}{{series=\"{series}\"}} {value}\n");
             let method = if increment.is_multiple_of(2) { "PUT" } else { "POST" };
             (method, format!("/add/metrics/job/counters/group/{}", series % 2), body)
+        }
+        Action::Sum(total) => {
+            let ((series, value), start) = (total.series_and_value(), FIRST_START + total.writer);
+            let body = format!("# TYPE {SUM} counter\n{SUM}{{series=\"{series}\"}} {value}\n");
+            let method = if total.step.is_multiple_of(2) { "PUT" } else { "POST" };
+            (method, format!("/sum/{start}-w/metrics/job/counters/group/{}", series % 2), body)
         }
         Action::Wipe => ("PUT", "/api/v1/admin/wipe".to_owned(), String::new()),
         Action::Scrape => ("GET", "/metrics".to_owned(), String::new()),
@@ -87,14 +97,19 @@ fn classify(
     let detail: String = response.text().trim_end().chars().take(200).collect();
     let error = |detail| OpError { status: Some(response.status), detail };
     let success = match action {
-        Action::Scrape | Action::Put { .. } | Action::Post { .. } | Action::Add { .. } => 200,
+        Action::Scrape
+        | Action::Put { .. }
+        | Action::Post { .. }
+        | Action::Add { .. }
+        | Action::Sum(_) => 200,
         Action::Delete { .. } | Action::Wipe => 202,
         Action::Inconsistent { .. } => 400,
     };
     if response.status == success {
         let Some(stamp) = stamp(response) else { return (failure(response, detail), None) };
         if *action != Action::Scrape {
-            return (Outcome::Ok(stamp), None);
+            let is_uncounted = response.text().contains("was not counted");
+            return (Outcome::Ok(LogPosition { is_uncounted, ..stamp }), None);
         }
         return match scrape::parse(&response.body, job) {
             Ok(picture) => (Outcome::Ok(stamp), Some(Arc::new(picture))),
@@ -102,9 +117,12 @@ fn classify(
         };
     }
     // A write that was applied despite a 503 is ok, so that the checkers require its effect.
+    // A writer's total is not, because that response lacks the warnings.
     let is_applied = response.status == 503 && applied(response) == Some("yes");
     match stamp(response) {
-        Some(stamp) if is_applied && *action != Action::Scrape => (Outcome::Ok(stamp), None),
+        Some(stamp) if is_applied && !matches!(action, Action::Scrape | Action::Sum(_)) => {
+            (Outcome::Ok(stamp), None)
+        }
         _ => (failure(response, detail), None),
     }
 }
@@ -141,9 +159,9 @@ fn is_legacy_rejection(status: u16, text: &str) -> bool {
 
 fn stamp(response: &Response) -> Option<LogPosition> {
     let number = |name: &str| response.header(name)?.parse().ok();
-    Some(LogPosition {
-        index: number("X-Quorumgate-Index")?,
-        term: number("X-Quorumgate-Term")?,
-        replica: response.header("X-Quorumgate-Replica")?.to_owned(),
-    })
+    Some(LogPosition::new(
+        number("X-Quorumgate-Index")?,
+        number("X-Quorumgate-Term")?,
+        response.header("X-Quorumgate-Replica")?,
+    ))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
-use super::COUNTER;
+use super::{COUNTER, SUM};
 use crate::history::totals::Totals;
 use crate::history::{Cell, Group, MIXED, ScrapeContents, ScrapedGroup};
 
@@ -35,12 +35,17 @@ pub(crate) fn parse(body: &[u8], job: &str) -> Result<ScrapeContents, String> {
             family => add(shown, family, to_integer(sample.value)),
         }
     }
+    let (totals, sums) = (totals(text, COUNTER)?, totals(text, SUM)?);
+    Ok(ScrapeContents { bytes: hasher.finish(), groups, totals, sums })
+}
+
+fn totals(text: &str, family: &str) -> Result<Totals, String> {
     let mut totals = Totals::default();
-    for line in text.lines().filter(|line| line.starts_with(COUNTER)) {
+    for line in text.lines().filter(|line| line.starts_with(family)) {
         let (series, total) = total(line).ok_or_else(|| format!("invalid total: {line}"))?;
         totals.add(series.into(), to_integer(total));
     }
-    Ok(ScrapeContents { bytes: hasher.finish(), groups, totals })
+    Ok(totals)
 }
 
 fn total(line: &str) -> Option<(u16, f64)> {

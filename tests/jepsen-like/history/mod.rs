@@ -8,6 +8,7 @@ mod request;
 pub(crate) mod sweeps;
 #[path = "../../../src/raft/tests/sim/totals.rs"]
 pub(crate) mod totals;
+pub(crate) mod writers;
 
 pub(crate) use request::{Request, merge_attempts, requests};
 
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use totals::Totals;
+use writers::WriterTotal;
 
 /// The value of a group's `group` label.
 pub(crate) type Group = Arc<str>;
@@ -51,6 +53,8 @@ pub(crate) enum Action {
     Inconsistent { group: Group },
     /// Adds the increment with this number to a counter; see [`totals`].
     Add { increment: u64 },
+    /// Pushes the total of a cumulative writer.
+    Sum(WriterTotal),
     /// Removes all groups.
     Wipe,
     /// Reads everything.
@@ -65,7 +69,7 @@ impl Action {
             | Action::Post { group, .. }
             | Action::Delete { group }
             | Action::Inconsistent { group } => Some(group),
-            Action::Add { .. } | Action::Wipe | Action::Scrape => None,
+            Action::Add { .. } | Action::Sum(_) | Action::Wipe | Action::Scrape => None,
         }
     }
 
@@ -85,6 +89,15 @@ pub(crate) struct LogPosition {
     pub(crate) index: u64,
     pub(crate) term: u64,
     pub(crate) replica: String,
+    /// Whether the response also warns that a writer's total only set its baseline.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_uncounted: bool,
+}
+
+impl LogPosition {
+    pub(crate) fn new(index: u64, term: u64, replica: &str) -> LogPosition {
+        LogPosition { index, term, replica: replica.to_owned(), is_uncounted: false }
+    }
 }
 
 /// How an operation completed.
@@ -126,6 +139,9 @@ pub(crate) struct ScrapeContents {
     pub(crate) groups: BTreeMap<Group, ScrapedGroup>,
     #[serde(default)]
     pub(crate) totals: Totals,
+    /// The totals that cumulative writers share.
+    #[serde(default)]
+    pub(crate) sums: Totals,
 }
 
 /// One operation: an HTTP request and its outcome.
@@ -164,7 +180,7 @@ impl Op {
     }
 
     pub(crate) fn is_addition(&self) -> bool {
-        matches!(self.action, Action::Add { .. })
+        matches!(self.action, Action::Add { .. } | Action::Sum(_))
     }
 
     /// Describes the operation for a verdict.
@@ -176,6 +192,7 @@ impl Op {
             Action::Delete { group } => format!("DELETE {group}"),
             Action::Inconsistent { group } => format!("inconsistent push to {group}"),
             Action::Add { increment } => format!("increment {increment}"),
+            Action::Sum(WriterTotal { writer, step }) => format!("step {step} of writer {writer}"),
             Action::Wipe => "wipe".to_owned(),
             Action::Scrape => "scrape".to_owned(),
         };
@@ -213,6 +230,6 @@ pub(crate) struct History {
     pub(crate) job: String,
     /// All operations but the additions.
     pub(crate) ops: Vec<Op>,
-    /// The attempts at increments, which go to a job of their own.
+    /// The attempts at increments and writers' totals, which go to a job of their own.
     pub(crate) additions: Vec<Op>,
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::checkers::Guarantee;
 use crate::schedule::Schedule;
-use crate::workload::Kind;
+use crate::workload::{Kind, WRITER_RETENTION};
 
 /// Entries between snapshots; few, so that logs are compacted often and a returning replica needs one.
 const SNAPSHOT_ENTRIES: u32 = 50;
@@ -32,7 +32,12 @@ pub(super) fn flags(schedule: &Schedule, kind: Kind) -> Vec<String> {
     let mut flags = vec![
         format!("--storage.snapshot-entries={entries}"),
         "--storage.snapshot-bytes=16MiB".to_owned(),
+        "--limits.writer-series=10".to_owned(),
     ];
+    // Forgetting an idle writer takes a log entry, and `reads` needs periods without any.
+    if kind != Kind::Reads {
+        flags.push(format!("--add.writer-retention={}ms", WRITER_RETENTION / 1_000_000));
+    }
     // An audit checks what is promised for the default limits and timeouts.
     if !schedule.audited {
         let timeout = timeouts(schedule, kind).replica.as_millis();

@@ -6,6 +6,7 @@ use super::operator::operated;
 use super::{Failed, verdict_of};
 use crate::checkers::{EventKind, Evidence, Finding};
 use crate::history::totals::{Totals, series_and_value};
+use crate::history::writers::WriterTotal;
 use crate::history::{Action, History, LogPosition, Op, OpError, Outcome, ScrapeContents};
 
 #[derive(Clone, Copy)]
@@ -14,13 +15,17 @@ pub(super) enum Step {
     Unanswered(u64),
     /// An increment, and the status with which it is rejected.
     Rejected(u64, u16),
+    /// Makes an attempt that of a cumulative writer, whose step is the attempt's number.
+    Writer(u64, &'static Step),
+    /// Acknowledged with the warning that it was not counted.
+    Warned(u64),
     /// The increments that a scrape counts.
     Scrape(&'static [u64]),
     Wipe,
     UnansweredWipe,
 }
 
-use Step::{Acknowledged, Rejected, Scrape, Unanswered, UnansweredWipe, Wipe};
+use Step::{Acknowledged, Rejected, Scrape, Unanswered, UnansweredWipe, Warned, Wipe, Writer};
 
 /// The name of a test, a history, the checker that must fail, and a part of its text.
 type Bad = (&'static str, &'static [Step], &'static str, &'static str);
@@ -69,20 +74,9 @@ const VALID: [Step; 17] = [
 ];
 
 /// One operation every ten nanoseconds. The last one is a final read if it is a scrape.
-fn history(steps: &[Step]) -> History {
+pub(super) fn history(steps: &[Step]) -> History {
     let op = |(step, id): (&Step, u64)| {
-        let ok = Outcome::Ok(LogPosition { index: id, term: 1, replica: "a".to_owned() });
-        let error = |status| OpError { status, detail: String::new() };
-        let (action, outcome) = match *step {
-            Acknowledged(increment) => (Action::Add { increment }, ok),
-            Unanswered(increment) => (Action::Add { increment }, Outcome::Unknown(error(None))),
-            Rejected(increment, status) => {
-                (Action::Add { increment }, Outcome::Rejected(error(Some(status))))
-            }
-            Scrape(_) => (Action::Scrape, ok),
-            Wipe => (Action::Wipe, ok),
-            UnansweredWipe => (Action::Wipe, Outcome::Unknown(error(None))),
-        };
+        let (action, outcome) = perform(*step, id);
         let key = if let Action::Add { increment } = action { Some(increment) } else { None };
         let picture = if let Scrape(counted) = step { Some(contents(counted)) } else { None };
         let last = picture.is_some() && id == steps.len() as u64;
@@ -94,16 +88,41 @@ fn history(steps: &[Step]) -> History {
     History { ops, additions, ..History::default() }
 }
 
+fn perform(step: Step, id: u64) -> (Action, Outcome) {
+    let position = LogPosition::new(id, 1, "a");
+    let ok = Outcome::Ok(position.clone());
+    let error = |status| OpError { status, detail: String::new() };
+    match step {
+        Acknowledged(increment) => (Action::Add { increment }, ok),
+        Unanswered(increment) => (Action::Add { increment }, Outcome::Unknown(error(None))),
+        Rejected(increment, status) => {
+            (Action::Add { increment }, Outcome::Rejected(error(Some(status))))
+        }
+        Warned(increment) => {
+            (Action::Add { increment }, Outcome::Ok(LogPosition { is_uncounted: true, ..position }))
+        }
+        Writer(writer, attempt) => match perform(*attempt, id) {
+            (Action::Add { increment: step }, outcome) => {
+                (Action::Sum(WriterTotal { writer, step }), outcome)
+            }
+            other => other,
+        },
+        Scrape(_) => (Action::Scrape, ok),
+        Wipe => (Action::Wipe, ok),
+        UnansweredWipe => (Action::Wipe, Outcome::Unknown(error(None))),
+    }
+}
+
 fn contents(increments: &[u64]) -> Arc<ScrapeContents> {
     let mut totals = Totals::default();
     for (series, value) in increments.iter().copied().map(series_and_value) {
         totals.add(series, value);
     }
-    Arc::new(ScrapeContents { totals, ..ScrapeContents::default() })
+    Arc::new(ScrapeContents { sums: totals.clone(), totals, ..ScrapeContents::default() })
 }
 
 /// Requires a failure with this text, or a pass if there is none.
-fn require(found: &Finding, failure: Option<&str>) -> Result<(), Failed> {
+pub(super) fn require(found: &Finding, failure: Option<&str>) -> Result<(), Failed> {
     match (found, failure) {
         (Finding::Pass, None) => Ok(()),
         (Finding::Fail(text), Some(part)) if text.contains(part) => Ok(()),

@@ -13,6 +13,7 @@ mod plain;
 mod signs;
 mod simulate;
 mod sweeps;
+mod writers;
 
 use std::cell::Cell;
 use std::time::Instant;
@@ -313,6 +314,10 @@ fn all() -> Vec<Test> {
         test("caught::too_few_additions", counters::too_few),
         test("counters::mixed_versions", counters::mixed_versions),
         test("counters::operator", counters::operator),
+        test("legal::writers", writers::legal),
+        test("writers::each_violation_is_caught", writers::each_violation_is_caught),
+        test("writers::operator", writers::operator),
+        test("caught::too_few_cumulative_pushes", writers::too_few),
         test("oracle::search", oracle::search),
         test("oracle::zones", oracle::zones),
         test("plain::files", plain::files),

@@ -82,7 +82,7 @@ fn op(id: u64, called: u64, returned: u64, action: Action, unknown: bool) -> Op 
     let outcome = if unknown {
         Outcome::Unknown(OpError { status: None, detail: String::new() })
     } else {
-        Outcome::Ok(LogPosition { index: 0, term: 1, replica: "a".to_owned() })
+        Outcome::Ok(LogPosition::new(0, 1, "a"))
     };
     let replica = "a".to_owned();
     let (client, key, picture, last) = (id, None, None, false);
@@ -97,7 +97,7 @@ fn after(state: Option<&Cells>, action: &Action) -> Option<Cells> {
         Action::Post { cells, .. } => now.get_or_insert_default().extend(cells.clone()),
         Action::Delete { .. } | Action::Wipe => now = None,
         Action::Inconsistent { .. } => drop(now.get_or_insert_default()),
-        Action::Add { .. } | Action::Scrape => {}
+        Action::Add { .. } | Action::Sum(_) | Action::Scrape => {}
     }
     now
 }

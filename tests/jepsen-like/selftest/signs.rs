@@ -37,7 +37,7 @@ const fn all(board: HealthSignal, light: HealthLevel, reason: &'static str) -> S
 }
 
 pub(super) fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
-    let stamp = LogPosition { index: at, term: 1, replica: replica.to_owned() };
+    let stamp = LogPosition::new(at, 1, replica);
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(error) };
     let (replica, key, picture) = (replica.to_owned(), None, None);

@@ -201,7 +201,7 @@ impl Simulation {
             returned: to,
             action,
             key,
-            outcome: Outcome::Ok(LogPosition { index: 0, term: 1, replica: replica.to_owned() }),
+            outcome: Outcome::Ok(LogPosition::new(0, 1, replica)),
             picture: None,
             last: false,
         });
@@ -335,7 +335,7 @@ impl Log {
                 self.groups.entry(group.clone()).or_default().failed = time;
             }
             Action::Wipe => self.groups.clear(),
-            Action::Add { .. } | Action::Scrape => {}
+            Action::Add { .. } | Action::Sum(_) | Action::Scrape => {}
         }
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Shared {
     pub(super) acknowledged: AtomicU64,
     /// The number of the next increment.
     pub(super) increments: AtomicU64,
+    /// The number of the next cumulative writer.
+    pub(super) writers: AtomicU64,
 }
 
 impl Shared {

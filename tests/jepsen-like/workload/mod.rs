@@ -17,6 +17,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::history::{Action, History, Op, Outcome};
+pub(crate) use adders::WRITER_RETENTION;
 use client::Shared;
 pub(crate) use kind::Kind;
 use source::Source;
@@ -84,6 +85,7 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
         stop: AtomicBool::new(false),
         acknowledged: AtomicU64::new(0),
         increments: AtomicU64::new(0),
+        writers: AtomicU64::new(0),
     });
     let sources = (0..u64::from(load.clients))
         .map(|number| {

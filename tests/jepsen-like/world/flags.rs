@@ -10,6 +10,8 @@ use crate::support::replica::member_flags;
 const MOVED_BY: u16 = 2;
 /// The prefix of the flags that a standalone replica omits.
 const CLUSTER_PREFIX: &str = "--cluster.";
+/// The flags that a released version may lack.
+const NEW_FLAGS: [&str; 2] = ["--add.writer-retention", "--limits.writer-series"];
 
 impl World {
     /// All flags except those for the client address and the data directory.
@@ -36,6 +38,9 @@ impl World {
         let mut flags = member_flags(name, listen, self.peer_address(peer), &join, expect);
         flags.extend(self.flags.iter().cloned());
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));
+        if replica.program.is_some() {
+            flags.retain(|flag| !NEW_FLAGS.iter().any(|new| flag.starts_with(new)));
+        }
         flags
     }
 
