@@ -16,7 +16,7 @@ use crate::servers::usage::settle;
 use crate::store::{Store, sample_value};
 use crate::{REPETITIONS, progress};
 
-const CLIENTS: usize = 64;
+pub(crate) const CLIENTS: usize = 64;
 const BOUNDS: Bounds = Bounds { required: 1.5, goal: 1.2 };
 /// The default of `--limits.series-per-added-family`.
 const LARGE_FAMILY: usize = 10_000;
@@ -67,12 +67,12 @@ fn cases(effort: Effort) -> Vec<Case> {
 }
 
 /// One family with these series.
-fn counters(series: impl Iterator<Item = usize>, value: u32) -> String {
+pub(crate) fn counters(series: impl Iterator<Item = usize>, value: u32) -> String {
     let lines = series.map(|number| format!("calls_total{{route=\"/r{number:05}\"}} {value}\n"));
     std::iter::once("# TYPE calls_total counter\n".to_owned()).chain(lines).collect()
 }
 
-fn add_path(group: usize) -> String {
+pub(crate) fn add_path(group: usize) -> String {
     format!("/add{}", group_path(group))
 }
 

@@ -5,8 +5,9 @@
 //! a push before it is on disk, quorumgate only afterwards. See `docs/performance.md`.
 //!
 //! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. Options:
-//! - `--only=ingest,scrapes,memory,restart,additions,otlp,pushes,durable,tls,manners` selects parts, and
-//!   `--rows=TEXT` rows. `--only=targets` runs what the table of targets needs from the first five.
+//! - `--only=ingest,scrapes,memory,restart,additions,cumulative,baselines,turnover` selects parts with
+//!   targets, and `--only=otlp,pushes,durable,tls,manners` others. `--rows=TEXT` selects rows.
+//!   `--only=targets` runs what the table of targets needs.
 //! - `QUORUMGATE_BIN` selects the binary, and `--base=PATH` the earlier build.
 
 #![expect(
@@ -21,6 +22,7 @@
 )]
 
 mod additions;
+mod baselines;
 mod client;
 mod durable;
 mod ingest;
@@ -33,6 +35,11 @@ mod restart;
 mod scrapes;
 mod store;
 mod tls;
+mod writers;
+
+#[expect(unused_imports, reason = "a benchmark omits the unit test that needs them")]
+#[path = "../../src/instrument/peak_memory.rs"]
+mod peak_memory;
 
 #[path = "../common/bare.rs"]
 mod bare;
@@ -90,6 +97,15 @@ async fn measure(effort: Effort) -> Vec<Table> {
     }
     if starts("additions", true) {
         tables.push(additions::measure(effort, &mut targets).await);
+    }
+    if starts("cumulative", true) {
+        tables.push(writers::measure_cpu(effort, &mut targets).await);
+    }
+    if starts("baselines", true) {
+        tables.push(baselines::measure(effort, &mut targets));
+    }
+    if starts("turnover", true) {
+        tables.push(writers::measure_turnover(effort, &mut targets).await);
     }
     if starts("otlp", false) {
         tables.push(otlp::measure(effort).await);
