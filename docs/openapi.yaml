@@ -24,6 +24,7 @@ paths:
       operationId: replaceJob
       summary: Replace all metrics of the group that has only a job label
       parameters: &put-parameters
+        - $ref: "#/components/parameters/X-Quorumgate-Run"
         - $ref: "#/components/parameters/Idempotency-Key"
         - $ref: "#/components/parameters/X-Pushgateway-TTL"
         - $ref: "#/components/parameters/X-Pushgateway-Expect-Every"
@@ -47,6 +48,7 @@ paths:
       operationId: mergeJob
       summary: Replace the metrics with the pushed names in the group that has only a job label
       parameters: &post-parameters
+        - $ref: "#/components/parameters/X-Quorumgate-Run"
         - $ref: "#/components/parameters/Idempotency-Key"
         - $ref: "#/components/parameters/X-Pushgateway-TTL"
         - $ref: "#/components/parameters/X-Pushgateway-Expect-Every"
@@ -196,6 +198,34 @@ paths:
       parameters: *idempotent
       responses: *delete-responses
 
+  /sum/{writer}/metrics/job/{job}:
+    description: Labels and base64 work as on the other paths. Pushes ignore `Idempotency-Key`.
+    parameters:
+      - name: writer
+        in: path
+        required: true
+        description: The start of the process in Unix seconds, a dash, and a text that is unique to it.
+        schema: {type: string, pattern: "^[0-9]+-[^/]+$"}
+        example: 1700000000-3f9c2a
+      - $ref: "#/components/parameters/job"
+    put:
+      operationId: putSumJob
+      summary: Add the increase of a writer's totals to a group
+      parameters: *post-parameters
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    post:
+      operationId: postSumJob
+      summary: Add the increase of a writer's totals to a group
+      parameters: *post-parameters
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    delete:
+      operationId: deleteSumJob
+      summary: Delete a group, with all its writers
+      parameters: *idempotent
+      responses: *delete-responses
+
   /set/metrics/job/{job}:
     parameters: *job-path
     put:
@@ -313,6 +343,7 @@ paths:
             X-Quorumgate-Term: {$ref: "#/components/headers/Term"}
             X-Quorumgate-Replica: {$ref: "#/components/headers/Replica"}
             X-Quorumgate-Staleness: {$ref: "#/components/headers/Staleness"}
+            X-Quorumgate-Omitted-Totals: {description: The number of added series that a stale read omits., schema: {type: integer}}
           content: &exposition
             text/plain: {}
             application/vnd.google.protobuf: {}
@@ -785,6 +816,11 @@ components:
       in: header
       description: Makes the push an import, whose rejection does not mark the group as failed.
       schema: {type: string, enum: [if-absent, replace, if-absent;aggregated, replace;aggregated]}
+    X-Quorumgate-Run:
+      name: X-Quorumgate-Run
+      in: header
+      description: Makes an ordinary push keep what additions and OTLP have stored in its group.
+      schema: {type: string}
     Content-Encoding:
       name: Content-Encoding
       in: header
@@ -1024,7 +1060,7 @@ components:
         total:
           type: object
           required: [jobs, bytes, series, groups]
-          properties: {jobs: *count, bytes: *count, series: *count, groups: *count}
+          properties: {jobs: *count, bytes: *count, series: *count, groups: *count, writers: *count, writer_series: *count}
         jobs:
           type: array
           items:
@@ -1038,6 +1074,7 @@ components:
               pushes: *count
               refused: *count
               aggregated_groups: *count
+              writer_series: *count
               series_limit: {type: integer, minimum: 1, description: Absent if the job's series are unlimited.}
               groups_limit: {type: integer, minimum: 1, description: Absent if the job's groups are unlimited.}
         limits_enforced:

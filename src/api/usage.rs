@@ -21,6 +21,8 @@ pub(crate) struct Totals {
     pub(crate) bytes: u64,
     pub(crate) series: u64,
     pub(crate) groups: u64,
+    pub(crate) writers: u64,
+    pub(crate) writer_series: u64,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -33,6 +35,7 @@ pub(crate) struct JobEntry<'a> {
     pub(crate) pushes: u64,
     pub(crate) refused: u64,
     pub(crate) aggregated_groups: u64,
+    pub(crate) writer_series: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) series_limit: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -41,16 +41,10 @@ pub(crate) fn attach(
     };
     let peer_credentials = peer_credentials.or_else(|| server?.peer_credentials.clone());
     let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
-    let wants_tls = if server.is_some() {
-        server_cert.is_some()
-    } else {
-        merged.tls() != ClientFlags::default()
-    };
-    for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unspecified) {
-        if wants_tls {
-            let url = endpoint.url.replacen("http", "https", 1);
-            *endpoint = Endpoint::parse(&url).map_err(SetupError::InvalidUrl)?;
-        } else if authorization.is_some() && server.is_none() && !endpoint.is_loopback() {
+    for endpoint in &mut *endpoints {
+        choose_scheme(endpoint, &merged, environment, server)?;
+        let is_remote = server.is_none() && !endpoint.is_loopback();
+        if endpoint.scheme == Scheme::Unspecified && authorization.is_some() && is_remote {
             return Err(SetupError::NoScheme(endpoint.authority.clone()));
         }
     }
@@ -59,6 +53,24 @@ pub(crate) fn attach(
     let access = Access { tls: tls.map_err(SetupError::tls)?, authorization, peer_credentials };
     for endpoint in endpoints {
         endpoint.access = access.clone();
+    }
+    Ok(())
+}
+
+/// Makes an endpoint without a scheme use HTTPS if TLS is configured. Reads no credentials.
+pub(crate) fn choose_scheme(
+    endpoint: &mut Endpoint,
+    flags: &ClientCredentials,
+    environment: &Environment,
+    server: Option<&ContainerServer>,
+) -> Result<(), SetupError> {
+    let wants_tls = match server {
+        Some(server) => server.certificate()?.is_some(),
+        None => flags.with_environment(environment)?.tls() != ClientFlags::default(),
+    };
+    if wants_tls && endpoint.scheme == Scheme::Unspecified {
+        let url = endpoint.url.replacen("http", "https", 1);
+        *endpoint = Endpoint::parse(&url).map_err(SetupError::InvalidUrl)?;
     }
     Ok(())
 }

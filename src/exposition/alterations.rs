@@ -59,6 +59,14 @@ pub(crate) enum Alteration {
          whenever it conflicts with that or with another group's; use another name"
     )]
     PushOverdue,
+    #[error("replaced instead of added, because this name describes a job's last run; rename it")]
+    ReplacedByName,
+    #[error("a value that is not finite is skipped, because gauges are added (--add.gauges=sum)")]
+    NotFinite,
+    #[error("replaced instead of summed, because it has no type; add its # TYPE line")]
+    UntypedTotal,
+    #[error("clearmode=\"delete\" deletes all series of the metric, whatever their labels")]
+    DeletedAll,
 }
 
 /// The altered metrics of one push.
@@ -82,6 +90,11 @@ impl Alterations {
         if names.len() <= NAMES_MAX && !names.contains(name) {
             names.insert(name.to_owned());
         }
+    }
+
+    /// Omits the warning about an alteration that the client expects.
+    pub(crate) fn allow(&mut self, alteration: Alteration) {
+        self.names.remove(&alteration);
     }
 
     /// One warning for each kind of alteration.

@@ -18,6 +18,7 @@ use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
 use super::options::Options;
 use super::request::consistency::{self, read_timeout};
+use super::request::writer;
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::{GroupPath, Paths};
@@ -87,9 +88,9 @@ impl FromRequestParts<Arc<AppState>> for GroupPath {
     type Rejection = ApiError;
 
     async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> ApiResult<Self> {
+        // Only the route of `/sum` matches paths that name no group.
         let group = state.options.group_path(head.uri.path());
-        let bug = "the path of this route has no group; report this as a bug";
-        group.ok_or_else(|| ApiError::Internal(bug.to_owned()))
+        group.ok_or_else(|| writer::invalid("the path names no group"))
     }
 }
 

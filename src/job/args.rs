@@ -18,7 +18,8 @@ const PUSH_HELP: &str = "\
 Examples:
   some-exporter | quorumgate push --job nightly --ttl 7d
   quorumgate push --job backup --label db=orders --method post *.prom
-  echo 'emails_sent_total 3' | quorumgate push --job mailer --add
+  printf '# TYPE sent_total counter\\nsent_total 3\\n' |
+    quorumgate push --job mailer --add
 
 Exit codes:
   0  the gateway accepted the push
@@ -33,8 +34,9 @@ Pushed gauges:
   batch_job_last_success_timestamp_seconds  a failed run keeps it
 
 The command can write more metrics to the file $QUORUMGATE_METRICS_FILE. A \
-successful run replaces the whole group, and a failed run only the metrics \
-that it pushes.
+successful run replaces those of earlier runs, and a failed run only the metrics \
+that it pushes. Totals and OTLP metrics in the group stay. A client library that \
+pushes to $QUORUMGATE_SUM_ADDRESS has its counters summed over all runs.
 
 Examples:
   quorumgate run --job backup --expect-every 25h -- pg_dump orders
@@ -88,6 +90,8 @@ impl PushArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
     Ordinary,
+    /// The ordinary path, for the result of a run.
+    Run,
     Add,
     Set,
 }

@@ -1,5 +1,6 @@
 //! Pushes to one group: builds its path and headers, and interprets the gateway's response.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -13,19 +14,24 @@ use tokio::time::Instant;
 use super::args::{GatewayArgs, Mode};
 use super::error::PushError;
 use super::retry;
-use crate::client::access::attach;
+use crate::client::access::{attach, choose_scheme};
 use crate::client::container::ContainerServer;
 use crate::client::selection::Selection;
 use crate::client::{
-    AGENT, Client, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, Response, SetupError, TTL,
+    AGENT, Client, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, RequestError, Response, SetupError, TTL,
 };
 use crate::ctl::{Environment, one_line};
 use crate::exposition::name::path_label_name;
+use crate::time::clock::{Clock, timestamp};
 use crate::time::period;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// Makes a push keep what additions have stored in its group. Older gateways ignore it.
+const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
 const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";
+const MAY_BE_STORED: &str =
+    "the push was rejected, but another attempt has an unknown outcome and may have stored it";
 /// How much of an error response is shown.
 const ERROR_CHARS_MAX: usize = 1000;
 const ESCAPED_IN_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
@@ -47,6 +53,15 @@ impl Context {
         }
         let server = || ContainerServer::from_cmdline(&self.pid1_cmdline, &self.environment);
         Selection::or_default(endpoints, server, &self.environment)
+    }
+
+    /// The URL of a new cumulative writer at the first endpoint. The push reports any error later.
+    pub(super) fn sum_address(&self, args: &GatewayArgs) -> Option<String> {
+        let Selection { mut endpoints, server } = self.select_endpoints(args).ok()?;
+        let first = endpoints.first_mut()?;
+        choose_scheme(first, &args.credentials, &self.environment, server.as_ref()).ok()?;
+        let (start, id) = (timestamp(Clock::System.now()).as_second(), rand::random::<u64>());
+        Some(format!("{}/sum/{start}-{id:016x}", first.url.trim_end_matches('/')))
     }
 }
 
@@ -87,7 +102,7 @@ impl Gateway {
         }
         let labels = args.labels.iter().map(|(name, value)| path_segments(name, value));
         let prefix = match mode {
-            Mode::Ordinary => "/metrics",
+            Mode::Ordinary | Mode::Run => "/metrics",
             Mode::Add => "/add/metrics",
             Mode::Set => "/set/metrics",
         };
@@ -140,7 +155,7 @@ impl Gateway {
     /// The error if the gateway cannot add or set. An ordinary push instead would overwrite totals.
     fn unsupported(&self, response: &Response) -> Option<String> {
         let flag = match self.mode {
-            Mode::Ordinary => return None,
+            Mode::Ordinary | Mode::Run => return None,
             Mode::Add => "--add",
             Mode::Set => "--set",
         };
@@ -158,7 +173,7 @@ impl Gateway {
     }
 
     async fn send(
-        &self,
+        &mut self,
         method: &Method,
         body: &Bytes,
         deadline: Instant,
@@ -169,10 +184,21 @@ impl Gateway {
         let mut headers = vec![(CONTENT_TYPE, TEXT_FORMAT), (USER_AGENT, AGENT)];
         headers.extend(schedule.iter().map(|(name, value)| ((*name).clone(), value.as_str())));
         headers.push((IDEMPOTENCY_KEY, &key));
+        headers.extend((self.mode == Mode::Run).then_some((RUN_RESULT, "true")));
+        // The attempts that may still take effect, including those that are abandoned.
+        let undecided = Cell::new(0_u32);
         let attempt = async |mut client: Client, until| {
-            client.exchange(method.clone(), &self.path, &headers, body.clone(), until).await
+            undecided.update(|count| count + 1);
+            let result =
+                client.exchange(method.clone(), &self.path, &headers, body.clone(), until).await;
+            undecided.update(|count| count - u32::from(is_decided(&result)));
+            result
         };
-        retry::send(&self.endpoints, &attempt, deadline).await
+        let response = retry::send(&self.endpoints, &attempt, deadline).await?;
+        if !response.status.is_success() && undecided.get() > 0 {
+            self.warnings.push(MAY_BE_STORED.to_owned());
+        }
+        Ok(response)
     }
 
     /// Stops sending the schedule, and warns unless it was `never`.
@@ -187,6 +213,16 @@ impl Gateway {
 
 fn header<'a>(response: &'a Response, name: &str) -> &'a str {
     response.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+/// Whether it is known if an attempt takes effect.
+fn is_decided(result: &Result<Response, RequestError>) -> bool {
+    match result {
+        Ok(response) if response.status.is_server_error() => {
+            header(response, "x-quorumgate-error").contains("applied=no")
+        }
+        other => !matches!(other, Err(RequestError::Unanswered(_))),
+    }
 }
 
 fn is_upgrade_pending(response: &Response) -> bool {

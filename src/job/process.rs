@@ -55,13 +55,13 @@ impl Supervisor {
         Ok(Supervisor { signals, waker, ignored })
     }
 
-    /// Runs `command` with one more environment variable, and forwards signals until it exits.
+    /// Runs `command` with more environment variables, and forwards signals until it exits.
     pub(super) fn run(
         &mut self,
         command: &[OsString],
-        variable: (&str, &OsStr),
+        variables: [(&str, &OsStr); 2],
     ) -> io::Result<ExitStatus> {
-        let child = spawn(command, variable)?;
+        let child = spawn(command, variables)?;
         // The command may install a handler for a signal that it has inherited as ignored.
         for signal in FORWARDED {
             self.signals.handle().add_signal(signal).unwrap_or(());
@@ -127,14 +127,14 @@ impl Supervisor {
     }
 }
 
-fn spawn(command: &[OsString], (name, value): (&str, &OsStr)) -> io::Result<Pid> {
+fn spawn(command: &[OsString], variables: [(&str, &OsStr); 2]) -> io::Result<Pid> {
     let (program, args) = command.split_first().ok_or(io::ErrorKind::NotFound)?;
-    let child = match Command::new(program).args(args).env(name, value).spawn() {
+    let child = match Command::new(program).args(args).envs(variables).spawn() {
         // A script without a `#!` line, which works in a crontab because a shell starts it.
         Err(err) if Errno::from_io_error(&err) == Some(Errno::NOEXEC) => Command::new("/bin/sh")
             .args(["-c", "exec \"$@\"", "sh"])
             .args(command)
-            .env(name, value)
+            .envs(variables)
             .spawn(),
         result => result,
     };

@@ -16,6 +16,8 @@ use super::report::{self, Report};
 use crate::ctl::Answer;
 use crate::time::clock::Clock;
 
+/// The environment variable with the URL of the command's cumulative writer.
+const SUM_ADDRESS: &str = "QUORUMGATE_SUM_ADDRESS";
 const PUSH_FAILED: u8 = 125;
 const CANNOT_RUN: u8 = 126;
 const NOT_FOUND: u8 = 127;
@@ -45,9 +47,13 @@ pub(super) fn run(job: Job, context: Context) -> Result<Exit, Answer> {
     let file = MetricsFile::create();
     // The variable is always set, so that a script that writes to it does not fail.
     let path = file.as_ref().map_or_else(|_| PathBuf::from("/dev/null"), MetricsFile::path);
+    // Empty without a valid endpoint, so that the command never inherits the writer of an outer run.
+    let address =
+        gateway.as_ref().ok().and_then(|args| context.sum_address(args)).unwrap_or_default();
 
     let start = Instant::now();
-    let status = supervisor.run(&command, (VARIABLE, path.as_os_str()));
+    let status =
+        supervisor.run(&command, [(VARIABLE, path.as_os_str()), (SUM_ADDRESS, address.as_ref())]);
     let mut exit = to_exit(status, &command.first().cloned().unwrap_or_default().to_string_lossy());
     let report = Report::new(exit.answer.code, start.elapsed(), Clock::System.now());
 
@@ -104,7 +110,7 @@ fn push(
     custom: Result<Body, PushError>,
 ) -> (Result<(), PushError>, Vec<String>) {
     let selection = context.select_endpoints(args);
-    let connect = |selection| Gateway::new(args, Mode::Ordinary, selection, context);
+    let connect = |selection| Gateway::new(args, Mode::Run, selection, context);
     let mut gateway = match selection.and_then(connect) {
         Ok(gateway) => gateway,
         Err(err) => return (Err(NoResult(Box::new(err.into()))), Vec::new()),

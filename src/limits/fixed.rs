@@ -113,6 +113,9 @@ pub const RECENT_SPAN: Duration = Duration::from_secs(30);
 pub const RECENT_REQUESTS_MAX: usize = 6 * 65_536;
 /// How long an addition is retried at most. A later retry might find its id forgotten, and count twice.
 pub(crate) const ADDITION_RETRY_MAX: Duration = Duration::from_secs(15);
+/// How far a writer's start may be ahead of the clock. Once it is forgotten, the first push of every
+/// writer that starts before that time is not counted.
+pub(crate) const WRITER_START_AHEAD_MAX: Duration = Duration::from_hours(1);
 /// How long an OTLP export may wait. Its 503 must come within 3 s, or SDKs have no time left to retry.
 pub(crate) const OTLP_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The default of `--limits.series-per-added-family`. A new series rewrites its family.

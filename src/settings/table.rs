@@ -155,8 +155,14 @@ settings! {
     "add.default-job" => Optional(add_default_job: Option<String> = None);
     /// What an addition does with a gauge that has no `clearmode` label. One of: [replace, sum]
     "add.gauges" => Either(sum_gauges: bool = false, ["replace", "sum"]);
+    /// How long a cumulative writer is remembered after its last push; 0 means forever. Forgetting
+    /// it changes no total.
+    "add.writer-retention" => Period(writer_retention: Duration = Duration::from_hours(24));
     /// Accept OpenTelemetry metrics at `POST /v1/metrics`, and add up their deltas.
     "otlp.enable" => Bool(otlp_enable: bool = false);
+    /// What happens to cumulative points, which SDKs send by default: `sum` adds up the totals of
+    /// all processes, `replace` keeps the last one. Set it on all replicas. One of: [replace, sum]
+    "otlp.cumulative" => Either(sum_cumulative: bool = false, ["replace", "sum"]);
     /// Comma-separated resource attributes that become grouping labels besides the job.
     /// `service.instance.id` becomes `instance`, and needs a TTL. May be repeated. Set it on all
     /// replicas.
@@ -249,6 +255,9 @@ settings! {
     /// exceed it gets 507.
     "limits.series-per-added-family" =>
         Count(series_per_added_family: u64 = ADDED_FAMILY_SERIES_DEFAULT, POSITIVE);
+    /// Maximum baselines, one for each series of each cumulative writer; beyond it, the writers
+    /// that have been idle longest are forgotten. 0 means no limit.
+    "limits.writer-series" => Count(writer_series: u64 = 1_000_000, 0..=1 << 48);
     /// Maximum buckets and quantiles of one metric, including spans and exemplars; a push with more
     /// gets 413.
     "limits.buckets-per-series" => Count(limits.buckets_per_series, POSITIVE);

@@ -22,8 +22,8 @@ def paths_of(pattern: str, function: str) -> list[str]:
         (roots,) = re.findall(r"for root in \[(.*?)\]", function)
         (modes,) = re.findall(r"for mode in \[(.*?)\]", function)
         groups = [f"{mode}{path}*" for mode in re.findall(r'"(.*?)"', modes) for path in re.findall(r'"(.*?)"', roots)]
-        without_job = re.findall(r'(Exact|Below)\(format!\("{prefix}(.*?)"\)\)', function)
-        return groups + [path + ("*" if kind == "Below" else "") for kind, path in without_job]
+        without_job = re.findall(r'(Exact|Below|Group)\(format!\("{prefix}(/.*?)"\)\)', function)
+        return groups + [path + ("" if kind == "Exact" else "*") for kind, path in without_job]
     if pattern == "Below(root.clone())":
         return [f"{root}*"]
     call = re.fullmatch(r'(at|below|exact\(""\))\("(.*)"\)', pattern)

@@ -37,14 +37,14 @@ fn row(job: &JobEntry<'_>) -> Vec<String> {
         Some(limit) => format!("{used}/{limit}"),
         None => used.to_string(),
     };
-    let aggregated = match job.aggregated_groups {
+    let note = |count: u64, what: &str| match count {
         0 => String::new(),
-        count => format!(" ({count} aggregated)"),
+        count => format!(" ({count} {what})"),
     };
     vec![
         table::or_dash(&job.job),
-        of_limit(job.groups, job.groups_limit) + &aggregated,
-        of_limit(job.series, job.series_limit),
+        of_limit(job.groups, job.groups_limit) + &note(job.aggregated_groups, "aggregated"),
+        of_limit(job.series, job.series_limit) + &note(job.writer_series, "baselines"),
         job.bytes.to_string(),
         job.pushes.to_string(),
         job.refused.to_string(),

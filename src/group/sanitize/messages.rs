@@ -1,6 +1,7 @@
 //! The public entry points, which take protobuf messages or a body instead of a [`ParsedPush`].
 
 use super::{AddOptions, ParsedPush, PushRules, find_alterations};
+use crate::exposition::alterations::Alterations;
 use crate::exposition::flat::{Copies, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseOptions, ParseRules, ReserveMemory, parse_push};
@@ -28,8 +29,12 @@ pub fn prepare_addition(
     options: &AddOptions,
     rules: &PushRules<'_>,
 ) -> Change {
-    ParsedPush::new(key, FlatBody::from_messages(families, &Copies::default()))
-        .into_addition(options, rules)
+    ParsedPush::new(key, FlatBody::from_messages(families, &Copies::default())).into_addition(
+        options,
+        None,
+        rules,
+        &mut Alterations::default(),
+    )
 }
 
 /// The result of [`pack_body`].

@@ -47,8 +47,19 @@ pub(super) enum SeriesError {
     RepeatedBound { label: &'static str, bound: String },
     #[error("{0}")]
     NativeHistogram(String),
-    #[error("has the unknown clearmode {0}; use sum, aggregate, min, max, replace, family or info")]
+    #[error(
+        "has the unknown clearmode {0}; use sum, aggregate, min, max, replace, family, info or delete"
+    )]
     UnknownClearmode(String),
     #[error("has clearmode={0}, but /set only replaces; push it to /add, or remove the label")]
     ClearmodeAdds(String),
+    #[error("has clearmode=\"delete\", which only /set accepts; push it there")]
+    DeleteOutsideSet,
+    #[error("is pushed although clearmode=\"delete\" deletes its metric; send two pushes")]
+    PushedAndDeleted,
+    #[error(
+        "cannot be summed by /sum, because it may fall; make it a counter, or push its increments \
+         to /add"
+    )]
+    NotCumulative,
 }

@@ -134,5 +134,12 @@ fn describe_failure(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
         return "timed out (--limits.header-timeout)".to_owned();
     }
+    if error.get_ref().and_then(|it| it.downcast_ref())
+        == Some(&rustls::Error::NoApplicationProtocol)
+    {
+        return "the client does not offer HTTP/1.1, as with gRPC; for OTLP, set \
+                OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf"
+            .to_owned();
+    }
     tls::explain(error).unwrap_or_else(|| error.to_string())
 }

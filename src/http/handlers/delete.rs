@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::group::{Change, GroupingKey, Outcome, View};
 use crate::http::request::path::PathLabels;
-use crate::http::request::{request_id, selection, warnings};
+use crate::http::request::{request_id, selection, warnings, writer};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
@@ -27,13 +27,14 @@ pub(crate) async fn delete(
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
     selection::reject_dry_run(ctx.query())?;
+    writer::of(&route)?;
     let labels = PathLabels::parse(&route, state.settings().utf8_names)?;
     let Ok(key) = labels.into_key() else {
         // No group can have such a key, so there is nothing to delete.
         return Ok(reply::empty(StatusCode::ACCEPTED));
     };
     spans::record_group(&key);
-    let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &route, None);
+    let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &key, None);
     let deadline = ctx.write_deadline();
     let commit = state.replica.propose(id, Change::Delete { key: key.clone() }, deadline);
     let (applied, has_missed) = if ctx.caller.may_read() {

@@ -7,11 +7,11 @@ use http::{Method, StatusCode};
 use tokio::time::Instant;
 
 use super::parse_body::parse_body;
-use super::push_body::{Action, Notes, PendingPush};
-use crate::group::{Change, Outcome, PushMode};
+use super::push_body::{Action, Notes, PendingPush, RUN_RESULT};
+use crate::group::{BatchFormat, Change, Outcome, PushMode, Remark, RemarkKind};
 use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::PathLabels;
-use crate::http::request::{adding, protocol, request_id, schedule, warnings};
+use crate::http::request::{adding, protocol, request_id, schedule, warnings, writer};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::{GroupPath, PathKind};
@@ -24,6 +24,8 @@ use crate::telemetry::trace::Span;
 const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body is ignored and this \
                         is the earlier result; use a new key for every push that is not a retry";
 
+const HAS_KEY: &str = "every push has a grouping key";
+
 /// Handles a push, and responds once it is committed.
 pub(crate) async fn push(
     State(state): SharedState,
@@ -31,18 +33,25 @@ pub(crate) async fn push(
     mut ctx: RequestContext,
 ) -> ApiResult<Reply> {
     let options = &state.options;
+    let writer = writer::of(&route)?.map(|id| (id, options.add.writer_limits));
+    if writer.is_some() {
+        // A writer's retries need no key, and a constant one would discard its later totals.
+        ctx.head.headers.remove(request_id::IDEMPOTENCY_KEY);
+        Span::current().set_text("quorumgate.writer", String::from_utf8_lossy(&route.writer));
+    }
     let labels = PathLabels::parse(&route, options.settings.utf8_names)?;
     labels.check_limits(&options.settings.limits)?;
     let escaped_name = labels.escaped_name(options.settings.utf8_names);
     let mut schedule = schedule::from_headers(&ctx.head.headers)?;
     let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
     let add_mode = options.add.mode(&route, &ctx.head.headers);
+    let mode_name = add_mode.map(|mode| adding::mode_name(mode, route.kind));
     let import = ImportMode::from_headers(&ctx.head.headers, mode, add_mode)?;
-    let action = match add_mode {
-        Some(mode) => {
-            Span::current().set_text("quorumgate.mode", adding::mode_name(mode));
+    let action = match add_mode.zip(mode_name) {
+        Some((mode, name)) => {
+            Span::current().set_text("quorumgate.mode", name);
             let rejects_other_job = route.kind == PathKind::DefaultJob;
-            Action::Add { options: options.add.options(mode), rejects_other_job }
+            Action::Add { options: options.add.options(mode), writer, rejects_other_job }
         }
         None if import.is_some() => Action::Import,
         None => Action::Push(mode),
@@ -52,14 +61,15 @@ pub(crate) async fn push(
     ctx.waited = body.waited;
     let pushed = PendingPush::new(options, &ctx.head.headers, labels.into_key(), action);
     let mut deadline = ctx.write_deadline();
+    if writer.is_some() {
+        Box::pin(state.replica.format_at_least(BatchFormat::V5, deadline)).await?;
+    }
     // The change stays in memory until it is committed, so the lease is held until then.
     let ((mut change, mut notes), _lease) = Box::pin(parse_body(&state, pushed, encoded, deadline))
         .await
         .map_err(|error| protocol::explain(error, &ctx.head))?;
     notes.warnings.extend(escaped_name);
-    if let Some(key) = change.key() {
-        schedule.ttl_by_rule = options.ttl.ttl_for(key.job());
-    }
+    schedule.ttl_by_rule = options.ttl.ttl_for(change.key().expect(HAS_KEY).job());
     change.set_schedule(schedule);
     if let Some(import) = import {
         change = import.import(change)?;
@@ -68,11 +78,13 @@ pub(crate) async fn push(
         deadline = deadline.min(Instant::now() + ADDITION_RETRY_MAX);
         // Every log format can record a failure, so proposing this one would not get 409.
         if matches!(change, Change::FailedPush { .. }) {
-            Box::pin(state.replica.require_newest_format(deadline)).await?;
+            Box::pin(state.replica.format_at_least(BatchFormat::V4, deadline)).await?;
         }
     }
 
-    let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &route, add_mode);
+    let key = change.key().expect(HAS_KEY);
+    let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, key, mode_name);
+    let change = change.shared(ctx.head.headers.contains_key(RUN_RESULT));
     let applied = state.replica.propose(id, change, deadline).await?;
     let position = LogPosition::from_write(&applied);
     let mut reply = respond(&state, &ctx, action, applied, notes);
@@ -98,9 +110,13 @@ fn respond(
         state.metrics.observe_repeated_addition();
     }
     match applied.outcome {
-        Outcome::Applied if is_repeated => ctx.accept(success, &[REPEATED.to_owned()]),
         Outcome::Applied => {
-            state.metrics.count_stripped_timestamps(stripped_timestamps);
+            if is_repeated {
+                warnings.insert(0, REPEATED.to_owned());
+            } else {
+                state.metrics.count_stripped_timestamps(stripped_timestamps);
+            }
+            warnings.extend(applied.remarks.into_iter().map(|remark| report(state, remark)));
             warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
             ctx.accept(success, &warnings)
         }
@@ -118,6 +134,19 @@ fn respond(
             (Extension(error), reply).into_response()
         }
         Outcome::OverLimit(text) => ApiError::OverLimit(text).into_response(),
+    }
+}
+
+/// Counts a remark of the state machine, and returns its warning.
+fn report(state: &AppState, remark: Remark) -> String {
+    match remark.kind() {
+        RemarkKind::Late => state.metrics.count_cumulative(remark.count, 0),
+        RemarkKind::Uncounted => state.metrics.count_cumulative(0, remark.count),
+        _ => {}
+    }
+    match remark.count {
+        0 | 1 => remark.text,
+        count => format!("{} (and {} more in this push)", remark.text, count - 1),
     }
 }
 

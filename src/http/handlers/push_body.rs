@@ -2,16 +2,17 @@
 
 use bytes::Bytes;
 use http::HeaderMap;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, HeaderName};
 
 use super::parse_body::BodyParser;
+use crate::exposition::alterations::{Alteration, Alterations};
 use crate::exposition::flat::Copies;
 use crate::exposition::goquote::quote;
 use crate::exposition::media::{BodyFormat, body_format};
 use crate::exposition::{ParseOptions, ParseRules, ReserveMemory, parse_push};
 use crate::group::{
-    AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules,
-    find_alterations, is_valid_key, shorten,
+    AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules, WriterId,
+    WriterLimits, find_alterations, is_valid_key, shorten,
 };
 use crate::http::options::Options;
 use crate::http::request::path::NotUtf8;
@@ -26,6 +27,8 @@ use crate::telemetry::trace::{self, Span};
 /// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
 pub(super) const RESERVED_FAMILIES: &[(&str, MetricType)] =
     &[("pushgateway_build_info", MetricType::Gauge)];
+/// Marks the result of `quorumgate run`, which keeps what additions have stored in its group.
+pub(super) const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
 const PLAIN_KEY_LABELS_MAX: usize = 8;
 /// Longer job names are truncated in an error.
 const JOB_BYTES_SHOWN: usize = 64;
@@ -38,20 +41,28 @@ pub(super) enum Action {
     /// Adds or sets single series. With `rejects_other_job`, the key may not overwrite a pushed job.
     Add {
         options: AddOptions,
+        writer: Option<(WriterId, WriterLimits)>,
         rejects_other_job: bool,
     },
 }
 
 impl Action {
     /// Checks the push, and returns the change or the failure to record.
-    fn change(self, push: ParsedPush<'_>, rules: &PushRules<'_>) -> Change {
-        let (options, rejects_other_job) = match self {
+    fn change(
+        self,
+        push: ParsedPush<'_>,
+        rules: &PushRules<'_>,
+        alterations: &mut Alterations,
+    ) -> Change {
+        let (options, writer, rejects_other_job) = match self {
             Action::Push(mode) => return push.into_change(mode, rules),
             Action::Import => return push.into_change(PushMode::Replace, rules),
-            Action::Add { options, rejects_other_job } => (options, rejects_other_job),
+            Action::Add { options, writer, rejects_other_job } => {
+                (options, writer, rejects_other_job)
+            }
         };
         // The text parser drops such a bucket, so the checks of an addition would not find it.
-        let reason = if let Some(name) = &push.body.alterations.lost_bucket
+        let reason = if let Some(name) = &alterations.lost_bucket
             && options.mode == AddMode::Add
         {
             format!(
@@ -66,7 +77,7 @@ impl Action {
                  (--add.default-job); send each job to /add/metrics/job/JOB"
             )
         } else {
-            return push.into_addition(&options, rules);
+            return push.into_addition(&options, writer, rules, alterations);
         };
         push.into_failure(reason)
     }
@@ -83,6 +94,7 @@ pub(super) struct PendingPush {
     limits: Limits,
     /// Whether scrapes include self-metrics, which pushed families can collide with.
     inline_self_metrics: bool,
+    is_run: bool,
     audit: LineHandle,
 }
 
@@ -121,11 +133,9 @@ impl BodyParser for PendingPush {
         if !matches!(self.action, Action::Import) {
             find_alterations(&mut body);
         }
-        let mut warnings: Vec<_> = body.alterations.warnings().collect();
-        if self.inline_self_metrics {
-            warnings.extend(warnings::self_metric_collision(&body.families));
-        }
-        let notes = Notes { warnings, stripped_timestamps: body.alterations.stripped_timestamps };
+        let mut alterations = std::mem::take(&mut body.alterations);
+        let collision =
+            self.inline_self_metrics.then(|| warnings::self_metric_collision(&body.families));
 
         let push = ParsedPush::new(key, body);
         record_size(&self.audit, &push.key, push.series, bytes.len());
@@ -141,7 +151,7 @@ impl BodyParser for PendingPush {
             return Err(ApiError::OutOfBodyMemory);
         }
         let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
-        match self.action.change(push, &rules) {
+        match self.action.change(push, &rules, &mut alterations) {
             Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
                 Err(ApiError::Rejected(reason))
             }
@@ -154,7 +164,14 @@ impl BodyParser for PendingPush {
                 if matches!(self.action, Action::Import) {
                     change.unpack();
                 }
-                Ok((change, notes))
+                if self.is_run {
+                    alterations.allow(Alteration::ReplacedByName);
+                }
+                let warnings = alterations.warnings().chain(collision.flatten()).collect();
+                Ok((
+                    change,
+                    Notes { warnings, stripped_timestamps: alterations.stripped_timestamps },
+                ))
             }
         }
     }
@@ -175,6 +192,7 @@ impl PendingPush {
             options: options.parse_options(),
             limits: options.settings.limits.clone(),
             inline_self_metrics: options.settings.inline_self_metrics,
+            is_run: headers.contains_key(RUN_RESULT),
             audit: LineHandle::current(),
         }
     }

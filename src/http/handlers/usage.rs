@@ -57,11 +57,13 @@ pub(crate) async fn usage(
             bytes: view.state_bytes(),
             series: view.series_count(),
             groups: view.group_count(),
+            writers: view.totals.writers,
+            writer_series: view.totals.baselines,
         };
         let aggregated = aggregated_groups_by_job(&view);
         let jobs = jobs.iter().map(|job| {
             let aggregated_groups = aggregated.get(job.job()).copied().unwrap_or(0);
-            let JobUsage { bytes, series, groups, pushes, refused, .. } = **job;
+            let JobUsage { bytes, series, groups, pushes, refused, baselines, .. } = **job;
             let [groups_limit, series_limit] =
                 Resource::ALL.map(|resource| limits.as_ref()?.max(job.job(), resource));
             let job = job.job().into();
@@ -73,6 +75,7 @@ pub(crate) async fn usage(
                 pushes,
                 refused,
                 aggregated_groups,
+                writer_series: baselines,
                 series_limit,
                 groups_limit,
             }
@@ -99,6 +102,7 @@ fn are_limits_enforced(state: &AppState) -> bool {
 /// The replica's state gauges, including those of the largest jobs and of those nearest to a limit.
 pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
+    (gauges.writers, gauges.baselines) = (view.totals.writers, view.totals.baselines);
     let count = state.settings().limits.usage_jobs;
     let limits = state.options.job_limits.current();
     gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));

@@ -69,8 +69,10 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
     let unmatched = (!request.method().is_safe()).then_some("other");
     let group = route.group(request.uri());
     let pushed_to = group.as_ref().filter(|_| route.spec.permission == Permission::PushJob);
-    let mode = pushed_to.and_then(|group| route.state.options.add.mode(group, request.headers()));
-    let verb = mode.map(adding::mode_name).or(route.spec.audit_verb).or(unmatched)?;
+    let mode = pushed_to.and_then(|group| {
+        Some(adding::mode_name(route.state.options.add.mode(group, request.headers())?, group.kind))
+    });
+    let verb = mode.or(route.spec.audit_verb).or(unmatched)?;
     let address = peer.address().map_or_else(|| peer.to_string(), |at| at.to_string());
     let mut line = Line::new(verb, address, Span::current().context());
     line.set_principal(&Principal::Anonymous.to_string());
@@ -81,6 +83,9 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
     {
         add_schedule(&mut line, request);
         line.set_group(key.labels());
+        if !group.writer.is_empty() {
+            line.add_detail("writer", &String::from_utf8_lossy(&group.writer));
+        }
         return Some(line);
     }
     if route.spec.permission == Permission::PushNamed {

@@ -4,7 +4,7 @@ use http::HeaderMap;
 
 use super::import::IMPORT;
 use super::path::decoded_job;
-use crate::group::{AddLimits, AddMode, AddOptions};
+use crate::group::{AddLimits, AddMode, AddOptions, WriterLimits};
 use crate::http::jobs::pattern::JobPattern;
 use crate::http::routing::{GroupPath, PathKind};
 use crate::settings::{Settings, list_items};
@@ -17,6 +17,7 @@ pub(crate) struct AddRules {
     /// `--add.gauges=sum`.
     sum_gauges: bool,
     pub(in crate::http) limits: AddLimits,
+    pub(in crate::http) writer_limits: WriterLimits,
 }
 
 impl AddRules {
@@ -36,13 +37,17 @@ impl AddRules {
                 family_series: settings.series_per_added_family,
                 buckets: settings.limits.buckets_per_series as u64,
             },
+            writer_limits: WriterLimits {
+                retention: settings.writer_retention,
+                baselines: settings.writer_series,
+            },
         }
     }
 
     /// The mode of a push; `None` for an ordinary push, and for an import to an ordinary path.
     pub(in crate::http) fn mode(&self, path: &GroupPath, headers: &HeaderMap) -> Option<AddMode> {
         match path.kind {
-            PathKind::Add | PathKind::DefaultJob => Some(AddMode::Add),
+            PathKind::Add | PathKind::Sum | PathKind::DefaultJob => Some(AddMode::Add),
             PathKind::Set => Some(AddMode::Set),
             PathKind::Ordinary if self.jobs.is_empty() || headers.contains_key(IMPORT) => None,
             PathKind::Ordinary => {
@@ -58,8 +63,9 @@ impl AddRules {
 }
 
 /// The name of a mode in audit lines, spans and request ids.
-pub(in crate::http) fn mode_name(mode: AddMode) -> &'static str {
+pub(in crate::http) fn mode_name(mode: AddMode, kind: PathKind) -> &'static str {
     match mode {
+        AddMode::Add if kind == PathKind::Sum => "sum",
         AddMode::Add => "add",
         AddMode::Set => "set",
     }

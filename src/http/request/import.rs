@@ -30,8 +30,8 @@ impl ImportMode {
         match (without_mark.or(first), values.next(), mode) {
             (None, ..) => Ok(None),
             _ if add_mode.is_some() => Err(ApiError::Query(
-                "the header X-Quorumgate-Import needs the path /metrics/job/..., without /add or \
-                 /set: an import replaces its group"
+                "the header X-Quorumgate-Import needs the path /metrics/job/..., without /add, \
+                 /set or /sum: an import replaces its group"
                     .to_owned(),
             )),
             (Some(b"if-absent"), None, PushMode::Replace) => import(false),

@@ -15,3 +15,4 @@ pub(super) mod request_id;
 pub(super) mod schedule;
 pub(super) mod selection;
 pub(super) mod warnings;
+pub(super) mod writer;

@@ -366,6 +366,7 @@ mod tests {
         fn never_panics(job: Vec<u8>, labels: Vec<u8>, job_base64: bool, utf8_names: bool) {
             let route = GroupPath {
                 kind: PathKind::Ordinary,
+                writer: Vec::new(),
                 job_base64,
                 job,
                 labels,

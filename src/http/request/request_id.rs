@@ -5,28 +5,33 @@ use std::hash::Hasher as _;
 use http::request::Parts;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
-use super::adding::mode_name;
-use crate::group::{AddMode, RequestId};
+use crate::group::{GroupingKey, JOB, RequestId};
 use crate::http::access::Principal;
-use crate::http::routing::GroupPath;
 use crate::telemetry::audit;
 
-const IDEMPOTENCY_KEY: &str = "idempotency-key";
+pub(crate) const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The id of a push or delete. Equal only for the same principal, idempotency key, method, group and
-/// mode.
+/// mode, however the path spells the group.
 pub(crate) fn for_group_change(
     head: &Parts,
     principal: &Principal,
-    path: &GroupPath,
-    mode: Option<AddMode>,
+    group: &GroupingKey,
+    mode: Option<&str>,
 ) -> RequestId {
-    let base64: &[u8] = if path.job_base64 { b"base64" } else { b"" };
-    match mode.map(mode_name) {
-        Some(mode) => {
-            assign_id(head, principal, &[mode.as_bytes(), base64, &path.job, &path.labels])
+    // Released versions hash the path, so a sorted, plain path keeps its id during an upgrade.
+    let mut labels = Vec::new();
+    if idempotency_key(head).is_some() {
+        for text in group.labels().filter(|it| it.0 != JOB).flat_map(<[&str; 2]>::from) {
+            labels.push(b'/');
+            // UTF-8 never has the byte 0xff.
+            labels.extend(text.bytes().map(|byte| if byte == b'/' { 0xff } else { byte }));
         }
-        None => assign_id(head, principal, &[base64, &path.job, &path.labels]),
+    }
+    let job = group.job().as_bytes();
+    match mode {
+        Some(mode) => assign_id(head, principal, &[mode.as_bytes(), b"", job, &labels]),
+        None => assign_id(head, principal, &[b"", job, &labels]),
     }
 }
 
@@ -45,6 +50,11 @@ impl ExportIds {
             hasher.write(part);
         }
         ExportIds(hasher)
+    }
+
+    /// Ids that no other export has, for one that cannot be distinguished from its retry.
+    pub(crate) fn random() -> ExportIds {
+        ExportIds(SipHasher13::new_with_key(&rand::random()))
     }
 
     /// The id of the addition of the resource at `position`.
@@ -70,7 +80,7 @@ pub(crate) fn idempotency_key(head: &Parts) -> Option<&[u8]> {
 }
 
 pub(crate) fn for_wipe(head: &Parts, principal: &Principal) -> RequestId {
-    // Cannot collide with a group change, whose first part is a mode, "base64" or empty.
+    // Cannot collide with a group change, whose first part is a mode or empty.
     assign_id(head, principal, &[b"wipe"])
 }
 
@@ -123,9 +133,16 @@ mod tests {
         id_in(None, method, job, key)
     }
 
-    fn id_in(mode: Option<AddMode>, method: &str, job: &str, key: &[&str]) -> RequestId {
-        let route = GroupPath::split("", None, &format!("/metrics/job/{job}")).unwrap();
-        for_group_change(&request(method, key), &Principal::Anonymous, &route, mode)
+    fn id_in(mode: Option<&str>, method: &str, job: &str, key: &[&str]) -> RequestId {
+        let group = crate::group::tests::key(job);
+        for_group_change(&request(method, key), &Principal::Anonymous, &group, mode)
+    }
+
+    #[test]
+    fn a_sorted_plain_path_keeps_its_released_id() {
+        let target: [&[u8]; 4] = [b"add", b"", b"j", b"/a/1/z/2"];
+        let released = compute_id(&request("PUT", &["k"]), &Principal::Anonymous, &target);
+        assert_eq!(id_in(Some("add"), "PUT", "j/z=2/a=1", &["k"]), released);
     }
 
     #[test]
@@ -138,8 +155,8 @@ mod tests {
             id("PUT", "a", &["l"]),
             id("PUT", "b", &["k"]),
             id("POST", "a", &["k"]),
-            id_in(Some(AddMode::Add), "PUT", "a", &["k"]),
-            id_in(Some(AddMode::Set), "PUT", "a", &["k"]),
+            id_in(Some("add"), "PUT", "a", &["k"]),
+            id_in(Some("set"), "PUT", "a", &["k"]),
             id("PUT", "a", &[]),
             id("PUT", "a", &[]),
             id("PUT", "a", &[""]),

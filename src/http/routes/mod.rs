@@ -57,7 +57,8 @@ fn metrics_routes(prefix: &str, telemetry_path: &str, default_job: bool) -> Rout
     let pushes = RouteSpec::new(PushJob).changes("push").counted(Handler::Push).slot(Slot::None);
     let deletes = RouteSpec::new(DeleteJob).changes("delete").counted(Handler::Delete);
     let mut routes = vec![Route::new(GET, scrape_path, scrape::scrape, scrapes)];
-    let mut groups = Vec::new();
+    // The handlers reject the paths below `/sum/` that lack a writer or a group.
+    let mut groups = vec![Group(format!("{prefix}/sum/"))];
     for mode in ["", "/add", "/set"] {
         for root in ["/metrics/job/", "/metrics/job@base64/"] {
             groups.push(Group(format!("{prefix}{mode}{root}")));

@@ -88,7 +88,13 @@ fn group(job_base64: bool, job: &str, labels: &str) -> Routed {
 }
 
 fn group_of(kind: PathKind, job_base64: bool, job: &str, labels: &str) -> Routed {
-    Routed::ToGroup(GroupPath { kind, job_base64, job: job.into(), labels: labels.into() })
+    Routed::ToGroup(GroupPath {
+        kind,
+        writer: Vec::new(),
+        job_base64,
+        job: job.into(),
+        labels: labels.into(),
+    })
 }
 
 fn put(job: &str, labels: &str) -> Routed {

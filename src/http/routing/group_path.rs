@@ -11,6 +11,8 @@ pub(in crate::http) enum PathKind {
     Add,
     /// `/set/metrics/job/...`.
     Set,
+    /// `/sum/START-ID/metrics/job/...`.
+    Sum,
     /// With `--add.default-job`: `/metrics`, followed by labels of which `job` is not the first.
     DefaultJob,
 }
@@ -21,17 +23,27 @@ impl PathKind {
         match path.first_chunk() {
             Some(b"/add/") => PathKind::Add,
             Some(b"/set/") => PathKind::Set,
+            Some(b"/sum/") => PathKind::Sum,
             _ => PathKind::Ordinary,
         }
     }
 
-    /// The part of the path between the route prefix and `/metrics`.
+    /// The part of the path between the route prefix and `/metrics`, with a placeholder for a writer.
     pub(in crate::http) fn prefix(self) -> &'static str {
         match self {
             PathKind::Ordinary | PathKind::DefaultJob => "",
             PathKind::Add => "/add",
             PathKind::Set => "/set",
+            PathKind::Sum => "/sum/START-ID",
         }
+    }
+
+    /// Splits a path of this kind, without its route prefix, where `/metrics` must follow.
+    pub(super) fn split(self, path: &[u8]) -> Option<(&[u8], &[u8])> {
+        path.split_at_checked(match self {
+            PathKind::Sum => path.array_windows().position(|part| part == b"/metrics/")?,
+            _ => self.prefix().len(),
+        })
     }
 }
 
@@ -39,6 +51,8 @@ impl PathKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::http) struct GroupPath {
     pub(in crate::http) kind: PathKind,
+    /// `START-ID` below `/sum`, unchecked; otherwise empty.
+    pub(in crate::http) writer: Vec<u8>,
     pub(in crate::http) job_base64: bool,
     pub(in crate::http) job: Vec<u8>,
     /// The rest of the path with its leading slash; empty if there is none.
@@ -46,8 +60,8 @@ pub(in crate::http) struct GroupPath {
 }
 
 impl GroupPath {
-    /// Splits `PREFIX[/add|/set]/metrics/job/JOB/LABELS`, or the same with `job@base64`. With a
-    /// default job, also `PREFIX/metrics/LABELS`.
+    /// Splits `PREFIX[/add|/set|/sum/WRITER]/metrics/job/JOB/LABELS`, or the same with `job@base64`.
+    /// With a default job, also `PREFIX/metrics/LABELS`.
     pub(in crate::http) fn split(
         route_prefix: &str,
         default_job: Option<&str>,
@@ -56,7 +70,9 @@ impl GroupPath {
         let path = url::decode_path(raw_path)?;
         let path = path.strip_prefix(route_prefix.as_bytes())?;
         let kind = PathKind::of(path);
-        let rest = path.strip_prefix(kind.prefix().as_bytes())?.strip_prefix(b"/metrics")?;
+        let (mode, rest) = kind.split(path)?;
+        let writer = mode.strip_prefix(b"/sum/").unwrap_or_default().to_vec();
+        let rest = rest.strip_prefix(b"/metrics")?;
         let base64 = rest.strip_prefix(b"/job@base64/");
         let Some(rest) = base64.or_else(|| rest.strip_prefix(b"/job/")) else {
             let default_job = default_job.filter(|_| kind == PathKind::Ordinary)?;
@@ -64,7 +80,7 @@ impl GroupPath {
         };
         let (job, labels) = rest.split_at(memchr::memchr(b'/', rest).unwrap_or(rest.len()));
         let job_base64 = base64.is_some();
-        Some(GroupPath { kind, job_base64, job: job.to_vec(), labels: labels.to_vec() })
+        Some(GroupPath { kind, writer, job_base64, job: job.to_vec(), labels: labels.to_vec() })
     }
 
     /// The group of `labels`, whose job is that of their first `job` pair, or else the default.
@@ -78,6 +94,7 @@ impl GroupPath {
         let named = pairs.find(|(name, _)| matches!(*name, b"job" | b"job@base64"));
         Some(GroupPath {
             kind: PathKind::DefaultJob,
+            writer: Vec::new(),
             job_base64: named.is_some_and(|(name, _)| name != b"job"),
             job: named.map_or(default_job.as_bytes(), |(_, job)| job).to_vec(),
             labels: labels.to_vec(),

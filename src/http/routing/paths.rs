@@ -40,9 +40,9 @@ pub(in crate::http) fn without_doubled_slash(
     let base = url::decode_path(head)?;
     let after_prefix = base.strip_prefix(route_prefix.as_bytes())?;
     let path = [after_prefix, b"/", rest.split('?').next()?.as_bytes(), b"/"].concat();
-    let mode = PathKind::of(&path).prefix().as_bytes();
+    let (mode, after_mode) = PathKind::of(&path).split(&path)?;
     let is_after_base = after_prefix.is_empty() || after_prefix == mode;
-    if !(is_change(method) && is_after_base && path.strip_prefix(mode)?.starts_with(b"/metrics/")) {
+    if !(is_change(method) && is_after_base && after_mode.starts_with(b"/metrics/")) {
         return None;
     }
     let mut parts = uri.clone().into_parts();

@@ -66,6 +66,9 @@ pub(crate) struct StateGauges {
     pub(crate) groups: u64,
     /// Series stored, including the push time series.
     pub(crate) series: u64,
+    /// Cumulative writers that are remembered, and their baselines.
+    pub(crate) writers: u64,
+    pub(crate) baselines: u64,
     /// The largest jobs, by name.
     pub(crate) jobs: BTreeMap<String, JobStats>,
     /// The jobs that are nearest to a limit, by the limit's and the job's name.
@@ -134,6 +137,8 @@ struct Inner {
     rejected: [AtomicU64; RejectReason::ALL.len()],
     redirected_changes: AtomicU64,
     repeated_additions: AtomicU64,
+    late_totals: AtomicU64,
+    uncounted_totals: AtomicU64,
     stripped_timestamps: AtomicU64,
     /// Expired groups per job.
     expired: Mutex<BTreeMap<String, u64>>,
@@ -228,6 +233,12 @@ impl Metrics {
     /// Counts an addition that was skipped because it repeats an `Idempotency-Key`.
     pub(crate) fn observe_repeated_addition(&self) {
         self.inner.repeated_additions.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts cumulative values that were below their baseline, and those that only set one.
+    pub(crate) fn count_cumulative(&self, late: u64, uncounted: u64) {
+        self.inner.late_totals.fetch_add(late, Ordering::Relaxed);
+        self.inner.uncounted_totals.fetch_add(uncounted, Ordering::Relaxed);
     }
 
     /// Counts the data points of an OTLP export. `repeated` ones were stored by an earlier attempt.

@@ -206,6 +206,16 @@ static TABLE: &[Family] = &[
         .help("Whether a health issue is active (1) or not (0); critical ones block all pushes."),
     gauge("quorumgate_uncommitted_seconds", |s| seconds(Some(s.state.uncommitted)))
         .help("Time in seconds that this leader has had pending entries without a commit."),
+    counter("quorumgate_writer_late_values_total", |s| int(s.inner.late_totals.load(Relaxed)))
+        .help("Cumulative values ignored because their writer had already pushed a higher one."),
+    gauge("quorumgate_writer_series", |s| int(s.state.baselines))
+        .help("Baselines of cumulative writers, as counted by --limits.writer-series."),
+    counter("quorumgate_writer_uncounted_values_total", |s| {
+        int(s.inner.uncounted_totals.load(Relaxed))
+    })
+    .help("Cumulative values not counted because their writer may have been forgotten."),
+    gauge("quorumgate_writers", |s| int(s.state.writers))
+        .help("Number of cumulative writers that are remembered."),
 ];
 
 /// The name and type of every self-metric family, sorted by name.

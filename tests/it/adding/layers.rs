@@ -31,6 +31,9 @@ fn permissions_and_the_audit_log_follow_the_job_and_the_mode() {
         ("PUT /p/metrics", 403, "add", "prod"),
         ("PUT /p/metrics/a/job/ci/ci-1", 403, "add", "prod"),
         ("PUT /p/metrics/a/b/job/prod/job/ci-1", 403, "add", "prod"),
+        ("PUT /p/sum/1-w/metrics/job/ci-5", 200, "sum", "ci-5"),
+        ("PUT /p/sum/1-w/metrics/job/prod/a/metrics/job/ci-5", 403, "sum", "prod"),
+        ("DELETE /p/sum/1-w/metrics/job/ci-5", 403, "delete", "ci-5"),
         ("DELETE /p/metrics/", 403, "delete", "prod"),
         ("DELETE /p/set/metrics/job/ci-2", 403, "delete", "ci-2"),
         ("DELETE /p/add/metrics/job/ci-1", 202, "delete", "ci-1"),
@@ -40,6 +43,7 @@ fn permissions_and_the_audit_log_follow_the_job_and_the_mode() {
         assert_eq!(response.status, status, "{line}: {}", response.text());
         let logged = audit::line(log.as_ref(), number);
         assert!(logged["verb"] == verb && logged["group"]["job"] == job, "{line}: {logged}");
+        assert_eq!(logged["details"]["writer"][0] == "1-w", line.contains("/sum/"), "{logged}");
         assert_eq!(logged["series"] == 1, status == 200, "{line}: {logged}");
     }
     assert_eq!(gate.send("PUT", "/p/add/metrics/job/ci-1", "m 1\n").status, 401);
@@ -58,9 +62,12 @@ fn limits_expiry_warnings_and_request_metrics_apply() {
     ]);
     let series =
         |numbers: &[u8]| numbers.iter().map(|n| format!("m{{i=\"{n}\"}} 1\n")).collect::<String>();
-    for (path, job) in
-        [("/add/metrics/job/a", "a"), ("/set/metrics/job/s", "s"), ("/metrics", "app")]
-    {
+    for (path, job) in [
+        ("/add/metrics/job/a", "a"),
+        ("/set/metrics/job/s", "s"),
+        ("/metrics", "app"),
+        ("/sum/1-w/metrics/job/w", "w"),
+    ] {
         let line = format!("PUT {path}");
         push(&gate, &line, &series(&[1, 2]));
         assert!(groups(&gate, job)[0]["expires_at"].is_string(), "{path}");
@@ -87,8 +94,8 @@ fn limits_expiry_warnings_and_request_metrics_apply() {
     }
     assert_eq!(samples(&gate, "a"), r#"m{i="1"} 1; m{i="2"} 1; m{i="3"} 1; n 2"#);
     let counted = r#"pushgateway_http_requests_total{code="507",handler="push",method="put"}"#;
-    assert_eq!(gate.metric(counted), Some(3.0));
-    assert_eq!(gate.metric("pushgateway_http_push_size_bytes_count"), Some(27.0));
+    assert_eq!(gate.metric(counted), Some(4.0));
+    assert_eq!(gate.metric("pushgateway_http_push_size_bytes_count"), Some(36.0));
 
     let histogram = |a, b| {
         let buckets = [a, b, "+Inf"].map(|le| format!("h_bucket{{le=\"{le}\"}} 1\n")).concat();

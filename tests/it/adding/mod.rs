@@ -1,11 +1,13 @@
 //! Aggregation, end to end: `modes` tests which requests add, `values` the results, `layers`
-//! permissions, limits and the audit log, `retries` that a push counts once, and `upgrade` the 409.
+//! permissions, limits and the audit log, `retries` that a push counts once, `upgrade` the 409, and
+//! `writers` the route `/sum`.
 
 mod layers;
 mod modes;
 mod retries;
 mod upgrade;
 mod values;
+mod writers;
 
 use crate::harness::http::{self, Response};
 use crate::harness::process::Server;

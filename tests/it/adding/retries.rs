@@ -115,3 +115,30 @@ fn an_addition_counts_once_at_every_replica_and_through_a_leader_change() {
     assert_response(&response, 503, "");
     assert!(start.elapsed() >= Duration::from_secs(15));
 }
+
+#[test]
+fn a_retry_is_recognized_however_its_path_spells_the_group() {
+    let gate = Server::start(&["--add.jobs=j", "--add.default-job=j", "--push.enable-utf8-names"]);
+    let add = |path| keyed(&gate, &format!("PUT {path}"), "k", "m 1\n");
+    // The second group has the one label a="1/z/2".
+    for path in ["/metrics/job/j/a/1/z/2", "/metrics/job/j/a@base64/MS96LzI", "/metrics/job/j"] {
+        assert_eq!(add(path).text(), "", "{path}");
+    }
+    for path in [
+        "/add/metrics/job/j/z/2/a/1",
+        "/add//metrics/job@base64/ag==/a@base64/MQ/z@base64/Mg==",
+        "/metrics/job/%6A/a/0/U__z/%32/a/1/job/ignored",
+        "/metrics/z/2/job/j/a/1/",
+        "/metrics/a/1/z/2",
+        "/metrics/job/j/",
+        "/metrics",
+    ] {
+        assert_response(&add(path), 200, WARNING);
+    }
+    assert_eq!(samples(&gate, "j").matches(" 1").count(), 3);
+    for line in ["DELETE /metrics/job/d", "DELETE /add/metrics/job@base64/ZA"] {
+        assert_eq!(keyed(&gate, line, "k", "").status, 202);
+        push(&gate, "PUT /add/metrics/job/d", "m 1\n");
+    }
+    assert_eq!(samples(&gate, "d"), "m 2");
+}

@@ -77,12 +77,17 @@ fn each_type_has_its_rule() {
 
     // An unsound series of an ordinary group starts from zero.
     push(&gate, "PUT /metrics/job/j", "# TYPE c counter\nc{i=\"1\"} NaN\nc{i=\"2\"} 5\n");
-    push(&gate, "PUT /add/metrics/job/j", "# TYPE c counter\nc{i=\"1\"} 1\nc{i=\"2\"} 1\n");
+    for _retry in 0..2 {
+        let body = "# TYPE c counter\nc{i=\"1\"} 1\nc{i=\"2\"} 1\n";
+        let response = send(&gate, "PUT /add/metrics/job/j", &[("Idempotency-Key", "k")], body);
+        assert_response(&response, 200, "warning: metric \"c\" restarts from zero");
+    }
     assert_eq!(samples(&gate, "j"), r#"c{i="1"} 1; c{i="2"} 6"#);
 
     let python = "# TYPE p_total counter\np_total 1\n# TYPE p_created gauge\np_created 1.7e9\n";
     push(&gate, "PUT /add/metrics/job/python", python);
-    assert_eq!(samples(&gate, "python"), "p_total 1");
+    push(&gate, "PUT /sum/1-a/metrics/job/python", python);
+    assert_eq!(samples(&gate, "python"), "p_total 2");
 }
 
 #[test]
@@ -119,4 +124,62 @@ fn a_busy_group_drops_the_series_that_outlive_its_ttl() {
     });
     add("1h", "m{i=\"old\"} 1\n");
     assert!(samples(&gate, "j").ends_with(r#"m{i="old"} 1"#));
+}
+
+#[test]
+fn every_value_is_added_or_has_a_warning() {
+    let gate = Server::start(&["--add.gauges=sum"]);
+    for (body, twice, warning) in [
+        ("# TYPE batch_job_success counter; batch_job_success 1", "batch_job_success 2", ""),
+        (
+            r#"# TYPE D histogram; D_bucket{le="+Inf"} 1; D_sum 4; D_count 1"#,
+            r#"D_bucket{le="+Inf"} 2; D_sum 8; D_count 2"#,
+            "",
+        ),
+        ("# TYPE D summary; D_sum 4; D_count 1", "D_sum 8; D_count 2", ""),
+        ("# TYPE D gauge; D 4", "D 4", "replaced instead of added"),
+        ("D 4", "D 4", "replaced instead of added"),
+        ("push_overdue 1", "", "replaced instead of added"),
+        ("push_failure_time_seconds 1", "", "the gateway sets it"),
+        (
+            r#"# TYPE g gauge; g NaN; g{n="1"} 1; g{n="2"} -Inf; u 1"#,
+            r#"g{n="1"} 2; u 2"#,
+            "skipped",
+        ),
+        ("# TYPE g gauge; g +Inf", "", "skipped"),
+        ("# TYPE x counter; x 1; # TYPE x_created gauge; x_created 3", "x 2; x_created 6", ""),
+        (r#"a{x=""} 1; a{y="1"} 2"#, r#"a{x=""} 2; a{y="1"} 4"#, ""),
+    ] {
+        let [body, twice] = [body, twice].map(|it| it.replace('D', "batch_job_duration_seconds"));
+        for _ in 0..2 {
+            let response =
+                gate.send("PUT", "/add/metrics/job/j", &(body.replace("; ", "\n") + "\n"));
+            assert_response(&response, 200, warning);
+            assert_eq!(response.body.is_empty(), warning.is_empty(), "{body}");
+        }
+        assert_eq!(samples(&gate, "j"), twice);
+        assert_eq!(gate.send("DELETE", "/metrics/job/j", "").status, 202);
+    }
+    push(&gate, "PUT /add/metrics/job/j", "a{x=\"\"} 1\n");
+    for body in ["a 1\n", "b 1\nb{x=\"\"} 1\n"] {
+        assert_response(&gate.send("PUT", "/add/metrics/job/j", body), 200, "empty labels");
+    }
+}
+
+#[test]
+fn set_deletes_one_metric() {
+    const DELETE: &str = "c{clearmode=\"delete\"} 0\n";
+    let gate = Server::start(&[]);
+    push(&gate, "PUT /add/metrics/job/j", "# TYPE c counter\nc 1\nc{n=\"1\"} 1\nd 1\nkept 9\n");
+    for (mode, body, status, part) in [
+        ("add", DELETE, 400, "only /set"),
+        ("sum/1-a", DELETE, 400, "only /set"),
+        ("set", &format!("{DELETE}c{{n=\"1\"}} 5\n"), 400, "send two pushes"),
+        ("set", "d{n=\"1\",clearmode=\"delete\"} 0\n", 200, "whatever their labels"),
+        ("set", "d{clearmode=\"delete\"} 0\n", 200, "was not deleted"),
+    ] {
+        assert_response(&gate.send("PUT", &format!("/{mode}/metrics/job/j"), body), status, part);
+    }
+    push(&gate, "PUT /set/metrics/job/j", &format!("{DELETE}new 1\n"));
+    assert_eq!(samples(&gate, "j"), "kept 9; new 1");
 }

@@ -1,10 +1,11 @@
-//! `push --add` and `--set`, and both commands for a job that the gateway adds.
+//! `push --add` and `--set`, and both commands in groups that have totals.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
 use super::{finish, script, tool, url, value};
 use crate::harness::process::Server;
+use crate::otlp::{counter, export, request, resource};
 use crate::upgrade::in_window;
 
 #[test]
@@ -77,4 +78,46 @@ fn the_result_of_a_run_is_not_summed_for_a_job_that_adds() {
     assert!(time("batch_job_last_success_timestamp_seconds") < 1.5 * time("push_time_seconds"));
     finish(&mut tool(&url(&server), "push --job j"), "rows 1\n").assert(0, "");
     assert_eq!(value(&server, "rows", "j"), Some(21.0));
+}
+
+#[test]
+fn a_run_shares_its_group_with_additions_and_otlp() {
+    let server = Server::start(&["--otlp.enable"]);
+    let run = |text: &str| finish(&mut script(&url(&server), "--job j", text), "");
+    let gauge = serde_json::json!({"name": "level", "gauge": {"dataPoints": [{"asInt": "7"}]}});
+    for metric in [gauge, counter("rows", 2.0)] {
+        assert_eq!(export(&server, &[], &request(&[resource("j", &[metric])])).status, 200);
+        run("echo old 1 > $QUORUMGATE_METRICS_FILE").assert(0, "");
+    }
+    assert_eq!(server.send("PUT", "/add/metrics/job/j", "sent 5\n").status, 200);
+    let names = ["batch_job_success", "old", "level", "rows_total", "sent"];
+    let values = || names.map(|name| value(&server, name, "j"));
+    run("exit 3").assert(3, "");
+    assert_eq!(values(), [0.0, 1.0, 7.0, 2.0, 5.0].map(Some));
+    assert!(value(&server, "batch_job_last_success_timestamp_seconds", "j").is_some());
+    run("echo sent 1 > $QUORUMGATE_METRICS_FILE").assert(0, "would overwrite added totals");
+    assert_eq!(values(), [Some(1.0), None, Some(7.0), Some(2.0), Some(5.0)]);
+    assert_eq!(server.send("PUT", "/metrics/job/j", "sent 1\n").status, 400);
+}
+
+#[test]
+fn each_run_is_one_cumulative_writer() {
+    let server = Server::start(&["--web.route-prefix=/p"]);
+    let pushes = "for n in 1 2 2 5; do printf '# TYPE c counter\\nc %s\\n' $n | \
+                  \"$0\" push --job j --endpoint \"$QUORUMGATE_SUM_ADDRESS\"; done";
+    for _ in 0..3 {
+        let mut run = script(&format!("{}/p/", server.addr()), "--job j", pushes);
+        let program = run.get_program().to_owned();
+        finish(run.arg(program), "").assert(0, "");
+    }
+    assert!(server.get("/p/metrics").contains("\nc{instance=\"\",job=\"j\"} 15\n"));
+
+    let address = |endpoint: &str, flags| {
+        let mut run = script(endpoint, flags, "printf %s \"${QUORUMGATE_SUM_ADDRESS-unset}\"");
+        finish(run.env("QUORUMGATE_SUM_ADDRESS", "outer"), "").out
+    };
+    let host = server.addr().to_string();
+    let with_tls = address(&host, "--job j --tls.ca-file /dev/null --timeout 1s");
+    assert!(with_tls.starts_with(&format!("https://{host}/sum/")), "{with_tls}");
+    assert_eq!(address(&format!("user:secret@{host}"), "--job j"), "");
 }

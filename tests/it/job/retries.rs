@@ -100,3 +100,21 @@ fn an_addition_is_not_retried_beyond_the_shortest_window() {
     respond(&listener, "503 Service Unavailable\r\nRetry-After: 16");
     running.finish().assert(1, "may count them twice (--add retries for at most 15s)");
 }
+
+#[test]
+fn a_rejection_after_an_unknown_outcome_is_not_reported_as_final() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let rejected = |status| format!("{status} No\r\nX-Quorumgate-Error: code; applied=no");
+    for (first, is_unknown) in [("", true), ("502 Bad Gateway", true), (&rejected(503), false)] {
+        let mut running = Running::start(&mut tool(&address, "push --job j --add"), Stdio::piped());
+        running.write("m 1\n");
+        running.process.0.stdin = None;
+        respond(&listener, first);
+        respond(&listener, &rejected(507));
+        let finished = running.finish();
+        finished.assert(1, "507");
+        assert_eq!(finished.err.contains("may have stored it"), is_unknown, "{finished:?}");
+    }
+}

@@ -17,12 +17,14 @@ fn an_addition_has_its_route_and_mode_but_no_values() {
     for (number, (line, body, name, mode)) in (1..).zip([
         ("PUT /add/metrics/job/j", &valid, "PUT /add/metrics/{group}", "add"),
         ("POST /set/metrics/job@base64/ag", &valid, "POST /set/metrics/{group}", "set"),
+        ("PUT /sum/1-w/metrics/job/w", &valid, "PUT /sum/START-ID/metrics/{group}", "sum"),
         ("PUT /metrics", &negative, "PUT /metrics/{group}", "add"),
     ]) {
         let trace = trace(number);
         send(gate.addr(), line, body, &trace, true);
         let span = collector.wait_for_span(name, |span| span.trace == trace);
         assert_eq!(span.get("quorumgate.mode"), mode);
+        assert!(mode != "sum" || span.get("quorumgate.writer") == "1-w");
         assert!(!format!("{span:?}").contains(VALUE), "{span:?}");
     }
 }

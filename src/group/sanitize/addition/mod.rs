@@ -1,25 +1,25 @@
-//! Turns a push to `/add` or `/set` into an [`Addition`]: chooses the rule of each series, and rejects
-//! the values that cannot be added to anything.
+//! Turns a push to `/add`, `/set` or `/sum` into an [`Addition`], and rejects the values that cannot be
+//! added to anything.
 //!
 //! Values stay as they were pushed. `combine` sorts the buckets and sets the created time.
 
+mod choice;
+
+use self::choice::{Chooser, asked_rule, has_created_times};
 use super::rules::SeriesError;
 use super::{ParsedPush, PushRules};
+use crate::exposition::alterations::Alterations;
 use crate::exposition::flat::{Label, Series, Value};
-use crate::exposition::goquote::quote;
-use crate::exposition::wire::{MetricRef, MetricsIter, ValueRef};
-use crate::group::change::{AddLimits, AddMode, Addition, Change};
+use crate::exposition::wire::{MetricRef, MetricsIter, put_delimited};
+use crate::group::change::{AddLimits, AddMode, Addition, Change, Source, Sources, WriterLimits};
 use crate::group::combine;
 use crate::group::model::{
-    BatchFormat, FamilyRef, GroupingKey, PUSH_OVERDUE, PackedFamilies, Packer, Reasons, Rule,
-    Schedule, encoded_metric_reason,
+    BatchFormat, FamilyRef, GroupingKey, PackedFamilies, Packer, Reasons, Rule, Schedule, ShapeRef,
+    WriterId, encoded_metric_reason, stable_hash,
 };
-use crate::pb::client::MetricType;
 
 /// The label with which a client chooses the rule of a series. It is never stored.
 const CLEARMODE: &str = "clearmode";
-/// In 2001. Beside `x_total`, an untyped `x_created` below this is a count rather than a time.
-const UNIX_TIME_MIN: f64 = 1e9;
 
 /// How the receiving replica treats a push to `/add` or `/set`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,43 +32,16 @@ pub struct AddOptions {
     pub limits: AddLimits,
 }
 
-impl AddOptions {
-    /// The rule for a series of this family, given the one that its `clearmode` asks for.
-    fn rule(&self, family: &FamilyRef<'_>, asked: Option<Rule>) -> Rule {
-        let is_added = match family.shape.kind {
-            MetricType::Gauge => self.sum_gauges,
-            MetricType::GaugeHistogram => false,
-            _ => true,
-        };
-        match asked {
-            Some(Rule::ReplaceFamily) => Rule::ReplaceFamily,
-            _ if family.shape.name == PUSH_OVERDUE.as_bytes() => Rule::Replace,
-            None if is_run_result(family.shape.name) => Rule::Replace,
-            Some(asked) => asked,
-            None if is_added && self.mode == AddMode::Add => Rule::Sum,
-            None => Rule::Replace,
-        }
-    }
-}
-
-/// Whether the metric describes the last run of a job. `quorumgate run` cannot know that `--add.jobs`
-/// matches its job, and a sum of these would break the batch job alerts.
-fn is_run_result(name: &[u8]) -> bool {
-    matches!(
-        name.strip_prefix(b"batch_job_"),
-        Some(
-            b"success"
-                | b"exit_code"
-                | b"duration_seconds"
-                | b"max_duration_seconds"
-                | b"last_success_timestamp_seconds"
-        )
-    )
-}
-
 impl ParsedPush<'_> {
     /// Returns a [`Change::Addition`], or a [`Change::FailedPush`] if the push is invalid.
-    pub(crate) fn into_addition(mut self, options: &AddOptions, rules: &PushRules<'_>) -> Change {
+    /// A push to `/sum` has a `writer`.
+    pub(crate) fn into_addition(
+        mut self,
+        options: &AddOptions,
+        writer: Option<(WriterId, WriterLimits)>,
+        rules: &PushRules<'_>,
+        alterations: &mut Alterations,
+    ) -> Change {
         if self.key.get(CLEARMODE).is_some() {
             let reason =
                 "clearmode cannot be a grouping label here; move it from the path to the series";
@@ -80,13 +53,13 @@ impl ParsedPush<'_> {
             .pack(rules, &mut reasons, &|series, labels| normalize(series, labels, options.mode));
         match reasons.into_text() {
             Some(reason) => self.into_failure(reason),
-            None => addition(self.key, families, &asked, options),
+            None => addition(self.key, families, &asked, Chooser { options, writer, alterations }),
         }
     }
 }
 
 /// Like [`prepare_addition`](super::prepare_addition), for the result of [`pack_body`](super::pack_body).
-/// Returns `None` if the push may have a `clearmode` or is invalid.
+/// Returns `None` if the push may have a `clearmode`, is invalid or deserves a warning.
 pub fn packed_addition(
     key: &GroupingKey,
     families: PackedFamilies,
@@ -94,8 +67,12 @@ pub fn packed_addition(
 ) -> Option<Change> {
     let has_clearmode = key.get(CLEARMODE).is_some()
         || memchr::memmem::find(&families.shapes, CLEARMODE.as_bytes()).is_some();
-    let change = (!has_clearmode).then(|| addition(key.clone(), families, &[], options));
-    change.filter(|change| matches!(change, Change::Addition(_)))
+    let mut alterations = Alterations::default();
+    let chooser = Chooser { options, writer: None, alterations: &mut alterations };
+    let change = (!has_clearmode).then(|| addition(key.clone(), families, &[], chooser));
+    change.filter(|change| {
+        matches!(change, Change::Addition(_)) && alterations.warnings().next().is_none()
+    })
 }
 
 /// Removes `clearmode` and the quantiles that are not stored. Returns the rule that the series asks for.
@@ -120,103 +97,107 @@ fn normalize(
     Ok(asked)
 }
 
-/// The rule that a `clearmode` names. As for Prometheus, an empty label is no label.
-fn asked_rule(word: &[u8], mode: AddMode) -> Result<Option<Rule>, SeriesError> {
-    let rule = match word {
-        b"" => return Ok(None),
-        b"replace" => return Ok(Some(Rule::Replace)),
-        b"family" | b"info" => return Ok(Some(Rule::ReplaceFamily)),
-        b"sum" | b"aggregate" => Rule::Sum,
-        b"min" => Rule::Min,
-        b"max" => Rule::Max,
-        _ => return Err(SeriesError::UnknownClearmode(quote(word))),
-    };
-    match mode {
-        AddMode::Add => Ok(Some(rule)),
-        AddMode::Set => Err(SeriesError::ClearmodeAdds(quote(word))),
-    }
-}
-
 /// Builds the addition, or the failure. `asked` has a rule for each series, or is empty.
 fn addition(
     key: GroupingKey,
     families: PackedFamilies,
-    asked: &[Option<Rule>],
-    options: &AddOptions,
+    mut asked: &[Option<Rule>],
+    mut chooser: Chooser<'_>,
 ) -> Change {
     let Some(list) = families.list() else {
         let reason = "the pushed metrics are malformed".to_owned();
         return Change::FailedPush { key, reason, schedule: None };
     };
-    let is_dropped =
-        |family: &FamilyRef<'_>| options.mode == AddMode::Add && has_created_times(family, &list);
-    let mut rules = Vec::new();
+    let AddOptions { mode, limits, .. } = *chooser.options;
+    let mut rules = Vec::with_capacity(asked.len());
     let mut reasons = Reasons::default();
     let mut scratch = Vec::new();
-    let mut asked = asked.iter().copied();
-    let mut has_dropped = false;
     for family in &list {
-        let is_kept = !is_dropped(family);
+        let count = family.shape.series().count();
+        let asked = asked.split_off(..count).unwrap_or_default();
+        if mode == AddMode::Add && has_created_times(family, &list) {
+            rules.resize(rules.len() + count, None);
+            continue;
+        }
+        let is_deleted = asked.contains(&Some(Rule::Delete));
         let mut unpacked = None;
-        has_dropped |= !is_kept;
-        for (at, (_, value)) in family.series().enumerate() {
-            let rule = options.rule(family, asked.next().flatten());
-            if !is_kept {
-                continue;
-            }
-            rules.push(rule);
-            if let Err(error) = combine::check(family.shape.kind, rule, value, &mut scratch) {
+        for (at, series @ (_, value)) in family.series().enumerate() {
+            let mut reject = |what: &str| {
                 reasons.add(|| {
                     let metrics = unpacked.get_or_insert_with(|| family.unpack(&key));
                     let metric = MetricsIter::new(metrics).nth(at);
                     let metric = metric.unwrap_or_else(|| MetricRef::from_body(value));
                     let name = String::from_utf8_lossy(family.shape.name);
-                    encoded_metric_reason(&name, metric, error.text(), BatchFormat::NEWEST)
+                    encoded_metric_reason(&name, metric, what, BatchFormat::NEWEST)
                 });
+            };
+            match chooser.rule(family.shape, series, asked.get(at).copied().flatten()) {
+                Err(error) => reject(&error.to_string()),
+                Ok(None) => rules.push(None),
+                Ok(Some(rule)) if is_deleted && rule != Rule::Delete => {
+                    reject(&SeriesError::PushedAndDeleted.to_string());
+                }
+                Ok(Some(rule)) => {
+                    match combine::check(family.shape.kind, rule, value, &mut scratch) {
+                        Ok(()) => rules.push(Some(rule)),
+                        Err(error) => reject(error.text()),
+                    }
+                }
             }
         }
     }
     if let Some(reason) = reasons.into_text() {
         return Change::FailedPush { key, reason, schedule: None };
     }
-    let kept = has_dropped.then(|| {
-        let mut packer = Packer::with_capacity(families.shapes.len(), families.values.len());
-        list.iter().filter(|family| !is_dropped(family)).for_each(|family| packer.add(*family));
-        packer.finish()
+    let sources = chooser.writer.map(|(writer, limits)| {
+        let series = streams(writer, &list, &rules);
+        Sources { writers: vec![writer], series, is_export: false, limits }
     });
-    Change::Addition(Box::new(Addition {
-        key,
-        mode: options.mode,
-        families: kept.unwrap_or(families),
-        rules,
-        limits: options.limits,
-        schedule: Schedule::default(),
-        sources: None,
-    }))
+    let families =
+        if rules.contains(&None) { without_skipped(&families, &list, &rules) } else { families };
+    let rules = rules.into_iter().flatten().collect();
+    let schedule = Schedule::default();
+    Change::Addition(Box::new(Addition { key, mode, families, rules, limits, schedule, sources }))
 }
 
-/// Whether a family `x_created` has the client's created times of another one in `all`, which is sorted.
-fn has_created_times(family: &FamilyRef<'_>, all: &[FamilyRef<'_>]) -> bool {
-    use MetricType::{Counter, Gauge, Histogram, Summary, Untyped};
-    let Some(stem) = family.shape.name.strip_suffix(b"_created") else { return false };
-    let kind_of = |name: &[u8]| {
-        let at = all.binary_search_by(|other| other.shape.name.cmp(name)).ok()?;
-        Some(all.get(at)?.shape.kind)
-    };
-    let total = kind_of(&[stem, b"_total"].concat());
-    let has_owner = matches!(kind_of(stem), Some(Counter | Summary | Histogram));
-    let is_time = |(_, value)| {
-        let value = MetricRef::from_body(value).value(Untyped);
-        matches!(value, Some(ValueRef::Number(seconds)) if seconds >= UNIX_TIME_MIN)
-    };
-    match family.shape.kind {
-        Gauge => has_owner || total == Some(Counter),
-        // OpenMetrics without `--push.openmetrics`, which also leaves its counters untyped.
-        Untyped => {
-            has_owner || matches!(total, Some(Counter | Untyped)) && family.series().all(is_time)
-        }
-        _ => false,
+/// The source of each series that has a rule. The hashes are stored, so they must never change.
+fn streams(writer: WriterId, list: &[FamilyRef<'_>], rules: &[Option<Rule>]) -> Vec<Source> {
+    let of_writer = stable_hash(0, writer.to_bytes().as_flattened());
+    let mut sources = Vec::with_capacity(rules.len());
+    let mut rules = rules.iter();
+    for FamilyRef { shape, .. } in list {
+        let of_family = stable_hash(of_writer ^ shape.kind as u64, shape.name);
+        sources.extend(shape.series().zip(&mut rules).filter_map(|(labels, rule)| {
+            let stream =
+                if (*rule)? == Rule::Cumulative { stable_hash(of_family, labels) } else { 0 };
+            Some(Source { stream, ..Source::default() })
+        }));
     }
+    sources
+}
+
+/// Packs the series that have a rule. `list` has the families of `all`.
+fn without_skipped(
+    all: &PackedFamilies,
+    list: &[FamilyRef<'_>],
+    rules: &[Option<Rule>],
+) -> PackedFamilies {
+    let mut packer = Packer::with_capacity(all.shapes.len(), all.values.len());
+    let (mut labels, mut values) = (Vec::new(), Vec::new());
+    let mut rules = rules.iter();
+    for family in list {
+        labels.clear();
+        values.clear();
+        for ((own, value), _) in family.series().zip(&mut rules).filter(|it| it.1.is_some()) {
+            put_delimited(&mut labels, own);
+            put_delimited(&mut values, value);
+        }
+        if !values.is_empty() {
+            let shape = ShapeRef { labels: &labels, ..family.shape };
+            packer.add(FamilyRef { shape, values: &values });
+        }
+    }
+    packer.finish()
 }
 
 #[cfg(test)]

@@ -115,7 +115,7 @@ fn errors_name_the_series_and_the_remedy() {
         ),
         ("# TYPE a counter\na{n=\"w\"} 1\na{n=\"x\"} -1\n", ADD, "push a finite number"),
         ("a{n=\"x\"} NaN\n", ADD, "use clearmode=\"replace\""),
-        ("# TYPE a gauge\na{n=\"x\"} +Inf\n", SUM_GAUGES, "not finite"),
+        ("# TYPE a gauge\na{n=\"x\",clearmode=\"sum\"} +Inf\n", SUM_GAUGES, "not finite"),
         ("# TYPE a summary\na_count{n=\"x\"} -1\n", ADD, "invalid count"),
         ("# TYPE a summary\na_count{n=\"x\",clearmode=\"max\"} 1\n", ADD, "no minimum or maximum"),
         ("# TYPE a histogram\na_bucket{n=\"x\",le=\"+Inf\"} 1\n", ADD, "than its count"),
@@ -149,7 +149,7 @@ fn quantiles_are_dropped_before_they_are_checked_except_by_set() {
 
 #[test]
 fn the_created_times_of_clients_are_dropped() {
-    let (gauge, time) = ("# TYPE x_created gauge\nx_created 17\n", "x_created 1.7e9\n");
+    let (gauge, time) = ("# TYPE x_created gauge\nx_created 1.7e9\n", "x_created 1.7e9\n");
     for (owner, created, is_dropped) in [
         ("# TYPE x_total counter\nx_total 1\n", gauge, true),
         ("# TYPE x counter\nx 1\n", gauge, true),
@@ -160,6 +160,11 @@ fn the_created_times_of_clients_are_dropped() {
         ("# TYPE y_total counter\ny_total 1\n", gauge, false),
         ("# TYPE x gauge\nx 1\n", gauge, false),
         ("# TYPE x_total gauge\nx_total 1\n", gauge, false),
+        ("# TYPE x counter\nx 1\n", "# TYPE x_created gauge\nx_created 17\n", false),
+        ("# TYPE x counter\nx 1\n", "# TYPE x_created gauge\nx_created 5e10\n", false),
+        ("# TYPE x counter\nx 1\n", "x_created 17\n", false),
+        ("# TYPE x counter\nx{a=\"b\"} 1\n", gauge, false),
+        ("# TYPE x counter\nx 1\n# HELP x_created When the last x was made.\n", gauge, false),
         ("x_total 1\n", "x_created 17\n", false),
         ("# TYPE x_total counter\nx_total 1\n", "# TYPE x_created counter\nx_created 2e9\n", false),
     ] {
@@ -181,6 +186,19 @@ fn a_packed_addition_allocates_little_more_than_the_rules() {
     let (key, families) = (key("j"), pack_text(&body).unwrap());
     let (change, memory) = measure(|| packed_addition(&key, families.clone(), &ADD));
     assert!(change.is_some() && memory.peak < 3000, "{memory:?}");
+}
+
+/// If these change, every writer that runs during the upgrade is counted again.
+#[test]
+fn the_hashes_of_streams_never_change() {
+    let writer = WriterId { started: UnixNanos(17), hash: 5 };
+    let body =
+        "# TYPE c counter\nc 1\nc{b=\"2\",a=\"1\"} 1\n# TYPE s summary\ns_sum 1\ns_count 1\nu 1\n";
+    let families = pack_text(body).unwrap();
+    let rules = [Rule::Cumulative, Rule::Cumulative, Rule::Cumulative, Rule::Latest].map(Some);
+    let sources = streams(writer, &families.list().unwrap(), &rules);
+    let hashes: Vec<_> = sources.iter().map(|it| format!("{:x}", it.stream)).collect();
+    assert_eq!(hashes, ["fc5a2678a5915dde", "458e2f61a6aa1115", "ef40dc69f0fc1c46", "0"]);
 }
 
 /// What a new group would store.
@@ -227,7 +245,8 @@ proptest! {
             prop_assert_eq!(effect(&packed, options.mode), effect(&general, options.mode));
         } else {
             let is_invalid = matches!(general, Change::FailedPush { .. });
-            prop_assert!(is_invalid || body.contains(CLEARMODE));
+            let is_skipped = options == SUM_GAUGES && ["NaN", "+Inf"].contains(&value);
+            prop_assert!(is_invalid || is_skipped || body.contains(CLEARMODE));
         }
     }
 }

@@ -69,6 +69,8 @@ impl GroupSummary {
 #[template(path = "page/group.html")]
 struct Detail<'a> {
     group: GroupSummary,
+    /// The numbers of cumulative writers and of their baselines, if there are any.
+    writers: Option<(String, String)>,
     families: Vec<FamilyTable>,
     hidden_families: usize,
     base: &'a str,
@@ -98,6 +100,9 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     }
     let families = FamilyTable::all(stored, &mut budget, page.now);
     let hidden_families = stored.families().len() - families.len();
-    let detail = Detail { group, families, hidden_families, base: &page.base, path, queries };
+    let writers = (stored.writer_count() > 0)
+        .then(|| (count(stored.writer_count()), count(stored.baseline_count())));
+    let detail =
+        Detail { group, writers, families, hidden_families, base: &page.base, path, queries };
     Ok(Content { title: shortened(key.job()).into_owned(), ..Content::render("Groups", &detail)? })
 }

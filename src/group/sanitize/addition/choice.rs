@@ -1,0 +1,127 @@
+//! Chooses the rule of a pushed series, from the route, its type, its name and its `clearmode`.
+
+use super::AddOptions;
+use crate::exposition::alterations::{Alteration, Alterations};
+use crate::exposition::goquote::quote;
+use crate::exposition::wire::{MetricRef, ValueRef};
+use crate::group::change::{AddMode, WriterLimits};
+use crate::group::model::{FamilyRef, PUSH_OVERDUE, Rule, ShapeRef, WriterId};
+use crate::group::sanitize::rules::SeriesError;
+use crate::pb::client::MetricType::{self, Counter, Gauge, Histogram, Summary, Untyped};
+
+/// The years 2001 to 2286, in Unix seconds.
+const UNIX_TIMES: std::ops::Range<f64> = 1e9..1e10;
+
+/// Chooses the rules of one push, and records the choices that its client may not expect.
+pub(super) struct Chooser<'a> {
+    pub(super) options: &'a AddOptions,
+    pub(super) writer: Option<(WriterId, WriterLimits)>,
+    pub(super) alterations: &'a mut Alterations,
+}
+
+impl Chooser<'_> {
+    /// The rule of a series, given the one that its `clearmode` asks for; `None` skips the series.
+    pub(super) fn rule(
+        &mut self,
+        ShapeRef { kind, name, .. }: ShapeRef<'_>,
+        (labels, value): (&[u8], &[u8]),
+        asked: Option<Rule>,
+    ) -> Result<Option<Rule>, SeriesError> {
+        let is_writer = self.writer.is_some();
+        let is_total = matches!(kind, Counter | Histogram | Summary);
+        let rule = asked.unwrap_or(match kind {
+            _ if self.options.mode == AddMode::Set => Rule::Replace,
+            Untyped if is_writer => Rule::Latest,
+            Counter | Histogram | Summary | Untyped => Rule::Sum,
+            Gauge if self.options.sum_gauges && !is_writer => Rule::Sum,
+            _ => Rule::Replace,
+        });
+        let is_reserved =
+            name == PUSH_OVERDUE.as_bytes() || asked.is_none() && !is_total && is_run_result(name);
+        let is_infinite = || number(kind, value).is_some_and(|it| !it.is_finite());
+        let (rule, alteration) = match rule {
+            Rule::Sum | Rule::Min | Rule::Max if is_reserved => {
+                (Some(Rule::Replace), Some(Alteration::ReplacedByName))
+            }
+            Rule::Sum if is_writer && is_total => (Some(Rule::Cumulative), None),
+            Rule::Sum if is_writer => return Err(SeriesError::NotCumulative),
+            Rule::Sum if kind == Gauge && asked.is_none() && is_infinite() => {
+                (None, Some(Alteration::NotFinite))
+            }
+            Rule::Latest if name.ends_with(b"_total") || name.ends_with(b"_bucket") => {
+                (Some(rule), Some(Alteration::UntypedTotal))
+            }
+            Rule::Delete if !labels.is_empty() => (Some(rule), Some(Alteration::DeletedAll)),
+            _ => (Some(rule), None),
+        };
+        if let Some(alteration) = alteration {
+            self.alterations.add(alteration, &String::from_utf8_lossy(name));
+        }
+        Ok(rule)
+    }
+}
+
+/// Whether the metric describes the last run of a job. `quorumgate run` cannot know that `--add.jobs`
+/// matches its job, and a sum of these would break the batch job alerts.
+fn is_run_result(name: &[u8]) -> bool {
+    matches!(
+        name.strip_prefix(b"batch_job_"),
+        Some(
+            b"success"
+                | b"exit_code"
+                | b"duration_seconds"
+                | b"max_duration_seconds"
+                | b"last_success_timestamp_seconds"
+        )
+    )
+}
+
+/// The rule that a `clearmode` names. As for Prometheus, an empty label is no label.
+pub(super) fn asked_rule(word: &[u8], mode: AddMode) -> Result<Option<Rule>, SeriesError> {
+    let rule = match word {
+        b"" => return Ok(None),
+        b"replace" => return Ok(Some(Rule::Replace)),
+        b"family" | b"info" => return Ok(Some(Rule::ReplaceFamily)),
+        b"delete" if mode == AddMode::Set => return Ok(Some(Rule::Delete)),
+        b"delete" => return Err(SeriesError::DeleteOutsideSet),
+        b"sum" | b"aggregate" => Rule::Sum,
+        b"min" => Rule::Min,
+        b"max" => Rule::Max,
+        _ => return Err(SeriesError::UnknownClearmode(quote(word))),
+    };
+    match mode {
+        AddMode::Add => Ok(Some(rule)),
+        AddMode::Set => Err(SeriesError::ClearmodeAdds(quote(word))),
+    }
+}
+
+/// Whether a family `x_created` has the client's created times of another one in `all`, which is sorted.
+pub(super) fn has_created_times(family: &FamilyRef<'_>, all: &[FamilyRef<'_>]) -> bool {
+    let ShapeRef { kind, name, help, labels, .. } = family.shape;
+    let Some(stem) = name.strip_suffix(b"_created") else { return false };
+    let is_owner = |name: &[u8], kinds: &[MetricType]| {
+        let at = all.binary_search_by(|other| other.shape.name.cmp(name)).ok();
+        let owner = at.and_then(|at| all.get(at)).map(|it| it.shape);
+        owner.filter(|it| kinds.contains(&it.kind)).is_some_and(|owner| match kind {
+            // A library gives the gauge the series and the help text of its owner.
+            Gauge => {
+                owner.kind != Untyped
+                    && labels == owner.labels
+                    && (help.is_empty() || help == owner.help)
+            }
+            // OpenMetrics without `--push.openmetrics`, which also leaves its counters untyped.
+            _ => kind == Untyped,
+        })
+    };
+    let is_time = |(_, value)| number(kind, value).is_some_and(|it| UNIX_TIMES.contains(&it));
+    (is_owner(stem, &[Counter, Summary, Histogram])
+        || is_owner(&[stem, b"_total"].concat(), &[Counter, Untyped]))
+        && family.series().all(is_time)
+}
+
+fn number(kind: MetricType, value: &[u8]) -> Option<f64> {
+    match MetricRef::from_body(value).value(kind)? {
+        ValueRef::Number(number) => Some(number),
+        _ => None,
+    }
+}

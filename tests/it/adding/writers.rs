@@ -1,0 +1,258 @@
+//! Cumulative writers below `/sum`.
+
+use super::{assert_response, groups, push, samples, send};
+use crate::ctl::ctl_ok;
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::{eventually, proto};
+
+const LATE: &str = "is below what its writer pushed before";
+const UNCOUNTED: &str = "only sets its baseline";
+
+fn counter(value: u32) -> String {
+    format!("# TYPE c counter\nc {value}\n")
+}
+
+fn now() -> u64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap().as_secs()
+}
+
+/// Pushes a writer's counter under a constant key, and checks the total and the warning, if any.
+#[track_caller]
+fn sum(gate: &Server, writer: &str, value: u32, total: u32, warning: &str) {
+    let line = format!("PUT /sum/{writer}/metrics/job/j");
+    let response = send(gate, &line, &[("Idempotency-Key", "constant")], counter(value));
+    assert_response(&response, 200, warning);
+    assert_eq!(response.body.is_empty(), warning.is_empty(), "{}", response.text());
+    assert_eq!(samples(gate, "j"), format!("c {total}"));
+}
+
+#[test]
+fn the_increase_of_each_writer_counts_once() {
+    let home = tempfile::tempdir().unwrap();
+    let mut gate = Server::start_in(home.path(), &[]);
+    push(&gate, "PUT /add/metrics/job/j", &counter(10));
+    sum(&gate, "100-a", 3, 13, "");
+    sum(&gate, "100-a", 5, 15, "");
+    gate.kill();
+    let gate = Server::start_in(home.path(), &[]);
+    for spelling in ["100-a", "0100-%61", "100-a/"] {
+        sum(&gate, spelling, 5, 15, "");
+    }
+    sum(&gate, "100-a", 4, 15, LATE);
+    sum(&gate, "100-a", 5, 15, "");
+    sum(&gate, "100-b", 5, 20, "");
+    sum(&gate, "101-a", 1, 21, "");
+    push(&gate, "POST /sum/100-a/metrics/job@base64/ag", &counter(6));
+    push(&gate, "PUT /sum/100-a/metrics/job/j", "");
+    push(&gate, "PUT /add/metrics/job/j", &counter(100));
+    assert_response(&gate.send("PUT", "/metrics/job/j", &counter(1)), 400, "DELETE");
+    sum(&gate, "100-a", 6, 122, "");
+    assert_eq!(gate.metric("quorumgate_writer_late_values_total"), Some(1.0));
+
+    assert_eq!(gate.send("DELETE", "/sum/100-b/metrics/job/j", "").status, 202);
+    assert_eq!(gate.metric("quorumgate_writers"), Some(0.0));
+    sum(&gate, "100-a", 6, 6, "");
+}
+
+/// The type; what two writers push first; what one of them pushes next, twice; the result, or `None`
+/// for 400; and a part of the response. `M` is the name.
+const ROWS: &[(&str, &str, &str, Option<&str>, &str)] = &[
+    (
+        "counter",
+        r#"M{a="1",b="2"} 3"#,
+        r#"M{b="2",a="1"} 4; M 1"#,
+        Some(r#"M 1; M{a="1",b="2"} 7"#),
+        "",
+    ),
+    ("counter", "M 3", r#"M{clearmode="sum",instance="",job="x"} 4"#, Some("M 7"), ""),
+    (
+        "counter",
+        r#"M 3; M{a="1"} 3"#,
+        r#"M 1; M{a="1"} 1"#,
+        Some(r#"M 6; M{a="1"} 6"#),
+        "and 1 more",
+    ),
+    ("counter", "M 3", "M -1", None, "finite"),
+    ("counter", "M 3", "M NaN", None, "finite"),
+    ("counter", "M 3", "M +Inf", None, "finite"),
+    ("gauge", "M 9", "M 7", Some("M 7"), ""),
+    ("gauge", "M 9", r#"M{clearmode="max"} 7"#, Some("M 9"), ""),
+    ("gauge", "M 9", r#"M{clearmode="sum"} 7"#, None, "make it a counter"),
+    ("untyped", "M 9", "M 7", Some("M 7"), ""),
+    ("untyped", "M 9", r#"M{clearmode="aggregate"} 7"#, None, "make it a counter"),
+    ("untyped", "", "M_total 7", Some("M_total 7"), "it has no type"),
+    (
+        "summary",
+        "M_sum 3; M_count 2",
+        r#"M{quantile="0.5"} 1; M_sum 1; M_count 3"#,
+        Some("M_sum 4; M_count 5"),
+        "",
+    ),
+    ("summary", "M_sum 3; M_count 2", "M_sum 9; M_count 1", Some("M_sum 6; M_count 4"), LATE),
+    (
+        "histogram",
+        r#"M_bucket{le="1"} 1; M_bucket{le="+Inf"} 2; M_sum 3; M_count 2"#,
+        r#"M_bucket{le="1"} 2; M_bucket{le="+Inf"} 5; M_sum 9; M_count 5"#,
+        Some(r#"M_bucket{le="1"} 3; M_bucket{le="+Inf"} 7; M_sum 12; M_count 7"#),
+        "",
+    ),
+    (
+        "histogram",
+        r#"M_bucket{le="+Inf"} 2; M_sum 3; M_count 2"#,
+        r#"M_bucket{le="+Inf"} 1; M_sum 9; M_count 1"#,
+        Some(r#"M_bucket{le="+Inf"} 4; M_sum 6; M_count 4"#),
+        LATE,
+    ),
+];
+
+#[test]
+fn each_type_has_its_rule() {
+    let gate = Server::start(&["--add.gauges=sum"]);
+    for (number, (kind, first, next, result, part)) in ROWS.iter().enumerate() {
+        let job = format!("m{number}");
+        let body = |samples| {
+            format!("# TYPE M {kind}\n{samples}\n").replace('M', &job).replace("; ", "\n")
+        };
+        let line = |writer| format!("PUT /sum/1-{writer}/metrics/job/{job}");
+        push(&gate, &line("a"), &body(first));
+        push(&gate, &line("b"), &body(first));
+        let expected = result.map_or_else(|| samples(&gate, &job), |it| it.replace('M', &job));
+        for _ in 0..2 {
+            let response = send(&gate, &line("a"), &[], body(next));
+            assert_response(&response, if result.is_some() { 200 } else { 400 }, part);
+            assert_eq!(response.body.is_empty(), part.is_empty(), "{}", response.text());
+            assert_eq!(samples(&gate, &job), expected, "{kind} {next}");
+        }
+    }
+    push(&gate, "PUT /add/metrics/job/j", "u 100\n");
+    assert_response(&gate.send("PUT", "/sum/1-a/metrics/job/j", "u 1\n"), 400, "added total");
+}
+
+#[test]
+fn a_native_histogram_continues_at_a_lower_schema() {
+    const PROTOBUF: &str = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
+    let gate = Server::start(&[]);
+    for (writer, schema, index, count) in [("a", 1, 3, 1), ("b", 1, 4, 2), ("a", 0, 2, 4)] {
+        let body = proto::delimited(&format!(
+            "name:\"h\" type:HISTOGRAM metric:{{histogram:{{sample_count:{count} sample_sum:3 \
+             schema:{schema} positive_span:{{offset:{index} length:1}} positive_delta:{count}}}}}"
+        ));
+        let line = format!("PUT /sum/1-{writer}/metrics/job/j");
+        assert_eq!(send(&gate, &line, &[("Content-Type", PROTOBUF)], body).text(), "");
+    }
+    assert_response(
+        &gate.send("GET", "/api/v1/metrics", ""),
+        200,
+        r#""buckets":[[0,"2","4","6"]]"#,
+    );
+}
+
+#[test]
+fn a_malformed_writer_gets_an_example() {
+    let gate = Server::start(&["--add.default-job=j"]);
+    let ahead = [now() + 7200, now() * 1000, u64::MAX].map(|start| format!("/{start}-a"));
+    let malformed = ["", "/", "/a", "/1", "/1-", "/-a", "/-1-a", "/+1-a", "/1.5-a", "/1-a/add"];
+    let writers = malformed.into_iter().chain(ahead.iter().map(String::as_str));
+    let paths = writers.map(|writer| format!("/sum{writer}/metrics/job/j"));
+    for path in paths.chain(["/sum/1-a".to_owned(), "/sum/1-a/metrics/site/a".to_owned()]) {
+        for method in ["PUT", "POST", "DELETE"] {
+            assert_response(&gate.send(method, &path, ""), 400, "such as /sum/1700000000-");
+        }
+    }
+    assert_eq!(groups(&gate, "j").len(), 0);
+    sum(&gate, &format!("{}-a:b-%C3%A9", now() + 3000), 1, 1, "");
+}
+
+#[test]
+fn the_limit_forgets_the_longest_idle_writer() {
+    let gate = Server::start(&["--limits.writer-series=2"]);
+    sum(&gate, "100-a", 1, 1, "");
+    sum(&gate, "200-b", 10, 11, "");
+    sum(&gate, "100-a", 1, 11, "");
+    sum(&gate, "300-c", 100, 111, "");
+    sum(&gate, "100-a", 2, 112, "");
+    sum(&gate, "200-b", 20, 112, UNCOUNTED);
+    sum(&gate, "200-b", 20, 112, "was not counted in full");
+    sum(&gate, "200-b", 30, 122, "");
+    sum(&gate, "300-unknown", 5, 122, UNCOUNTED);
+    sum(&gate, "301-new", 5, 127, "");
+    assert_eq!(gate.metric("quorumgate_writer_uncounted_values_total"), Some(2.0));
+}
+
+#[test]
+fn an_idle_writer_is_forgotten_and_never_counted_again() {
+    let home = tempfile::tempdir().unwrap();
+    let mut gate = Server::start_in(home.path(), &["--add.writer-retention=1s"]);
+    sum(&gate, "100-a", 5, 5, "");
+    eventually(WAIT_TIMEOUT, "the writer to be forgotten", || {
+        (gate.metric("quorumgate_writers") == Some(0.0)).then_some(())
+    });
+    gate.kill();
+    let gate = Server::start_in(home.path(), &[]);
+    sum(&gate, "100-a", 6, 5, UNCOUNTED);
+    sum(&gate, "100-a", 8, 7, "");
+    sum(&gate, "101-b", 3, 10, "");
+}
+
+#[test]
+fn an_expired_series_leaves_its_baselines() {
+    let gate = Server::start(&[]);
+    // A slow machine may let the whole group expire, and then the test starts again.
+    eventually(WAIT_TIMEOUT, "only the series to expire", || {
+        if gate.metric("quorumgate_writers") == Some(0.0) {
+            push(&gate, "PUT /sum/100-a/metrics/job/j", &counter(5));
+        }
+        for ttl in ["1s", "1h"] {
+            let headers = [("X-Pushgateway-TTL", ttl)];
+            assert_response(&send(&gate, "PUT /sum/100-a/metrics/job/j", &headers, ""), 200, "");
+        }
+        let is_known = gate.metric("quorumgate_writers") == Some(1.0);
+        (is_known && samples(&gate, "j").is_empty()).then_some(())
+    });
+    sum(&gate, "100-a", 7, 2, "");
+}
+
+#[test]
+fn a_restore_keeps_the_writers_and_an_import_counts_none_again() {
+    let home = tempfile::tempdir().unwrap();
+    let path = |name: &str| home.path().join(name).display().to_string();
+    let endpoint = |gate: &Server| format!("--endpoint=http://{}", gate.addr());
+    let (source, target) = (Server::start(&[]), Server::start(&[]));
+    sum(&source, "100-a", 5, 5, "");
+    ctl_ok(&["snapshot", "save", &path("saved"), &endpoint(&source)]);
+    ctl_ok(&["snapshot", "restore", &path("saved"), "--storage.path", &path("data")]);
+    sum(&Server::start_in(home.path(), &[]), "100-a", 6, 6, "");
+
+    ctl_ok(&["group", "import", &path("saved"), &endpoint(&target)]);
+    sum(&target, "100-a", 6, 5, UNCOUNTED);
+    sum(&target, "100-a", 8, 7, "");
+    sum(&target, &format!("{}-b", now() + 2), 3, 10, "");
+}
+
+#[test]
+fn every_replica_knows_and_reports_the_writers() {
+    let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=5"]);
+    let other = "# TYPE d counter\nd{n=\"1\"} 1\nd{n=\"2\"} 1\n";
+    push(cluster.server("g1"), "PUT /sum/100-a/metrics/job/other", other);
+    for (value, gate) in (5..).zip(THREE.iter().map(|name| cluster.server(name))) {
+        sum(gate, "100-a", value, value, "");
+        sum(gate, "100-a", 4, value, LATE);
+        let names = ["writers", "writer_series", "writer_late_values_total"];
+        let values = names.map(|name| gate.metric(&format!("quorumgate_{name}")));
+        assert_eq!(values, [2.0, 3.0, 1.0].map(Some));
+        assert!(gate.get("/api/v1/usage").contains(r#""writers":2,"writer_series":3"#));
+        let usage = ctl_ok(&["usage", &format!("--endpoint=http://{}", gate.addr())]);
+        assert!(usage.contains("4 (2 baselines)"), "{usage}");
+        let page = gate.get("/?view=group&l.job=other");
+        assert!(page.contains(r#"writers</dt><dd>1<p class="note">Baselines: 2<"#));
+    }
+    let leader = cluster.leader();
+    cluster.kill(leader);
+    cluster.start(leader);
+    cluster.until_ready(THREE);
+    for name in THREE {
+        sum(cluster.server(name), "100-a", 9, 9, "");
+    }
+    cluster.assert_converged(THREE);
+}
