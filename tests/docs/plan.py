@@ -60,7 +60,8 @@ sed -n 's/^30 2 \* \* \* //p' "$page" | sed 's/\([^\\]\)%.*/\1/; s/\\%/%/g' | sh
 test -s orders-????-??-??.sql
 sed -n 's|^ExecStart=/usr/local/bin/||p' "$page" | sh
 $(sed -En 's/^ *(command|args): \[(.*)\]/\2/p' "$page" | tr -d ,)
-test "$(scraped batch_job_success | grep -c ' 1$')" = 6
+test "$(scraped batch_job_success | grep -c ' 1$')" = 7
+scraped rows_copied_total | grep ' 5$'
 scraped export_size_bytes; scraped report_rows; scraped report_pages
 """
 

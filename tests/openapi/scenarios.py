@@ -29,7 +29,7 @@ run_seconds_count 2
 untyped 1
 """
 SCHEDULE = {"X-Pushgateway-TTL": "1d", "X-Pushgateway-Expect-Every": "1h"}
-PATH_VALUES = {"job": "Y2k", "label": "run", "value": "1", "path": "status"}
+PATH_VALUES = {"job": "Y2k", "label": "run", "value": "1", "path": "status", "writer": "1-a"}
 # These routes exist only for compatibility with the Pushgateway.
 NEVER_SUCCEED = {"getQuit": 405, "getStaticFile": 404, "getProfile": 404}
 
@@ -99,11 +99,12 @@ def additions(scene: Scene) -> None:
     web = scene.start("additions", *FLAGS, "--limits.series-per-added-family=1")
     await_ready(web)
     call = scene.client.call
-    for kind in "AddJob", "AddGroup", "AddBase64Job", "SetJob", "SetGroup", "SetBase64Job", "DefaultJob", "DefaultGroup":
+    added = "AddJob", "AddGroup", "AddBase64Job", "DefaultJob", "DefaultGroup"
+    for kind in *added, "SetJob", "SetGroup", "SetBase64Job", "SumJob":
         call(web, f"put{kind}", 200, "a 1\n", **PATH_VALUES)
         call(web, f"post{kind}", 200, "a 2\n", **PATH_VALUES)
         (group,) = scene.client.data(web, "getMetrics")
-        assert group["a"]["metrics"][0]["value"] == ("2" if kind.startswith("Set") else "3"), group
+        assert group["a"]["metrics"][0]["value"] == ("3" if kind in added else "2"), group
         call(web, f"put{kind}", 400, "a 1\na 1\n", **PATH_VALUES)
         call(web, f"put{kind}", 507, 'a{b="c"} 1\n', **PATH_VALUES)
         call(web, f"delete{kind}", 202, **PATH_VALUES)
