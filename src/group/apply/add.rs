@@ -104,14 +104,11 @@ impl GroupStore {
                 plan.pushed.extend(merger.merge(pushed)?);
             }
         }
-        if plan.pushed.is_empty() {
-            merger.require_no_rejection()?;
-        }
         if let Some(gauge) = not_overdue {
             let at = plan.pushed.partition_point(|it| it.name() < PUSH_OVERDUE);
             plan.pushed.insert(at, merger.replace(gauge.packed())?);
         }
-        let mut effects = merger.finish();
+        let mut effects = merger.finish()?;
         plan.writer_bytes = effects.writer_bytes;
         for name in deleted.iter().filter(|name| plan.stored_named(name).is_none()) {
             effects.remarks.add(

@@ -2,7 +2,7 @@
 
 use crate::group::apply::remove;
 use crate::group::change::{Batch, BatchHeader, Change, Mutation};
-use crate::group::model::{Outcome, Remarks, clamp_future};
+use crate::group::model::{BatchFormat, Outcome, Remarks, clamp_future};
 use crate::group::state::{EntryReport, GroupStore, RecentEntry, Remembered};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::BATCH_BYTES_MAX;
@@ -41,7 +41,10 @@ impl GroupStore {
         // A leader whose clock is a little behind its predecessor's must not turn back time.
         let at = batch.terms.at.max(clamp_future(self.totals.last_at, batch.terms.at));
         let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
-        let header = BatchHeader { at, agreed_at, ..batch.terms };
+        // An older entry can follow the first of format 5, whose notes and writers its rules do not know.
+        let floor = Some(self.totals.format).filter(|it| *it >= BatchFormat::V5);
+        let format = floor.map_or(batch.terms.format, |floor| floor.max(batch.terms.format));
+        let header = BatchHeader { format, at, agreed_at, ..batch.terms };
         self.report = EntryReport::default();
         let (mutations, job_limits) = batch.requests_and_limits();
         self.job_limits = job_limits.cloned();

@@ -1,6 +1,9 @@
 //! Assembles the packed bytes of a family from stored and new series.
 
+use std::collections::BTreeSet;
+
 use crate::exposition::wire::put_delimited;
+use crate::group::model::labels::Labels;
 use crate::group::model::{
     Content, Delimited, FamilyRef, FamilySum, SeriesRun, SeriesTime, ShapeRef, StoredFamily,
     TimedHasher, TimedSeries, Values, decode_time, encode_time,
@@ -95,6 +98,24 @@ impl Draft {
             let Content { digest, metrics_len, .. } = base.content;
             self.sum = Some(FamilySum { digest: digest.minus(header), metrics_len });
         }
+    }
+
+    /// Whether two series differ only in empty labels, so that Prometheus takes them for one.
+    pub(super) fn has_twins(&self) -> bool {
+        /// The key and the length of an empty `LabelPair.value`.
+        const EMPTY_VALUE: &[u8] = &[0x12, 0];
+        let series = || Delimited { rest: &self.labels }.map(|rest| Labels { rest });
+        let names = |labels: Labels<'_>| labels.map(|it| it.name.to_vec()).collect::<Vec<_>>();
+        // Series are sorted by their number of labels, and in most families all have the same names.
+        if memchr::memmem::find(&self.labels, EMPTY_VALUE).is_none()
+            || series().next().map(names) == series().last().map(names)
+        {
+            return false;
+        }
+        let mut seen = BTreeSet::<Vec<_>>::new();
+        series().any(|labels| {
+            !seen.insert(labels.filter(|it| !it.value.is_empty()).map(|it| it.field).collect())
+        })
     }
 
     /// The number of series so far.

@@ -275,10 +275,16 @@ fn an_expired_series_returns_at_zero_with_a_new_created_time() {
         let counters = metrics.into_iter().map(|it| it.counter.unwrap());
         counters.map(|it| (it.value().to_string(), it.created_timestamp.unwrap().seconds)).collect()
     };
-    let mut fixture =
-        Fixture::with([both().scheduled(ttl(2)), counters(second), counters(second), both()]);
-    assert_eq!(state(&fixture), [("1".to_owned(), 4), ("4".to_owned(), 1)]);
-    fixture.next = 9;
+    let mut fixture = Fixture::with([
+        both().scheduled(ttl(2)),
+        counters(second),
+        counters(second),
+        counters(second),
+        both(),
+    ]);
+    assert_eq!(state(&fixture), [("1".to_owned(), 5), ("5".to_owned(), 1)]);
+    fixture.next = 8;
+    fixture.apply(add("j", ""));
     fixture.apply(both());
     assert_eq!(state(&fixture), [("1".to_owned(), 9), ("1".to_owned(), 9)]);
 }
@@ -318,10 +324,10 @@ fn the_limits_apply_to_the_merged_result_unless_it_does_not_grow() {
         (0, StateLimits { series: view.series_count(), ..none }, "--limits.series)"),
         (0, StateLimits { bytes: view.state_bytes(), ..none }, "--limits.state-bytes"),
     ] {
-        let before = fixture.text();
+        let before = fixture.shown();
         let outcome = fixture.apply_within(limited(&numbered(2..4), family_series), limits);
         assert!(matches!(&outcome, Outcome::OverLimit(it) if it.contains(flag)), "{outcome:?}");
-        assert_eq!(fixture.text(), before);
+        assert_eq!(fixture.shown(), before);
         assert_eq!(
             fixture.apply_within(limited(&numbered([1]), family_series), limits),
             Outcome::Applied
@@ -396,7 +402,7 @@ fn additions_share_shapes_in_an_entry_and_need_format_4() {
     assert_eq!(decode_mutations(encoded.clone()).unwrap(), mutations);
     let Some(Encoded::Addition(last)) = &mut encoded[2].change else { panic!("no addition") };
     assert_eq!(last.push.as_ref().unwrap().shapes_of, Some(0));
-    last.rules = vec![5].into();
+    last.rules = vec![8].into();
     assert_eq!(decode_mutations(encoded), Err(DecodeError::UnknownValue("rule")));
 
     assert_eq!(mutations[0].change.format(), BatchFormat::V4);

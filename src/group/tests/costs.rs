@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::additions::add;
+use super::writers::{counters, sum};
 use super::*;
 use crate::group::{Deletion, Import, Schedule, Selection, Selector};
 use crate::instrument::peak_memory::measure;
@@ -67,6 +68,7 @@ fn each_kind_of_entry_stays_within_its_bound() {
         ("a packed push", entry([put("j/i=1", &body(5000, 1)).packed()]), 0),
         ("an addition to one family", entry([add("j/i=1", &body(1, 5000))]), 0),
         ("an addition of many families", entry([add("j/i=1", &body(5000, 1))]), 0),
+        ("a cumulative push", entry([sum("j/i=1", 1, &counters(0..5000, 1))]), 0),
         ("a long key", entry([put(&format!("j/i={reason}"), &body(1, 100)).packed()]), 0),
         ("a failed push", entry([Change::FailedPush { key: key("f"), reason, schedule: None }]), 0),
         ("an import", entry([Change::Import(import.into())]), 0),

@@ -40,8 +40,8 @@ fn a_rejection_omits_histogram_buckets() {
         (BatchFormat::V1, "  histogram:{positive_span:{length:200000}  positive_delta:0", 64 << 10),
         (BatchFormat::V2, "} is not a GAUGE", first.len() + 16),
     ] {
-        let mut fixture = Fixture::with([put("j", "# TYPE h gauge\nh 1\n")]);
-        fixture.format = format;
+        let mut fixture = Fixture { format, ..Fixture::new() };
+        fixture.apply(put("j", "# TYPE h gauge\nh 1\n"));
         let Outcome::Rejected(text) = fixture.apply(native("k", 200_000)) else { panic!() };
         assert!(text.starts_with(&(first.clone() + rest)), "{text:.300}");
         assert_eq!(text.len(), bytes);

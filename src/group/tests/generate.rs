@@ -295,13 +295,14 @@ fn batches_of(
         (BatchFormat::V2, Some([1; 16])),
         (BatchFormat::V3, Some([2; 16])),
         (BatchFormat::V4, None),
+        (BatchFormat::V5, None),
     ]);
     let batch = (step, limits, format_and_key, vec(mutation, 0..5));
     vec(batch, len).prop_map(|batches| {
         let mut at = START;
         let batch = |(step, limits, (format, hash_key), mutations): (i64, _, _, Vec<Mutation>)| {
             let adds = mutations.iter().any(|it| matches!(it.change, Change::Addition(_)));
-            let format = if adds { BatchFormat::V4 } else { format };
+            let format = if adds { BatchFormat::V4.max(format) } else { format };
             at += step * 300_000_000;
             let agreed_at = (step == 4).then_some(UnixNanos(START));
             Batch {

@@ -17,7 +17,9 @@ mod push;
 mod recent;
 mod released;
 mod shortcuts;
+mod totals;
 mod usage;
+mod writers;
 
 use std::io::Read;
 use std::sync::Arc;
@@ -27,7 +29,7 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
-use crate::group::state::{DeadlineQueue, weight};
+use crate::group::state::{DeadlineQueue, Idle, weight};
 use crate::group::{
     Batch, BatchFormat, BatchHeader, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome,
     PushMode, PushRules, RenderOptions, RequestId, StateLimits, View, prepare_push,
@@ -192,6 +194,19 @@ pub(crate) fn assert_index(store: &GroupStore) {
             bytes += family.state_bytes();
         }
     }
+    let writers: Vec<_> = view.groups().flat_map(crate::group::Group::writers).collect();
+    let baselines = || writers.iter().flat_map(|it| it.baselines());
+    bytes +=
+        96 * writers.len() as u64 + baselines().map(|it| 24 + it.value.len() as u64).sum::<u64>();
+    assert_eq!(store.writer_queue, writers.iter().map(|it| Idle(Arc::clone(it))).collect());
+    assert_eq!(
+        (view.totals.writers, view.totals.baselines),
+        (writers.len() as u64, baselines().count() as u64)
+    );
+    assert_eq!(
+        view.totals.aggregated,
+        view.groups().filter(|it| it.is_aggregated()).count() as u64
+    );
     assert_eq!(store.deadline_queue, DeadlineQueue::from_groups(store.groups.iter()));
     assert_eq!((store.index.len(), store.shapes.counts()), (series, (shapes.len(), families)));
     assert_eq!(view.series_count(), series as u64);

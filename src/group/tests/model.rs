@@ -53,11 +53,17 @@ type Groups = BTreeMap<GroupingKey, Group>;
 pub(crate) struct Model {
     groups: Groups,
     last_at: UnixNanos,
+    has_format_5: bool,
     requests: BTreeMap<RequestId, Outcome>,
 }
 
 impl Model {
     pub(crate) fn apply(&mut self, batch: &Batch) -> Vec<Outcome> {
+        self.has_format_5 |= batch.terms.format == BatchFormat::V5;
+        let batch = &mut batch.clone();
+        if self.has_format_5 {
+            batch.terms.format = BatchFormat::V5;
+        }
         // Clocks may differ by up to a minute.
         if self.last_at.0 - batch.terms.at.0 > MINUTE {
             self.last_at = batch.terms.at;

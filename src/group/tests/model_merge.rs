@@ -85,16 +85,7 @@ pub(super) fn merge(
                 }
             }
         }
-        let (count, max) = (series.len(), addition.limits.family_series);
-        if max > 0
-            && count as u64 > max
-            && count > before.get(&name).map_or(0, |it| it.metrics.len())
-        {
-            return Err(Outcome::OverLimit(format!(
-                "{count} series of the metric {name:?} in this group would be more than the limit of \
-                 {max} (--limits.series-per-added-family)"
-            )));
-        }
+        check_size(&name, series.len(), addition.limits.family_series, before)?;
         series.sort_by_cached_key(|(metric, _)| order(metric));
         let help = old.filter(|_| help.is_empty()).map_or(help, |old| old.help);
         let (metrics, series_times) = series.into_iter().unzip();
@@ -102,6 +93,21 @@ pub(super) fn merge(
             .insert(name, Family { help, kind, metrics, pushed_at: times.at, times: series_times });
     }
     Ok(families)
+}
+
+fn check_size(
+    name: &str,
+    count: usize,
+    max: u64,
+    before: &BTreeMap<String, Family>,
+) -> Result<(), Outcome> {
+    if max > 0 && count as u64 > max && count > before.get(name).map_or(0, |it| it.metrics.len()) {
+        return Err(Outcome::OverLimit(format!(
+            "{count} series of the metric {name:?} in this group would be more than the limit of \
+                 {max} (--limits.series-per-added-family)"
+        )));
+    }
+    Ok(())
 }
 
 fn series_of(family: &Family) -> Vec<(Metric, UnixNanos)> {

@@ -104,13 +104,12 @@ proptest! {
 }
 
 fn example() -> GroupStore {
-    let mut fixture = Fixture::with([
-        put("j", "# TYPE a gauge\na{k=\"1\"} 1\na{k=\"2\"} 2\nb 1\n"),
-        put("k/x=1", "b 2\n"),
-    ]);
     // Rejection texts are part of the digest in this format only.
-    fixture.format = BatchFormat::V1;
+    let mut fixture = Fixture { format: BatchFormat::V1, ..Fixture::new() };
     fixture.apply(put("m", "a 1 1\n"));
+    fixture.format = BatchFormat::NEWEST;
+    fixture.apply(put("j", "# TYPE a gauge\na{k=\"1\"} 1\na{k=\"2\"} 2\nb 1\n"));
+    fixture.apply(put("k/x=1", "b 2\n"));
     fixture.store
 }
 
@@ -185,13 +184,13 @@ fn a_newer_format_is_rejected_with_its_number() {
     for item in store.view().items() {
         let mut value = item.value.to_vec();
         if &item.key[..] == b"m" {
-            assert_eq!(value[..2], [8, 4]);
-            value[1] = 5;
+            assert_eq!(value[..2], [8, 5]);
+            value[1] = 6;
         }
         restore.push(&item.key, &value).unwrap();
     }
     let error = restore.finish().unwrap_err();
-    assert_eq!(error.to_string(), "the state has format 5, this version reads formats up to 4");
+    assert_eq!(error.to_string(), "the state has format 6, this version reads formats up to 5");
 }
 
 #[test]

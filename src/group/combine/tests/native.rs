@@ -196,3 +196,45 @@ fn the_last_ten_exemplars_are_kept() {
     assert_eq!(add(&with(0..8), &with(0..0)), with(0..8));
     assert_eq!(add_within(None, &with(0..12), 0).unwrap().exemplars, with(2..12).exemplars);
 }
+
+/// Adds by the rules of log format 5, with a target of two native buckets.
+fn add_with_upkeep(
+    stored: &Histogram,
+    pushed: &Histogram,
+) -> Result<(Origin, Histogram), CombineError> {
+    let mut upkeep = Upkeep {
+        idle_before: &[],
+        idle: Vec::new(),
+        last_pushed: FIRST.at,
+        expired_before: FIRST.at,
+        native_max: 2,
+    };
+    let ([stored, pushed], mut out) =
+        ([stored, pushed].map(|it| wrap(it).encode_to_vec()), Vec::new());
+    let origin = combine_with(
+        MetricType::Histogram,
+        Rule::Sum,
+        (Some(&stored), &pushed),
+        &LATER,
+        Some(&mut upkeep),
+        &mut out,
+    )?;
+    Ok((origin, *Metric::decode(&*out).unwrap().histogram.unwrap()))
+}
+
+#[test]
+fn native_buckets_restart_a_classic_histogram_but_not_the_reverse() {
+    let (old, new) = (classic(5, &[(1.0, 5)]), native(3, &[(1, 1)]));
+    let restarted = Histogram { created_timestamp: LATER_TIME, ..new.clone() };
+    assert_eq!(add_with_upkeep(&old, &new), Ok((Origin::New, restarted)));
+    assert!(invalid(add_with_upkeep(&new, &old)).contains("only classic buckets"));
+}
+
+#[test]
+fn the_schema_falls_for_too_many_buckets_but_not_for_none() {
+    let stored = native(3, &[(1, 1), (2, 1)]);
+    let schema = |pushed| add_with_upkeep(&stored, &pushed).unwrap().1.schema();
+    assert_eq!(schema(signed(0, (0.0, 1), [&[], &[]])), 3);
+    assert_eq!(schema(native(3, &[(3, 1)])), 2);
+    assert_eq!(schema(native(3, &[(1, 1), (2, 1), (3, 1)])), 3, "the client has chosen more");
+}

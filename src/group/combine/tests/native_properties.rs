@@ -62,6 +62,19 @@ proptest! {
         }
     }
 
+    /// An SDK lowers its schema as it observes more.
+    #[test]
+    fn the_increases_of_a_writer_add_up_to_its_total(first in client(&[0.3]), more in client(&[0.3])) {
+        prop_assume!(!more.values.is_empty());
+        let values = [first.values.clone(), more.values].concat();
+        let all = Client { schema: first.schema.min(more.schema), values, ..first }.histogram();
+        let [before, now] = [&first.histogram(), &all].map(|it| wrap(it).encode_to_vec());
+        let (kind, mut out) = (MetricType::Histogram, Vec::new());
+        prop_assert_eq!(increase(kind, baseline(kind, &before).ok(), &now, &mut out), Ok(Progress::Ahead));
+        prop_assert_eq!(add(&first.histogram(), &Metric::decode(&*out).unwrap().histogram.unwrap()), all);
+        prop_assert_eq!(increase(kind, baseline(kind, &now).ok(), &before, &mut out), Ok(Progress::Behind));
+    }
+
     #[test]
     fn two_histograms_commute(a in client(THRESHOLDS), b in client(THRESHOLDS)) {
         let (a, b) = (a.histogram(), b.histogram());
