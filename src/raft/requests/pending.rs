@@ -3,7 +3,7 @@
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::group::Mutation;
+use crate::group::{Change, Mutation, Outcome};
 use crate::raft::error::Unavailable;
 
 use super::attempt::Applied;
@@ -29,10 +29,19 @@ impl PendingChange {
         let _ignored = self.reply.send(result);
     }
 
-    /// Replies with an attempt's result. An error becomes a timeout if an earlier attempt may have committed.
+    /// Replies with an attempt's result. If an earlier attempt may still commit, a failure becomes a
+    /// timeout, unless the state machine remembers it and so gives that attempt the same outcome.
     pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
+        // Before format 4, the leader rejects an import without a log entry.
+        let is_import = matches!(self.mutation.change, Change::Import(_));
         match result {
             Err(err) if self.proposed => self.give_up(&err.cause()),
+            Ok(Applied { outcome: Outcome::OverLimit(why), .. }) if self.proposed => {
+                self.give_up(&why)
+            }
+            Ok(Applied { outcome: Outcome::Rejected(why), .. }) if self.proposed && is_import => {
+                self.give_up(&why)
+            }
             // What it repeats may be its own earlier attempt.
             Ok(applied) if self.proposed => self.respond(Ok(Applied { repeat: false, ..applied })),
             result => self.respond(result),
@@ -49,7 +58,7 @@ impl PendingChange {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::group::{Change, Outcome, RequestId};
+    use crate::group::RequestId;
 
     /// The response to a change that is decided with `result`.
     fn respond(
@@ -75,6 +84,24 @@ mod tests {
         };
         for proposed in [false, true] {
             assert_eq!(respond(proposed, Ok(repeated.clone())).unwrap().repeat, !proposed);
+        }
+    }
+
+    #[test]
+    fn after_a_possible_commit_only_a_remembered_rejection_is_definite() {
+        for (outcome, proposed, is_unknown) in [
+            (Outcome::OverLimit(String::new()), false, false),
+            (Outcome::OverLimit(String::new()), true, true),
+            (Outcome::Rejected(String::new()), true, false),
+        ] {
+            let applied =
+                Applied { outcome, index: 2, term: 1, repeat: false, remarks: Vec::new() };
+            let response = respond(proposed, Ok(applied));
+            assert_eq!(
+                matches!(response, Err(Unavailable::Timeout(_))),
+                is_unknown,
+                "{response:?}"
+            );
         }
     }
 

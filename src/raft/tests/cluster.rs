@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::net::Net;
 use super::{TIMING, id, push, run_options, soon};
 use crate::group::Outcome;
+use crate::limits::Limits;
 use crate::pb::internal::v1::change_members_request::Change;
 use crate::raft::health::members::Role;
 use crate::raft::members::slots::Policy as VoterPolicy;
@@ -41,6 +42,7 @@ pub(super) struct Cluster {
     pub(super) replace_after: Option<Duration>,
     /// The downgrade window of replicas that are started from now on.
     pub(super) downgrade_window: Duration,
+    pub(super) limits: Limits,
     pub(super) nodes: Vec<Node>,
 }
 
@@ -75,6 +77,7 @@ impl Cluster {
             timing: TIMING,
             replace_after: None,
             downgrade_window: Duration::ZERO,
+            limits: Limits::default(),
             nodes: vec![],
         };
         configure(&mut cluster);
@@ -121,7 +124,13 @@ impl Cluster {
         let run = run_options(self.net.at(address), self.snapshot_entries);
         let voters = VoterPolicy { expect, replace_after: self.replace_after };
         let downgrade_window = self.downgrade_window;
-        let run = running::Options { timing: self.timing, voters, downgrade_window, ..run };
+        let run = running::Options {
+            timing: self.timing,
+            voters,
+            downgrade_window,
+            limits: self.limits.clone(),
+            ..run
+        };
         let options = Options { storage, cluster: Some(cluster), run };
         let (replica, rest) = Replica::prepare(options).await.unwrap();
         self.net.serve(address, Service::new(replica.clone()));

@@ -5,6 +5,7 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon, start};
 use crate::group::Outcome;
+use crate::raft::error::Unavailable;
 use crate::raft::health::members::Role;
 use crate::raft::replica::read::ReadResult;
 
@@ -63,6 +64,27 @@ async fn a_push_whose_response_is_lost_takes_effect_once() {
     cluster.net.heal();
     assert_eq!(first.await.unwrap().unwrap().outcome, Outcome::Applied);
     assert_eq!(value_of(&cluster.read(follower).await), digest, "the retry was applied again");
+}
+
+/// The first attempt could still arrive, and then find room.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limit_after_an_unanswered_attempt_is_an_unknown_outcome() {
+    let cluster = Cluster::configured(THREE, 20_000, |it| it.limits.groups = 1).await;
+    let leader = cluster.leader_among(THREE).await;
+    let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
+    cluster.push(follower, 1, "occupant", 1.0).await;
+    let applied = || cluster.replica(leader).view().applied_index();
+    let before = applied();
+    cluster.net.cut(&address(leader), &address(follower));
+    let replica = cluster.replica(follower).clone();
+    let late = tokio::spawn(async move { replica.propose(id(2), push("late", 1.0), soon()).await });
+    eventually("the first attempt", || (applied() > before).then_some(())).await;
+    cluster.net.isolate(&address(leader));
+    let result = late.await.unwrap();
+    assert!(
+        matches!(&result, Err(Unavailable::Timeout(why)) if why.contains("limit")),
+        "{result:?}"
+    );
 }
 
 /// The pushed value in the exposition of the one group.
