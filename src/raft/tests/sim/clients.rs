@@ -23,6 +23,8 @@ use crate::time::clock::UnixNanos;
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Groups that all clients push to.
 const HOT_GROUPS: u64 = 4;
+/// The kinds of request from this one on are cumulative pushes.
+pub(super) const CUMULATIVE: u64 = 13;
 
 /// The observable state of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -53,7 +55,7 @@ pub(super) struct Operation {
 
 #[derive(Debug, Clone)]
 pub(super) enum Response {
-    Pushed { id: RequestId, outcome: Outcome },
+    Pushed { id: RequestId, outcome: Outcome, has_warning: bool },
     Read { at: &'static str, groups: Groups, digest: u128 },
 }
 
@@ -64,6 +66,8 @@ pub(super) struct History {
     increments: Arc<Mutex<Vec<Increment>>>,
     /// The number of each increment that is being sent, once for each request.
     pub(super) increments_in_flight: Arc<Mutex<Vec<u64>>>,
+    /// The total of each cumulative writer.
+    pub(super) writer_totals: Arc<Mutex<Vec<u32>>>,
 }
 
 impl History {
@@ -124,10 +128,10 @@ impl Client {
     pub(super) async fn run(mut self) {
         while !self.world.is_over() {
             let at = self.world.random.index(NODES);
-            let kind = self.world.random.below(13);
+            let kind = self.world.random.below(16);
             if kind < 3 {
                 self.read(at, REQUEST_TIMEOUT).await;
-            } else if kind >= 10 {
+            } else if (10..CUMULATIVE).contains(&kind) {
                 self.add_or_retry(at, REQUEST_TIMEOUT).await;
             } else {
                 let retry = self.last.clone().filter(|_| kind == 3);
@@ -154,6 +158,7 @@ impl Client {
             }
             7 if self.world.random.below(3) == 0 => Change::Delete { key: key(hot) },
             7 if self.world.random.below(3) == 0 => Change::DeleteSelected(self.selection()),
+            CUMULATIVE.. => return self.cumulative_push(id(number)),
             _ => push(&hot, value),
         };
         let has_deadlines = matches!(kind, 5 | 6 | 8) && self.world.random.permille(500);
@@ -196,7 +201,11 @@ impl Client {
                 ended,
                 index: applied.index,
                 cluster: before.filter(|_| before == cluster_of(&replica)),
-                response: Response::Pushed { id, outcome: applied.outcome.clone() },
+                response: Response::Pushed {
+                    id,
+                    outcome: applied.outcome.clone(),
+                    has_warning: !applied.remarks.is_empty(),
+                },
             });
         }
         Some(pushed.map(|applied| applied.outcome))

@@ -26,7 +26,11 @@ pub(super) fn increment_of(id: RequestId) -> Option<u64> {
 /// The request that adds the increment with this number.
 pub(super) fn addition(number: u64) -> (RequestId, Change) {
     let (series, value) = series_and_value(number);
-    #[expect(clippy::cast_precision_loss, reason = "a power of two")]
+    (id(FIRST_REQUEST + number), add_to(GROUPS[usize::from(series % 2 == 1)], series, value))
+}
+
+pub(super) fn add_to(group: &str, series: u64, value: u64) -> Change {
+    #[expect(clippy::cast_precision_loss, reason = "below 2^53")]
     let counter = Counter { value: Some(value as f64), ..Counter::default() };
     let label = LabelPair { name: Some("series".to_owned()), value: Some(series.to_string()) };
     let family = MetricFamily {
@@ -35,12 +39,11 @@ pub(super) fn addition(number: u64) -> (RequestId, Change) {
         r#type: Some(MetricType::Counter.into()),
         metric: vec![Metric { label: vec![label], counter: Some(counter), ..Metric::default() }],
     };
-    let group = GROUPS[usize::from(series % 2 == 1)];
     let key = GroupingKey::new([("job".to_owned(), group.to_owned())]);
     let limits = AddLimits { family_series: u64::MAX, buckets: u64::MAX };
     let options = AddOptions { mode: AddMode::Add, sum_gauges: false, limits };
     let rules = PushRules { labels_max: 10, own: &[] };
-    (id(FIRST_REQUEST + number), prepare_addition(key, vec![family], &options, &rules))
+    prepare_addition(key, vec![family], &options, &rules)
 }
 
 /// The series and totals that a group stores.
@@ -53,10 +56,11 @@ pub(super) fn stored_totals(group: &Group) -> impl Iterator<Item = (u64, u64)> {
     })
 }
 
-/// The totals of all groups.
+/// The totals of all increments.
 pub(super) fn totals_of(groups: &Groups) -> Totals {
     let mut totals = Totals::default();
-    for (series, total) in groups.values().flat_map(|group| &group.totals) {
+    for (series, total) in GROUPS.iter().filter_map(|it| groups.get(*it)).flat_map(|it| &it.totals)
+    {
         totals.add(*series, *total);
     }
     totals

@@ -36,6 +36,7 @@ mod trials;
 mod verdict;
 pub(in crate::raft) mod watch;
 mod world;
+pub(super) mod writers;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -19,6 +19,7 @@ const SAFETY_BUGS: &[Bug] = &[
     Bug::VoteNotStored,
     Bug::NoDedupe,
     Bug::RetryAddsTwice,
+    Bug::ForgottenWriterCounts,
     Bug::ApplyLocalTime,
     Bug::SnapshotForgets,
     Bug::LeaseRead,

@@ -1,7 +1,7 @@
 //! Checks the clients' history: replays the committed log on a minimal model and on the real store,
 //! and compares every response with both.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft::EntryPayload;
@@ -10,6 +10,7 @@ use super::clients::{GroupState, Groups, Operation, Response, group_states, name
 use super::counters::increment_of;
 use super::monitor::Record;
 use super::totals::series_and_value;
+use super::writers::{Writers, push_of};
 use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Schedule};
 use crate::raft::types::convert;
 use crate::time::clock::UnixNanos;
@@ -61,6 +62,9 @@ struct Model {
     last_at: i64,
     /// The log index at which each request took effect, and its outcome.
     done: BTreeMap<RequestId, (u64, Outcome)>,
+    writers: Writers,
+    /// The requests whose responses have a warning.
+    warned: BTreeSet<RequestId>,
 }
 
 impl Model {
@@ -73,6 +77,15 @@ impl Model {
                 self.done.insert(*id, (index, outcome));
             }
         }
+    }
+
+    /// The series of an addition, and by how much it grows.
+    fn increase(&mut self, id: RequestId, now: i64) -> (u64, u64) {
+        let Some(push) = push_of(id) else { return series_and_value(increment_of(id).unwrap()) };
+        let next = self.writers.last_push().map_or(now, |last| clamp_future(last + 1, now));
+        let (value, warns) = self.writers.push(push, now.max(next));
+        self.warned.extend(warns.then_some(id));
+        (0, value)
     }
 
     fn change(&mut self, id: RequestId, change: &Change, now: UnixNanos) -> Outcome {
@@ -92,8 +105,8 @@ impl Model {
             }
             // No addition has a schedule, and no other change touches these groups.
             Change::Addition(_) => {
+                let (series, value) = self.increase(id, now.0);
                 let group = self.groups.entry(name(change.key().unwrap())).or_default();
-                let (series, value) = series_and_value(increment_of(id).unwrap());
                 *group.totals.entry(series).or_default() += value;
                 group.succeeded = Some(at);
                 Outcome::Applied
@@ -119,6 +132,7 @@ impl Model {
             }
             // The simulator never has more groups than one entry can expire.
             Change::Expire { until, .. } => {
+                self.writers.expire(*until);
                 self.groups.retain(|_, group| group.expires.is_none_or(|at| at > until.0));
                 for (_, by, overdue) in self.groups.values_mut().flat_map(|it| &mut it.expected) {
                     *overdue |= *by <= until.0;
@@ -182,7 +196,7 @@ pub(super) fn check_history(record: &Record, history: &[Operation]) -> Vec<Strin
         &mut violations,
     );
     for operation in history {
-        check_push(operation, &model.done, &mut violations);
+        check_push(operation, &model, &mut violations);
     }
     violations
 }
@@ -236,13 +250,9 @@ fn compare_groups(expected: &Groups, found: &Groups, source: &str, violations: &
     }
 }
 
-fn check_push(
-    operation: &Operation,
-    done: &BTreeMap<RequestId, (u64, Outcome)>,
-    violations: &mut Vec<String>,
-) {
-    let Response::Pushed { id, outcome } = &operation.response else { return };
-    match done.get(id) {
+fn check_push(operation: &Operation, model: &Model, violations: &mut Vec<String>) {
+    let Response::Pushed { id, outcome, has_warning } = &operation.response else { return };
+    match model.done.get(id) {
         None => violations.push(format!("the push {:?} was acknowledged and is lost", &id.0[..8])),
         Some((index, _)) if *index > operation.index => {
             violations.push(format!(
@@ -252,6 +262,10 @@ fn check_push(
         }
         Some((_, expected)) if expected != outcome => {
             violations.push(format!("a push returned {outcome:?}, expected {expected:?}"));
+        }
+        Some(_) if model.warned.contains(id) != *has_warning => {
+            let what = if *has_warning { "has a needless" } else { "lacks its" };
+            violations.push(format!("the response for entry {} {what} warning", operation.index));
         }
         Some(_) => {}
     }

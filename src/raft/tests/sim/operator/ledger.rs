@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::super::clients::{Groups, History, Response};
 use super::super::world::{NODES, World};
+use super::super::writers::push_of;
 use super::contains_push;
 use crate::group::{Outcome, RequestId};
 use crate::storage::NO_CLUSTER;
@@ -113,8 +114,9 @@ impl Ledger {
         }
         for operation in self.history.operations_after(self.read) {
             self.read += 1;
-            if let (Response::Pushed { id, outcome: Outcome::Applied }, Some(cluster)) =
+            if let (Response::Pushed { id, outcome: Outcome::Applied, .. }, Some(cluster)) =
                 (operation.response, operation.cluster)
+                && push_of(id).is_none()
             {
                 let (index, at) = (operation.index, Instant::now());
                 // Copies of one disk that cannot reach each other both act as the same voter.

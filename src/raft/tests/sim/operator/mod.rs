@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use self::actions::Operator;
 use self::ledger::Ledger;
 use self::split_brain::{SplitBrainDetector, settled};
-use super::clients::{Client, Groups, History, Response, is_ready};
+use super::clients::{CUMULATIVE, Client, Groups, History, Response, is_ready};
 use super::counters::{self, increment_of, totals_of};
 use super::run_log::log_event;
 use super::world::{NODES, World};
@@ -101,6 +101,9 @@ async fn run_client(mut client: Client) {
             client.read(at, REQUEST_TIMEOUT).await;
         } else if client.world.random.permille(400) {
             client.add_or_retry(at, REQUEST_TIMEOUT).await;
+        } else if client.world.random.permille(300) {
+            let (id, change) = client.change(CUMULATIVE);
+            client.push(at, id, change, REQUEST_TIMEOUT).await;
         } else {
             client.push_new_group(at, REQUEST_TIMEOUT).await;
         }
