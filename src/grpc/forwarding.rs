@@ -11,8 +11,8 @@ use crate::pb::internal::v1::mutation::Change;
 use crate::pb::internal::v1::{ProposeReply, ProposeRequest};
 use crate::raft::{CallError, RequestStream, ResponseFuture, ResponseStream, Route};
 
-/// Whether `request` goes over a stream. Packed pushes and additions exist only in a cluster of log format
-/// 4, whose members all have the service. A stream would keep the buffers of a large request.
+/// Whether `request` goes over a stream. Packed pushes and additions exist only from log format 4 on,
+/// in which all members have the service. A stream would keep the buffers of a large request.
 pub(super) fn uses_stream(request: &ProposeRequest) -> bool {
     let mut changes = request.mutations.iter().map(|mutation| &mutation.change);
     changes.any(|change| matches!(change, Some(Change::PackedPush(_) | Change::Addition(_))))

@@ -219,6 +219,8 @@ fn read_newer_fields(
     })?;
     metadata.moves = read_list(fields, FieldReader::u64)?;
     metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
+    // Version 0.3.0 keeps the upgrade record, but drops this copy of its format. That shows a rollback.
+    metadata.upgraded = metadata.upgraded.filter(|it| fields.u32() == Some(it.format));
     Some(metadata)
 }
 
@@ -269,6 +271,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     });
     put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
     out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
+    out.extend_from_slice(&upgraded.format.to_le_bytes());
     out
 }
 
@@ -344,6 +347,15 @@ mod tests {
                 "cut at {offset}"
             );
         }
+    }
+
+    #[test]
+    fn a_rollback_to_0_3_0_drops_only_the_upgrade_record() {
+        let mut rewritten = encode(&identity(), &metadata());
+        rewritten.truncate(rewritten.len() - size_of::<u32>());
+        codec::append_checksum(&mut rewritten);
+        let expected = NodeMetadata { upgraded: None, ..metadata() };
+        assert_eq!(parse(&rewritten, &identity()), Some(expected));
     }
 
     #[test]

@@ -19,6 +19,7 @@ from replicas import (
 )
 
 NAMES = "gate-0", "gate-1", "gate-2"
+COUNTER = "# TYPE runs_total counter\nruns_total 5\n"
 
 
 def ctl(tool: Path, web: str, *arguments: str | Path) -> Any:
@@ -86,7 +87,10 @@ def back_up(old: Path, through_admin_api: bool) -> None:
         site.replica("one", web, "--storage.downgrade-window=0s", *["--web.enable-admin-api"] * through_admin_api)
         await_ready(web)
         ctl(PROGRAM, web, "upgrade", "finish")
-        assert request(web, "POST", "/add/metrics/job/total", "# TYPE runs_total counter\nruns_total 5\n")[0] == 200
+        assert request(web, "POST", "/add/metrics/job/total", COUNTER)[0] == 200
+        # So many writers need an item of their own in a portable snapshot.
+        for writer in range(1100):
+            assert request(web, "POST", f"/sum/1700000000-{writer}/metrics/job/summed", COUNTER)[0] == 200
         if through_admin_api:
             (site.folder / "one/ctl.sock").unlink()
         ctl(old, web, "snapshot", "save", backup)
@@ -98,6 +102,8 @@ def back_up(old: Path, through_admin_api: bool) -> None:
             site.replica(name, restored, launcher=[program])
             await_ready(restored)
             assert samples(restored) == samples(web), name
+        assert request(restored, "POST", "/sum/1700000000-0/metrics/job/summed", COUNTER) == (200, "")
+        assert 'runs_total{instance="",job="summed"} 5500' in samples(restored)
 
 
 def check(old: Path) -> None:

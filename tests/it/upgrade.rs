@@ -43,7 +43,7 @@ fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_p
     cluster.push("g1", "job/first", "m 1\n");
     let pushed = cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]);
     assert_eq!(pushed.status, 200, "{}", pushed.text());
-    assert_eq!(upgrade(cluster.server("g1"))["log_format"], 4);
+    assert_eq!(upgrade(cluster.server("g1"))["log_format"], 5);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     let endpoint = format!("--endpoint=http://{}", server.addr());
     let status = ctl_ok(&["status", &endpoint]);
     assert!(
-        status.contains("1 (this version: 4)") && status.contains("ctl upgrade finish"),
+        status.contains("1 (this version: 5)") && status.contains("ctl upgrade finish"),
         "{status}"
     );
     assert_eq!(server.metric("quorumgate_log_format"), Some(1.0));
@@ -65,11 +65,11 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     assert!((86_000.0..=86_401.0).contains(&left), "{left}");
 
     let plan = ctl_ok(&["upgrade", "finish", "--dry-run", &endpoint]);
-    assert!(plan.contains("from 1 to 4") && plan.contains("roll back"), "{plan}");
+    assert!(plan.contains("from 1 to 5") && plan.contains("roll back"), "{plan}");
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 409);
     ctl_ok(&["upgrade", "finish", &endpoint]);
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
-    assert_eq!(server.metric("quorumgate_log_format"), Some(4.0));
+    assert_eq!(server.metric("quorumgate_log_format"), Some(5.0));
     assert_eq!(server.metric("quorumgate_downgrade_window_remaining_seconds"), Some(0.0));
     assert!(ctl_ok(&["upgrade", "finish", &endpoint]).contains("already"));
 }
@@ -78,7 +78,7 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
 fn a_window_that_has_passed_stays_closed_without_any_push() {
     let (home, mut server) = in_window("format-1", &["--storage.downgrade-window=200ms"]);
     eventually(WAIT_TIMEOUT, "the window to end", || {
-        (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(4.0))
+        (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(5.0))
             .then_some(())
     });
     // The log entry that closes the window follows shortly.
@@ -129,7 +129,7 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
     ctl_ok(&["upgrade", "finish", &endpoint]);
     for name in THREE {
         eventually(WAIT_TIMEOUT, "the new format", || {
-            (upgrade(cluster.server(name))["log_format"] == 4).then_some(())
+            (upgrade(cluster.server(name))["log_format"] == 5).then_some(())
         });
     }
     cluster.assert_converged(THREE);

@@ -8,10 +8,13 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::group_items::group_items;
-use super::items::meta_item;
-use super::{Item, Totals, View};
+use super::items::{meta_item, recent_key, recent_value};
+use super::{Item, RecentEntry, Totals, View};
 use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes};
 use crate::pb::internal::v1;
+
+/// An item is encoded and decoded in memory, so no item should carry all writers.
+const WRITERS_PER_ITEM: u64 = 1024;
 
 /// A [`v1::Item`], with the field that only portable snapshots have.
 #[derive(Message)]
@@ -44,11 +47,24 @@ pub(crate) fn decode_snapshot_item(bytes: &[u8]) -> Option<Vec<v1::Item>> {
 impl View {
     /// The encoded items of a portable snapshot. The store was created with `initial_key`.
     pub(crate) fn portable_items(&self, initial_key: HashKey) -> impl Iterator<Item = Vec<u8>> {
-        let meta = std::iter::once_with(move || meta_item(&self.format_3_totals(initial_key)));
+        let hashes = Hashes::new(&self.totals.hash_key.unwrap_or(initial_key));
+        // Format 3 has no items for writers, so empty entries of the deduplication window carry them.
+        let count = (self.totals.writers / WRITERS_PER_ITEM).min(self.applied_index());
+        let share = usize::try_from(self.totals.writers / count.max(1)).unwrap_or(usize::MAX);
+        let stamp = (BatchFormat::V3, self.last_at());
+        let empty: Vec<_> =
+            (1..=count).map(|index| RecentEntry::new(&hashes, index, stamp, Vec::new())).collect();
+        let digest = empty.iter().map(|it| it.digest).fold(Digest::default(), Digest::plus);
+        let meta =
+            std::iter::once_with(move || meta_item(&self.format_3_totals(&hashes, count, digest)));
         let groups = self.groups().flat_map(|group| group_items(group, false));
+        let carriers = groups.map(|(key, value)| (Item::new(key, value), 1)).chain(
+            empty
+                .into_iter()
+                .map(move |it| (Item::new(recent_key(it.index), recent_value(&it)), share)),
+        );
         let mut real = self.items().map(|Item { key, value }| v1::Item { key, value });
         // The metadata comes last, and carries all that is left.
-        let carriers = groups.map(|(key, value)| (Item::new(key, value), 1));
         carriers.chain(meta.map(|item| (item, usize::MAX))).map(move |(item, count)| {
             let items = real.by_ref().take(count).collect();
             let carried = Some(Carried { format: self.totals.format.number(), items });
@@ -56,14 +72,14 @@ impl View {
         })
     }
 
-    /// The totals of a state in format 3 that has these groups, and remembers no requests.
-    fn format_3_totals(&self, initial_key: HashKey) -> Totals {
-        let hashes = Hashes::new(&self.totals.hash_key.unwrap_or(initial_key));
-        let groups = self.groups().map(|group| format_3_digest(group, &hashes));
-        let digest = groups.fold(hashes.base(self.applied_index(), self.last_at()), Digest::plus);
+    /// The totals of a state in format 3 with these groups, given the size and digest of its window.
+    fn format_3_totals(&self, hashes: &Hashes, recent_indexes: u64, recent: Digest) -> Totals {
+        let groups = self.groups().map(|group| format_3_digest(group, hashes));
+        let base = hashes.base(self.applied_index(), self.last_at()).plus(recent);
+        let digest = groups.fold(base, Digest::plus);
         Totals {
             format: BatchFormat::V3,
-            recent_indexes: 0,
+            recent_indexes,
             writer_retention_ms: 0,
             digest,
             ..self.totals

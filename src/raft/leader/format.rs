@@ -18,14 +18,15 @@ use crate::raft::runtime::{log_throttle::LogThrottle, random::random};
 /// How long a change waits for the version of a member that has never responded.
 const VERSION_WAIT: Duration = Duration::from_secs(2);
 
-/// The end of the id of a cluster that was created with this format, like the version bits of a UUID. Every
-/// member has the id before the first entry is written.
-const FOUNDING_MARK: [u8; 4] = [b'q', b'g', 0, BatchFormat::NEWEST as u8];
+/// A new cluster's id ends with this mark and the number of its format, like the version bits of a UUID.
+/// Every member has the id before the first entry is written.
+const FOUNDING_MARK: [u8; 3] = *b"qg\0";
 
 /// A random id for a new, empty cluster, marked with the newest format.
 pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
     let mut id: [u8; 16] = random();
-    id[12..].copy_from_slice(&FOUNDING_MARK);
+    id[12..15].copy_from_slice(&FOUNDING_MARK);
+    id[15] = BatchFormat::NEWEST as u8;
     id
 }
 
@@ -33,8 +34,8 @@ pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
 pub(in crate::raft) struct FormatSelector {
     core: Arc<Core>,
     pub(in crate::raft) window: DowngradeWindow,
-    /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
-    pub(in crate::raft) created_with_newest: bool,
+    /// The format in the cluster's id. No older version has run the cluster, so none needs a rollback.
+    pub(in crate::raft) created_with: Option<BatchFormat>,
     log_throttle: LogThrottle,
 }
 
@@ -79,8 +80,9 @@ impl FormatSelector {
         window: DowngradeWindow,
         cluster: [u8; 16],
     ) -> Self {
-        let created_with_newest = cluster.ends_with(&FOUNDING_MARK);
-        FormatSelector { core, window, created_with_newest, log_throttle: LogThrottle::default() }
+        let created_with =
+            BatchFormat::of_number(cluster[15].into()).filter(|_| cluster[12..15] == FOUNDING_MARK);
+        FormatSelector { core, window, created_with, log_throttle: LogThrottle::default() }
     }
 
     /// The format in which these changes can be written here, or sent to the leader.
@@ -148,7 +150,7 @@ impl FormatSelector {
         let silent = peers.iter().find(|peer| peer.format.is_none());
         let phase = match (peers.iter().find(|peer| peer.is_older()), silent, written) {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
-            (None, _, None) if self.created_with_newest => return finished,
+            (None, _, None) if self.created_with == Some(BatchFormat::NEWEST) => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
             (None, None, _) => {
                 match self.window.phase(&self.core, peers.iter().map(|peer| peer.id)) {
@@ -158,7 +160,9 @@ impl FormatSelector {
             }
         };
         // Every member has to read the format already in use, whether or not it responds.
-        let known = || common_format(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
+        let formats =
+            peers.iter().map(|it| it.format.or(self.created_with.map(BatchFormat::number)));
+        let known = || common_format(formats).min(self.created_with.unwrap_or(BatchFormat::V3));
         UpgradeStatus { format: written.unwrap_or_else(known), phase }
     }
 

@@ -40,17 +40,30 @@ impl Replica {
     pub(crate) async fn propose(
         &self,
         id: RequestId,
-        change: Change,
+        mut change: Change,
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         self.local().mark_served();
+        // A leader of 0.3.0 would ignore the fields of format 5, and its last report may predate a rollback.
+        if running.machine.newest_format() < Some(BatchFormat::V5)
+            && change.format() >= BatchFormat::V5
+        {
+            match Box::pin(self.format_at_least(BatchFormat::V5, deadline)).await {
+                Ok(_) => {}
+                Err(Unavailable::NotUpgraded(_)) if matches!(change, Change::SharedPush { .. }) => {
+                    change = change.shared(false);
+                }
+                Err(err) => return Err(err),
+            }
+        }
         let started = Instant::now();
         let proposed = running.proposer.propose(Mutation { id, change }, deadline).await;
         proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
     }
 
-    /// Commits several changes in their order, and returns the result of each.
+    /// Commits several changes in their order, and returns the result of each. They must not need a newer
+    /// format than [`Replica::format_at_least`] has returned.
     pub(crate) async fn propose_in_order(
         &self,
         mutations: Vec<Mutation>,
@@ -65,16 +78,24 @@ impl Replica {
             .collect())
     }
 
-    /// Fails until an upgrade has ended. For a request that needs the newest log format although the
-    /// change that it proposes does not.
-    pub(crate) async fn require_newest_format(&self, deadline: Instant) -> Result<(), Unavailable> {
+    /// The log format in use, never an older one than that of a committed entry. Fails below `needed`.
+    pub(crate) async fn format_at_least(
+        &self,
+        needed: BatchFormat,
+        deadline: Instant,
+    ) -> Result<BatchFormat, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         if running.machine.newest_format() != Some(BatchFormat::NEWEST) {
             // This replica may not have applied the end of the upgrade yet.
             self.read(Consistency::Linearizable, deadline).await?;
         }
-        let reason = running.formats.status().phase.reason();
-        reason.map_or(Ok(()), |why| Err(Unavailable::NotUpgraded(why)))
+        // Prefer what is written: the leader's downgrade window may end later than this replica's.
+        if let Some(written) = running.machine.newest_format().filter(|it| *it >= needed) {
+            return Ok(written);
+        }
+        let status = running.formats.status();
+        let reason = status.phase.reason().filter(|_| status.format < needed);
+        reason.map_or(Ok(status.format), |why| Err(Unavailable::NotUpgraded(why)))
     }
 
     /// The format of the next log entry, as far as this replica knows.
@@ -92,6 +113,11 @@ impl Replica {
         let started = Instant::now();
         let result = read::read(&running, consistency, deadline).await;
         result.map_err(|err| diagnose(&running, &self.state(), started, err))
+    }
+
+    /// Replaces a stale read with a current one, if the leader confirms that soon.
+    pub(crate) async fn refresh(&self, deadline: Instant) -> Option<ReadResult> {
+        read::refresh(&*self.maybe_running()?, deadline).await
     }
 
     /// The latest local state, without any guarantee of freshness.

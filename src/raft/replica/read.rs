@@ -56,6 +56,14 @@ pub(in crate::raft) async fn read(
     Err(Unavailable::TooStale { age, max })
 }
 
+/// A stale read of age 0. Waits for the leader only briefly, and not at all if the leader is silent.
+pub(super) async fn refresh(running: &Running, deadline: Instant) -> Option<ReadResult> {
+    let timeout = running.timing.election;
+    running.leaderless_for().filter(|silence| may_have_healthy_leader(*silence, timeout))?;
+    let term = catch_up(running, deadline.min(Instant::now() + 4 * timeout)).await.ok()?;
+    Some(read_local(running, term, Some(Duration::ZERO)))
+}
+
 /// Whether a state of this age is normal under an idle leader. A heartbeat reports the quorum of the
 /// one before, so the age reaches two idle intervals, up to an election timeout, plus any delay.
 fn may_have_healthy_leader(age: Duration, election_timeout: Duration) -> bool {

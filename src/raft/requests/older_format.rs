@@ -13,7 +13,11 @@ pub(super) fn downgrade(
     leader: &Leader,
     why: &str,
 ) -> Option<PendingChange> {
+    pending.mutation.change = pending.mutation.change.shared(false);
     let change = &mut pending.mutation.change;
+    if format < BatchFormat::V4 {
+        change.unpack();
+    }
     // Drop a TTL that comes from the operator's rules; only one that the client set fails the push.
     if format < BatchFormat::V3 && change.schedule().is_some_and(|it| !it.is_set_by_client()) {
         change.set_schedule(Schedule::default());

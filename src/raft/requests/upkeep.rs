@@ -25,19 +25,25 @@ pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer) 
         sleep(INTERVAL).await;
     };
     let mut ticks = committer.core.ticks.every(INTERVAL);
-    while machine.newest_format().is_none() && committer.formats.created_with_newest {
+    let newest = Some(BatchFormat::NEWEST);
+    while machine.newest_format().is_none() && committer.formats.created_with == newest {
         ticks.tick().await;
     }
-    if machine.newest_format() != Some(BatchFormat::NEWEST) {
-        while machine.newest_format() != Some(BatchFormat::NEWEST) {
-            next_round(upgrade(&committer).await).await;
+    let upgrading = async {
+        if machine.newest_format() != newest {
+            while machine.newest_format() != newest {
+                next_round(upgrade(&committer).await).await;
+            }
+            tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
         }
-        tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
-    }
-    while !machine.has_hash_key() {
-        next_round(rehash(&committer).await).await;
-    }
-    machine.rehash.discard();
+    };
+    let rehashing = async {
+        while !machine.has_hash_key() {
+            next_round(rehash(&committer).await).await;
+        }
+        machine.rehash.discard();
+    };
+    futures_util::future::join(upgrading, rehashing).await;
 }
 
 /// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
@@ -53,7 +59,8 @@ async fn rehash(committer: &Committer) -> Option<Change> {
     let machine = Arc::clone(&committer.core.machine);
     if machine.rehash.announced().is_none() {
         // A small state gets its key with the next entry.
-        return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));
+        let is_due = machine.newest_format() >= Some(BatchFormat::V4) && !machine.is_small();
+        return is_due.then(|| Change::AnnounceHashKey(random()));
     }
     let ready = blocking::spawn_blocking(move || machine.rehash.prepare(|| machine.view()));
     ready.await.ok()?.map(Change::AnnounceHashKey)

@@ -1,11 +1,18 @@
-//! Which log entry format is written during a rolling upgrade.
+//! Which log entry format is written during a rolling upgrade, and backups for older versions.
 
 use std::time::Duration;
 
+use prost::Message as _;
+
 use super::cluster::{Cluster, THREE, address, eventually};
+use super::sim::writers::cumulative;
 use super::{id, push, soon};
-use crate::group::{BatchFormat, Change, Schedule, Selection};
+use crate::group::{
+    Batch, BatchFormat, Change, GroupStore, Mutation, Restore, Schedule, Selection, StateLimits,
+    WriterLimits,
+};
 use crate::raft::error::Unavailable;
+use crate::time::clock::UnixNanos;
 
 /// The newest format that a replica has applied.
 fn applied_format(cluster: &Cluster, name: &str) -> Option<BatchFormat> {
@@ -73,7 +80,7 @@ async fn a_format_is_written_once_all_members_know_it() {
         assert!(!cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
     cluster.net.set_old_version(&address(old), false);
-    wait_for_peer_format(&cluster, leader, THREE, 4).await;
+    wait_for_peer_format(&cluster, leader, THREE, BatchFormat::NEWEST.number()).await;
     cluster.push(old, 4, "job", 2.0).await;
     cluster.assert_converged(THREE).await;
     for name in THREE {
@@ -103,7 +110,7 @@ async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     }
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
-        wait_for_peer_format(&cluster, name, THREE, 4).await;
+        wait_for_peer_format(&cluster, name, THREE, BatchFormat::NEWEST.number()).await;
     }
     assert_new_format_rejected(&cluster, "--storage.downgrade-window").await;
     cluster.push(leader, 2, "job", 2.0).await;
@@ -111,4 +118,30 @@ async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     for name in THREE {
         assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
     }
+}
+
+#[test]
+fn a_portable_snapshot_spreads_the_writers_over_its_items() {
+    let key = [0; 16];
+    let mut store = GroupStore::new(key);
+    for entry in 1..=50_u32 {
+        let mutations = (entry * 100..).take(100).map(|writer| Mutation {
+            id: id(writer.into()),
+            change: cumulative((writer, 1), WriterLimits::default()),
+        });
+        store.apply(
+            entry.into(),
+            &Batch::new(UnixNanos(1), StateLimits::default(), mutations.collect()),
+        );
+    }
+    let items: Vec<_> = store.view().portable_items(key).collect();
+    let bytes: usize = items.iter().map(Vec::len).sum();
+    let (mut new, mut old) = (Restore::new(key), Restore::new(key));
+    for item in items {
+        assert!(item.len() < bytes / 2);
+        new.push_encoded(&item).unwrap();
+        let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
+        old.push(&item.key, &item.value).unwrap();
+    }
+    assert_eq!([new, old].map(|it| it.finish().unwrap().view().totals.writers), [5000, 0]);
 }

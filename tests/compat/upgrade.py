@@ -1,0 +1,95 @@
+"""Upgrades a cluster of the last release, rolls it back, and upgrades it for good."""
+
+import json
+import time
+from pathlib import Path
+
+from replicas import PATIENCE, PROGRAM, Site, await_ready, eventually, new_site, request
+from tools import COUNTER, NAMES, ctl, push_and_run, samples
+
+SUM = "/sum/1700000000-a/metrics/job/j"
+
+
+def export(web: str) -> tuple[int, str]:
+    """Adds 5 over OTLP."""
+    points = [{"asInt": 5, "timeUnixNano": time.time_ns()}]
+    metric = {"name": "runs", "sum": {"aggregationTemporality": 1, "isMonotonic": True, "dataPoints": points}}
+    resource = {"attributes": [{"key": "service.name", "value": {"stringValue": "j"}}]}
+    body = {"resourceMetrics": [{"resource": resource, "scopeMetrics": [{"metrics": [metric]}]}]}
+    return request(web, "POST", "/v1/metrics", json.dumps(body), {"Content-Type": "application/json"})
+
+
+class Cluster:
+    def __init__(self, site: Site, old: Path) -> None:
+        self.site = site
+        self.webs = site.cluster("--otlp.enable", "--limits.groups-per-job=1", program=old)
+        self.total = 0
+
+    def restart(self, name: str, program: Path) -> None:
+        command = self.site.processes[name].args
+        assert isinstance(command, tuple)
+        self.site.kill(name)
+        self.site.start(name, program, *command[1:])
+
+    def await_healthy(self) -> None:
+        for web in self.webs:
+            await_ready(web)
+        eventually(lambda: [ctl(PROGRAM, web, "status", "--check") for web in self.webs])
+
+    def use(self, sum_statuses: tuple[int, ...] = (404, 409)) -> None:
+        """Uses the features of the release at each replica."""
+        self.await_healthy()
+        for web in self.webs:
+            assert request(web, "PUT", "/add/metrics/job/j", COUNTER) == (200, "")
+            assert request(web, "PUT", "/set/metrics/job/j", "level 1\n") == (200, "")
+            assert request(web, "PUT", "/metrics/job/j/second/group", "m 1\n")[0] == 507
+            assert request(web, "PUT", "/metrics/job/i", "m 1\n", {"X-Quorumgate-Import": "replace"})[0] == 200
+            assert request(web, "PUT", SUM, COUNTER)[0] in sum_statuses
+            assert export(web) == (200, "{}")
+            push_and_run(self.site, PROGRAM, web)
+            self.total += 10
+            assert f'runs_total{{instance="",job="j"}} {self.total}' in samples(web)
+        ctl(PROGRAM, ",http://".join(self.webs), "digest")
+
+    def restart_all(self, program: Path) -> None:
+        for name in NAMES:
+            self.restart(name, program)
+
+    def roll(self, program: Path) -> None:
+        """The second replica leads, so that each version forwards to the other."""
+        for name in NAMES:
+            self.restart(name, program)
+            self.await_healthy()
+            ctl(PROGRAM, self.webs[0], "leader", "transfer", NAMES[1])
+            self.use()
+
+    def window_end(self) -> str:
+        def read() -> str:
+            end = ctl(PROGRAM, self.webs[0], "status")["upgrade"].get("downgrade_window_ends_at")
+            assert end
+            return str(end)
+
+        eventually(read)
+        return read()
+
+
+def check(old: Path) -> None:
+    with new_site() as site:
+        cluster = Cluster(site, old)
+        # The cluster is empty, so only its id shows its format.
+        cluster.restart_all(PROGRAM)
+        cluster.use()
+        first_end = cluster.window_end()
+        cluster.roll(old)
+        cluster.roll(PROGRAM)
+        assert cluster.window_end() > first_end, "the rollback did not reset the window"
+
+        eventually(lambda: ctl(old, cluster.webs[0], "upgrade", "finish"))
+        cluster.total += 5
+        cluster.use(sum_statuses=(200,))
+        cluster.restart(NAMES[0], old)
+        assert site.processes[NAMES[0]].wait(PATIENCE) == 1
+        assert "format 5" in (site.folder / f"{NAMES[0]}.log").read_text()
+        cluster.restart(NAMES[0], PROGRAM)
+        cluster.use(sum_statuses=(200,))
+        assert not list(site.folder.glob("*/set-aside-*"))
