@@ -3,3 +3,4 @@
 pub(super) mod body;
 mod families;
 pub(super) mod gather;
+mod omit;

@@ -4,6 +4,7 @@ use axum::extract::State;
 use http::StatusCode;
 
 use super::groups::leased_response;
+use super::scrape::read_values;
 use crate::api::{ServerStatus, json};
 use crate::http::response::document::json_response;
 use crate::http::response::error::ApiResult;
@@ -23,12 +24,12 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
 
 /// Returns all groups with all their metrics.
 pub(crate) async fn metrics(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
-    let reading = state.read(&ctx).await?;
+    let (reading, omitted) = read_values(&state, &ctx).await?;
     let position = LogPosition::from_read(&reading);
     let heavy = reading.view.series_count() > HEAVY_SERIES;
     let lease = state.response_lease();
     let reply = offload(heavy, move || leased_response(&AllGroups(&reading.view), lease)).await??;
-    Ok(state.with_position(reply, position))
+    Ok(state.with_position(omitted.mark(reply), position))
 }
 
 /// Responds to a CORS preflight request.

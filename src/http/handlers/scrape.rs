@@ -14,16 +14,17 @@ use crate::http::spans;
 use crate::http::state::{
     AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload,
 };
-use crate::pb::client::{LabelPair, MetricFamily};
+use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
+use crate::raft::ReadResult;
 use crate::telemetry::trace::{Span, key};
 
 /// Handles a scrape of all groups.
 pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     let started = Instant::now();
     let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
-    let reading = state.read(&ctx).await?;
+    let (reading, omitted) = read_values(&state, &ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
-    let self_metrics = if state.settings().inline_self_metrics {
+    let mut self_metrics = if state.settings().inline_self_metrics {
         let mut self_metrics = state.metrics.gather(&gauges(&state).await?);
         // Behind a load balancer, each scrape may reach a different replica.
         if state.replica.has_peers() {
@@ -33,6 +34,7 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
     } else {
         vec![state.options.build.family()]
     };
+    self_metrics.extend(omitted.gauge());
     let position = LogPosition::from_read(&reading);
     // Compressed output is small, so it is always worth keeping.
     let cache =
@@ -42,7 +44,53 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
     let rendered = render_response(&state, accepted, reading.view, self_metrics, cache).await;
     let reply = spans::end_step(render, rendered)?;
     state.metrics.observe_scrape(started.elapsed());
-    Ok(state.with_position(reply, position))
+    Ok(state.with_position(omitted.mark(reply), position))
+}
+
+/// Reads the state for a response that shows values. No total may fall between two responses of any
+/// replicas, so a stale read omits the totals unless the leader confirms them.
+pub(super) async fn read_values(
+    state: &AppState,
+    ctx: &RequestContext,
+) -> ApiResult<(ReadResult, OmittedTotals)> {
+    let deadline = state.read_deadline(ctx);
+    let mut reading = state.read(ctx).await?;
+    if reading.age.is_none() || reading.view.totals.aggregated == 0 {
+        return Ok((reading, OmittedTotals(0)));
+    }
+    if let Some(current) = state.replica.refresh(deadline).await {
+        return Ok((current, OmittedTotals(0)));
+    }
+    offload(reading.view.series_count() > HEAVY_SERIES, move || {
+        let omitted = OmittedTotals(reading.view.omit_totals());
+        (reading, omitted)
+    })
+    .await
+}
+
+/// The number of series that [`read_values`] has omitted. A response shows it unless it is 0.
+pub(super) struct OmittedTotals(u64);
+
+impl OmittedTotals {
+    pub(super) fn mark(&self, mut reply: Reply) -> Reply {
+        if self.0 > 0 {
+            reply.headers_mut().insert("x-quorumgate-omitted-totals", self.0.into());
+        }
+        reply
+    }
+
+    fn gauge(&self) -> Option<MetricFamily> {
+        #[expect(clippy::cast_precision_loss, reason = "far below 2^53")]
+        let gauge = Some(Gauge { value: Some(self.0 as f64) });
+        (self.0 > 0).then(|| MetricFamily {
+            name: Some("quorumgate_omitted_totals".to_owned()),
+            help: Some(
+                "Series that this scrape omits, because no leader confirmed them.".to_owned(),
+            ),
+            r#type: Some(MetricType::Gauge.into()),
+            metric: vec![Metric { gauge, ..Metric::default() }],
+        })
+    }
 }
 
 /// Adds a label to every metric, keeping the labels sorted.

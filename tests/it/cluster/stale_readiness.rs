@@ -1,4 +1,4 @@
-//! `/-/ready?consistency=stale`: which replicas a load balancer keeps scraping without a quorum.
+//! Stale reads: which replicas a load balancer keeps scraping without a quorum, and what they show.
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::WAIT_TIMEOUT;
@@ -75,4 +75,43 @@ fn a_replica_that_only_misses_the_leader_is_not_ready_for_stale_reads() {
         (get(&cluster, follower, "/-/ready").status == 503).then_some(())
     });
     expect_not_ready(&cluster, follower, PROBE, "not ready");
+}
+
+#[test]
+fn no_total_falls_between_stale_scrapes() {
+    const OMITTED: &str = "X-Quorumgate-Omitted-Totals";
+    const BODY: &str = "# TYPE c counter\nc 1\n# TYPE summed gauge\nsummed{clearmode=\"sum\"} 1\n\
+                        # TYPE level gauge\nlevel 7\n";
+    let cluster = Cluster::start_with_links(THREE, FLAGS);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    let add = || assert_eq!(cluster.send(leader, "PUT", "/add/metrics/job/j", BODY).status, 200);
+    let complete_scrape = || {
+        eventually(WAIT_TIMEOUT, "a scrape with totals", || {
+            Some(get(&cluster, follower, "/metrics")).filter(|it| it.header(OMITTED).is_none())
+        })
+    };
+    let value = |scrape: &http::Response, job: &str| {
+        scrape.metric(&format!("c{{instance=\"\",job=\"{job}\"}}"))
+    };
+    cluster.push(leader, "job/ordinary", "# TYPE c counter\nc 5\n");
+    add();
+    cluster.assert_converged(THREE);
+    for total in 2..20 {
+        add();
+        assert_eq!(value(&complete_scrape(), "j"), Some(total.into()));
+    }
+
+    cluster.isolate(follower);
+    add();
+    let scrape = get(&cluster, follower, "/metrics");
+    assert_eq!([value(&scrape, "j"), value(&scrape, "ordinary")], [None, Some(5.0)]);
+    assert_eq!(scrape.metric("quorumgate_omitted_totals"), Some(2.0));
+    for response in [scrape, get(&cluster, follower, "/api/v1/metrics")] {
+        let text = response.text();
+        assert_eq!(response.header(OMITTED), Some("2"));
+        assert!(text.contains("level") && !text.contains("summed"), "{text}");
+    }
+
+    cluster.links().heal();
+    assert_eq!(value(&complete_scrape(), "j"), Some(20.0));
 }
