@@ -1,9 +1,10 @@
 //! Translates any bytes as an OTLP request, and checks the invariants of the translation.
 
 use crate::exposition::ParseRules;
-use crate::group::{AddLimits, Change, PushRules};
+use crate::group::{AddLimits, BatchFormat, Change, PushRules, WriterLimits};
 use crate::instrument::peak_memory::measure;
 use crate::otlp::{Encoding, GroupBy, Options, translate};
+use crate::time::clock::UnixNanos;
 
 /// The memory that a request may use without having reserved it: one step of the reservations, doubled.
 const UNRESERVED_BYTES: usize = 128 << 10;
@@ -17,6 +18,11 @@ pub(super) fn changes(body: &[u8], rules: &ParseRules, push: &PushRules<'static>
         decoded_bytes_max: 1 << 20,
         own: push.own,
         limits: AddLimits { family_series: 0, buckets: rules.buckets_max as u64 },
+        writer_limits: WriterLimits::default(),
+        // The length chooses the mode, so that every input is still a plain request.
+        sum_cumulative: body.len().is_multiple_of(2),
+        format: if body.len().is_multiple_of(3) { BatchFormat::V4 } else { BatchFormat::NEWEST },
+        now: UnixNanos(i64::MAX),
     };
     let mut changes = Vec::new();
     for encoding in [Encoding::Protobuf, Encoding::Json] {

@@ -25,7 +25,9 @@ use crate::telemetry::RejectReason;
 /// The smallest read buffer that hyper accepts.
 const HEADER_BYTES_MIN: usize = 8 << 10;
 const NOT_HTTP: &str = "the URL has a space or another unescaped character, or the client speaks \
-                        another protocol, such as TLS, OTLP over gRPC, StatsD or Graphite";
+                        another protocol, such as TLS, StatsD or Graphite";
+const HTTP_2: &str = "the client speaks HTTP/2, as for OTLP over gRPC; for an OpenTelemetry SDK, set \
+                      OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
 
 /// Serves all connections of one listener until `shutdown`, then finishes the accepted requests
 /// within the shutdown timeout. Returns when no connection is left.
@@ -113,7 +115,8 @@ async fn serve_connection(
         if error.is_parse_too_large() || shared.header_was_too_slow() {
             state.metrics.observe_rejection(RejectReason::Header);
         } else if error.is_parse() {
-            let err = format!("{error}\ncause: {NOT_HTTP}");
+            let cause = if error.is_parse_version_h2() { HTTP_2 } else { NOT_HTTP };
+            let err = format!("{error}\ncause: {cause}");
             warn_about_client!(peer, "", "request is not valid HTTP/1", source = %peer, err);
         }
         tracing::debug!(source = %peer, err = %error, "connection ended");

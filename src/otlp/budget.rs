@@ -3,6 +3,10 @@
 use crate::exposition::{Meter, ParseError, ParseRules, ReserveMemory};
 use crate::limits::{OTLP_DECODED_BYTES_MAX, OTLP_RESOURCES_MAX};
 
+/// How often the bytes of a series or a key are held until they are committed: as they are collected,
+/// packed and unpacked, in buffers that double.
+pub(super) const COPIES: usize = 8;
+
 /// What a request has used so far.
 pub(super) struct Budget<'a> {
     rules: &'a ParseRules,

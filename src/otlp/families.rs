@@ -1,44 +1,29 @@
-//! Collects the series of one resource, and packs them into an addition.
+//! Collects the series of one addition, and packs them.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
+use super::Options;
 use super::budget::Budget;
 use super::rejection::{Rejections, shown};
+use super::series::{Folder, Row, part};
 use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
-    AddLimits, AddMode, Addition, CombineContext, FamilyRef, GroupingKey, PUSH_FAILURE_TIME,
-    PUSH_OVERDUE, PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, combine, compare_series,
+    AddMode, Addition, BatchFormat, FamilyRef, GroupingKey, PUSH_FAILURE_TIME, PUSH_OVERDUE,
+    PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Source, Sources, compare_series,
     suffix_collision,
 };
 use crate::pb::client::MetricType;
-use crate::time::clock::UnixNanos;
 
-/// Adding two histograms decodes them, to about this many times their size.
-const DECODED_PER_BYTE: usize = 4;
-
-/// One accepted point.
-#[derive(Debug)]
-pub(super) struct Row {
-    /// The own labels and the value, as ranges of [`Families::bytes`].
-    pub(super) labels: Range<usize>,
-    pub(super) value: Range<usize>,
-    /// [`Rule::Sum`] or [`Rule::Replace`].
-    pub(super) rule: Rule,
-    pub(super) time: u64,
-}
-
-#[derive(Debug)]
 pub(super) struct Family<'a> {
     pub(super) kind: MetricType,
     pub(super) help: &'a str,
     /// In the order of the request.
-    pub(super) rows: Vec<Row>,
+    pub(super) rows: Vec<Row<'a>>,
 }
 
-/// The families of one resource. Of two that conflict, the first in the request stays.
-#[derive(Debug, Default)]
+/// The families of one addition. Of two that conflict, the first in the request stays.
+#[derive(Default)]
 pub(super) struct Families<'a> {
     by_name: BTreeMap<String, Family<'a>>,
     pub(super) bytes: Vec<u8>,
@@ -88,58 +73,69 @@ impl<'a> Families<'a> {
     pub(super) fn finish(
         self,
         key: &GroupingKey,
-        limits: AddLimits,
+        options: &Options,
         rejections: &mut Rejections,
         budget: &mut Budget<'_>,
     ) -> Result<Addition, ParseError> {
         let Families { by_name, bytes } = self;
-        let part = |range: &Range<usize>| bytes.get(range.clone()).expect("a row is in `bytes`");
-        let context =
-            CombineContext { at: UnixNanos(0), mode: AddMode::Add, buckets_max: limits.buckets };
+        let mut rows = by_name.values().flat_map(|family| &family.rows);
+        let has_sources =
+            options.format >= BatchFormat::V5 || rows.any(|it| it.rule == Rule::Cumulative);
+        // With sources, a series has a value for each rule and summed stream. Replacements come last, so
+        // that they are rejected if they would overwrite a total.
+        let rank = |row: &Row<'_>| {
+            has_sources
+                .then(|| (row.rule.number(), (row.rule == Rule::Cumulative).then_some(row.stream)))
+        };
+        let own = |row: &Row<'_>| part(&bytes, &row.labels);
+        let mut sources =
+            Sources { is_export: true, limits: options.writer_limits, ..Sources::default() };
+        let mut writers = BTreeMap::new();
+        let mut folder = Folder::new(&bytes, options);
         let mut packer = Packer::default();
         let mut rules = Vec::new();
-        let [mut labels, mut values, mut value, mut sum] = [const { Vec::new() }; 4];
+        let [mut labels, mut values] = [const { Vec::new() }; 2];
         for (name, Family { kind, help, mut rows }) in by_name {
             let implied = key.implied_labels();
-            rows.sort_by(|a, b| compare_series(part(&a.labels), part(&b.labels), implied));
+            rows.sort_by(|a, b| {
+                compare_series(own(a), own(b), implied).then_with(|| rank(a).cmp(&rank(b)))
+            });
             labels.clear();
             values.clear();
-            for series in rows.chunk_by(|a, b| part(&a.labels) == part(&b.labels)) {
-                let Some((mut kept, later)) = series.split_first() else { continue };
-                value.clear();
-                value.extend_from_slice(part(&kept.value));
-                for row in later {
-                    if kept.rule == Rule::Sum && row.rule == Rule::Sum {
-                        budget.count_decoded(DECODED_PER_BYTE * value.len())?;
-                        sum.clear();
-                        let earlier = Some(&*value);
-                        let pushed = part(&row.value);
-                        match combine(kind, Rule::Sum, earlier, pushed, &context, &mut sum) {
-                            Ok(()) => std::mem::swap(&mut value, &mut sum),
-                            Err(_) => rejections.add(1, &name, NOT_ADDABLE),
-                        }
-                        kept = if row.time >= kept.time { row } else { kept };
-                    } else if row.time >= kept.time {
-                        value.clear();
-                        value.extend_from_slice(part(&row.value));
-                        kept = row;
-                    }
-                }
-                put_delimited(&mut labels, part(&kept.labels));
-                put_delimited(&mut values, &value);
+            // The state machine adds histograms one by one, and so limits their resolution.
+            let is_apart = |row: &Row<'_>| {
+                has_sources && kind == MetricType::Histogram && row.rule == Rule::Sum
+            };
+            for rows in rows.chunk_by(|a, b| own(a) == own(b) && rank(a) == rank(b) && !is_apart(a))
+            {
+                let (kept, points) = folder.fold((&name, kind), rows, rejections, budget)?;
+                put_delimited(&mut labels, own(kept));
+                put_delimited(&mut values, &folder.value);
                 rules.push(kept.rule);
+                let mut source = Source { writer: 0, stream: kept.stream, points };
+                if kept.rule == Rule::Cumulative {
+                    let id = kept.origin.writer(kept.point.header().start);
+                    source.writer = *writers.entry(id).or_insert_with(|| {
+                        sources.writers.push(id);
+                        u32::try_from(sources.writers.len() - 1).unwrap_or(u32::MAX)
+                    });
+                }
+                sources.series.push(source);
             }
             let (name, help) = (name.as_bytes(), help.as_bytes());
             let shape = ShapeRef { kind, standalone: false, name, help, labels: &labels };
             packer.add(FamilyRef { shape, values: &values });
         }
         // `Add` protects the totals from ordinary pushes.
-        let mode = if rules.contains(&Rule::Sum) { AddMode::Add } else { AddMode::Set };
-        let families = packer.finish();
-        let schedule = Schedule::default();
-        Ok(Addition { key: key.clone(), mode, families, rules, limits, schedule, sources: None })
+        let is_added = rules.iter().any(|rule| matches!(rule, Rule::Sum | Rule::Cumulative));
+        Ok(Addition {
+            key: key.clone(),
+            mode: if is_added { AddMode::Add } else { AddMode::Set },
+            families: packer.finish(),
+            rules,
+            limits: options.limits,
+            schedule: Schedule::default(),
+            sources: has_sources.then_some(sources),
+        })
     }
 }
-
-const NOT_ADDABLE: &str = "a delta cannot be added to an earlier one of its series: the result is too \
-                           large, or only one of them is an exponential histogram";

@@ -82,3 +82,10 @@ impl GroupBy {
         error.map_or(Ok(key), Err)
     }
 }
+
+/// A warning if the job has the name that SDKs make up, such as `unknown_service:node`.
+pub(super) fn default_name_warning(key: &GroupingKey) -> Option<String> {
+    key.job().split(['/', ':']).any(|part| part == "unknown_service").then(|| {
+        "all programs without a service.name share this job; set OTEL_SERVICE_NAME".to_owned()
+    })
+}

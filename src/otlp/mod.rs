@@ -1,9 +1,10 @@
-//! Translates OTLP metrics into additions: one change of one group for each resource.
+//! Translates OTLP metrics into additions: one for all resources of a group.
 //!
-//! `decode` reads both encodings within the limits. `resource` then walks the points: `grouping` finds
-//! their group, `names` and `labels` follow Prometheus's default translation, `values` converts them,
-//! and `families` collects them. An invalid point is rejected alone; only the limits on the size of a
-//! request fail all of it.
+//! `decode` reads both encodings within the limits. `grouping` finds the group of each resource, and
+//! `bundle` collects those of one group. `resource` then walks the points: `names` and `labels` follow
+//! Prometheus's default translation, `values` converts them, and `origin` identifies their writers.
+//! `series` folds them, and `families` packs them. An invalid point is rejected alone; only the limits on
+//! the size of a request fail all of it.
 //!
 //! Memory and time are bounded by the body size and the limits. No error text has a sample value.
 //!
@@ -12,20 +13,24 @@
 
 mod attribute;
 mod budget;
+mod bundle;
 mod decode;
 mod exemplars;
 mod families;
 mod grouping;
 mod labels;
 mod names;
+mod origin;
 mod rejection;
 mod resource;
 mod response;
+mod series;
 mod values;
 
 use crate::exposition::{ParseError, ParseRules, ReserveMemory};
-use crate::group::{AddLimits, Change, GroupingKey};
+use crate::group::{AddLimits, BatchFormat, Change, GroupingKey, WriterLimits};
 use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
 
 use budget::Budget;
 pub(crate) use grouping::GroupBy;
@@ -51,13 +56,22 @@ pub(crate) struct Options {
     pub(crate) own: &'static [(&'static str, MetricType)],
     /// The limits on the result of an addition.
     pub(crate) limits: AddLimits,
+    pub(crate) writer_limits: WriterLimits,
+    /// `--otlp.cumulative=sum`.
+    pub(crate) sum_cumulative: bool,
+    /// The log format in use. An addition needs a newer one only if it sums cumulative points.
+    pub(crate) format: BatchFormat,
+    /// The current time, against which start times are checked.
+    pub(crate) now: UnixNanos,
 }
 
-/// The translation of one resource.
+/// The translation of one resource, and of the later ones that share its addition.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Resource {
     /// Its position in the request, from 0.
     pub(crate) position: usize,
+    /// The number of resources.
+    pub(crate) count: usize,
     /// `None` if the resource has no valid group, for example without a service name.
     pub(crate) key: Option<GroupingKey>,
     /// An addition, or a failed push if all points are rejected. `None` without a key or without points.
@@ -67,9 +81,13 @@ pub(crate) struct Resource {
     pub(crate) rejected: u64,
     /// Why the first rejected point was rejected; `None` if there is none.
     pub(crate) reason: Option<String>,
+    /// What the client must know about the accepted points.
+    pub(crate) warnings: Vec<String>,
+    /// Whether any point has a time, without which a later export can look like a retry.
+    pub(crate) has_time: bool,
 }
 
-/// Translates a decompressed `ExportMetricsServiceRequest`. Returns all its resources, in order.
+/// Translates a decompressed `ExportMetricsServiceRequest`. Returns its resources in order.
 ///
 /// `reserve` is asked for the memory of the work and of the result, excluding the body. An error
 /// rejects the request as a whole.
@@ -80,8 +98,9 @@ pub(crate) fn translate(
     reserve: ReserveMemory<'_>,
 ) -> Result<Vec<Resource>, ParseError> {
     let mut budget = Budget::new(&options.rules, options.decoded_bytes_max, reserve);
-    let resources = decode::request(body, encoding, &mut budget)?.into_iter().enumerate();
-    resources.map(|(at, it)| resource::translate(at, &it, options, &mut budget)).collect()
+    let resources = decode::request(body, encoding, &mut budget)?;
+    let bundles = bundle::bundles(&resources, options, &mut budget)?;
+    bundles.into_iter().map(|it| resource::translate(it, options, &mut budget)).collect()
 }
 
 #[cfg(test)]

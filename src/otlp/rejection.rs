@@ -11,12 +11,14 @@ const NAME_BYTES_SHOWN: usize = 100;
 /// What is wrong, and how to fix it.
 pub(super) type Reason = Cow<'static, str>;
 
-/// The rejected points of one resource.
+/// The rejected points of one addition.
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
     pub(super) points: u64,
     /// The reason for the first.
     pub(super) reason: Option<String>,
+    /// Describes the first accepted point that lost its value to another one.
+    pub(super) warning: Option<String>,
 }
 
 impl Rejections {
@@ -25,6 +27,12 @@ impl Rejections {
         self.points += points;
         if self.reason.is_none() && points > 0 {
             self.reason = Some(format!("metric {}: {reason}", shown(metric)));
+        }
+    }
+
+    pub(super) fn warn(&mut self, metric: &str, warning: Option<&str>) {
+        if self.warning.is_none() {
+            self.warning = warning.map(|text| format!("metric {}: {text}", shown(metric)));
         }
     }
 }

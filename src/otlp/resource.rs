@@ -1,45 +1,45 @@
-//! Translates one resource: chooses the type and the rule of each metric, and walks its points.
+//! Translates the resources of one addition: chooses the type and the rule of each metric, and walks its points.
 
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
-use opentelemetry_proto::tonic::metrics::v1::{AggregationTemporality, Metric, ResourceMetrics};
+use opentelemetry_proto::tonic::metrics::v1::{AggregationTemporality, Metric};
 
-use super::budget::Budget;
-use super::families::{Families, Family, Row};
+use super::budget::{Budget, COPIES};
+use super::bundle::{Bundle, attributes, metrics};
+use super::decode::point_error;
+use super::families::{Families, Family};
+use super::grouping::default_name_warning;
 use super::labels::Labeler;
 use super::names::{Naming, metric_name};
+use super::origin::Origin;
 use super::rejection::{Reason, Rejections};
-use super::values::Point;
+use super::series::Row;
+use super::values::{Header, recorded_points};
 use super::{Options, Resource};
 use crate::exposition::ParseError;
 use crate::exposition::name::bound_label;
-use crate::group::{Change, GroupingKey, PushRules, Rule};
+use crate::group::{BatchFormat, Change, GroupingKey, PushRules, Rule};
+use crate::limits::WRITER_START_AHEAD_MAX;
 use crate::pb::client::MetricType;
 
-/// How often the bytes of a series or a key are held until they are committed: as they are collected,
-/// packed and unpacked, in buffers that double.
-const COPIES: usize = 8;
-/// The memory of a resource's result and of a family, apart from their texts and series.
-const RESOURCE_BYTES: usize = 2048;
+/// The memory of a family, apart from its texts and series.
 const FAMILY_BYTES: usize = 256;
 
 pub(super) fn translate(
-    position: usize,
-    resource: &ResourceMetrics,
+    Bundle { position, key, resources }: Bundle<'_>,
     options: &Options,
     budget: &mut Budget<'_>,
 ) -> Result<Resource, ParseError> {
-    budget.reserve(RESOURCE_BYTES)?;
-    let attributes = resource.resource.as_ref().map(|it| &*it.attributes).unwrap_or_default();
-    let metrics = resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);
-    let key = match options.group_by.key(attributes, &options.rules) {
+    let points = || resources.iter().flat_map(|it| metrics(it)).flat_map(recorded_points);
+    let has_time = points().any(|point| point.header().time > 0);
+    let empty = Resource { position, count: resources.len(), has_time, ..Resource::default() };
+    let key = match key {
         Ok(key) => key,
         Err(reason) => {
-            let rejected = metrics.map(recorded_points).sum();
+            let rejected = points().count() as u64;
             let reason = (rejected > 0).then_some(reason);
-            return Ok(Resource { position, rejected, reason, ..Resource::default() });
+            return Ok(Resource { rejected, reason, ..empty });
         }
     };
-    budget.reserve(2 * COPIES * key.text_bytes())?;
     let mut translator = Translator {
         options,
         key: &key,
@@ -47,34 +47,41 @@ pub(super) fn translate(
         families: Families::default(),
         rejections: Rejections::default(),
     };
-    for metric in metrics {
-        translator.add_metric(metric, budget)?;
+    for (order, resource) in resources.iter().enumerate() {
+        let origin = Origin::of_resource(order, attributes(resource));
+        for scope in &resource.scope_metrics {
+            let origin = origin.with_scope(scope);
+            for metric in &scope.metrics {
+                translator.add_metric(metric, origin.with_metric(metric), budget)?;
+            }
+        }
     }
     let Translator { families, mut rejections, .. } = translator;
     let points = families.points() + rejections.points;
     let change = if points > rejections.points {
-        let addition = families.finish(&key, options.limits, &mut rejections, budget)?;
+        let addition = families.finish(&key, options, &mut rejections, budget)?;
         Some(Change::Addition(addition.into()))
     } else {
         let failed = |reason| Change::FailedPush { key: key.clone(), reason, schedule: None };
         rejections.reason.clone().map(failed)
     };
-    let Rejections { points: rejected, reason } = rejections;
-    Ok(Resource { position, key: Some(key), change, accepted: points - rejected, rejected, reason })
+    let Rejections { points: rejected, reason, warning } = rejections;
+    let warnings = warning.into_iter().chain(default_name_warning(&key)).collect();
+    let accepted = points - rejected;
+    Ok(Resource { key: Some(key), change, accepted, rejected, reason, warnings, ..empty })
 }
 
-/// The number of points that are not skipped.
-fn recorded_points(metric: &Metric) -> u64 {
-    fn count(points: &[impl Point]) -> u64 {
-        points.iter().filter(|point| point.header().has_recorded_value()).count() as u64
+/// Checks what the points of all types have.
+fn check(header: &Header<'_>, rule: Rule, options: &Options) -> Result<(), Reason> {
+    if let Some(error) = point_error(header.flags, header.attributes) {
+        return Err(error.to_owned().into());
     }
-    match &metric.data {
-        None => 0,
-        Some(Data::Gauge(data)) => count(&data.data_points),
-        Some(Data::Sum(data)) => count(&data.data_points),
-        Some(Data::Histogram(data)) => count(&data.data_points),
-        Some(Data::ExponentialHistogram(data)) => count(&data.data_points),
-        Some(Data::Summary(data)) => count(&data.data_points),
+    options.rules.check_buckets(header.buckets).map_err(|error| error.to_string())?;
+    match i64::try_from(header.start) {
+        _ if rule != Rule::Cumulative => Ok(()),
+        Ok(0) => Err("a cumulative point has no start time; set startTimeUnixNano".into()),
+        Ok(start) if start <= options.now.plus(WRITER_START_AHEAD_MAX).0 => Ok(()),
+        _ => Err("a start time is more than an hour ahead; correct the client's clock".into()),
     }
 }
 
@@ -99,25 +106,18 @@ impl<'a> Translator<'a> {
     fn add_metric(
         &mut self,
         metric: &'a Metric,
+        origin: Origin,
         budget: &mut Budget<'_>,
     ) -> Result<(), ParseError> {
         let Some(data) = &metric.data else { return Ok(()) };
         let texts = metric.name.len() + metric.unit.len() + metric.description.len();
         budget.reserve(FAMILY_BYTES + COPIES * texts)?;
-        let target = match self.target(metric, data) {
-            Ok(target) => target,
-            Err(reason) => {
-                self.rejections.add(recorded_points(metric), &metric.name, &reason);
-                return Ok(());
-            }
-        };
-        match data {
-            Data::Gauge(data) => self.add_points(&data.data_points, target, budget),
-            Data::Sum(data) => self.add_points(&data.data_points, target, budget),
-            Data::Histogram(data) => self.add_points(&data.data_points, target, budget),
-            Data::ExponentialHistogram(data) => self.add_points(&data.data_points, target, budget),
-            Data::Summary(data) => self.add_points(&data.data_points, target, budget),
+        let points = recorded_points(metric).count();
+        match self.target(metric, data) {
+            Ok(target) => self.add_points(target, origin, points, budget)?,
+            Err(reason) => self.rejections.add(points as u64, &metric.name, &reason),
         }
+        Ok(())
     }
 
     /// Fails if all points of the metric must be rejected.
@@ -138,7 +138,13 @@ impl<'a> Translator<'a> {
         };
         let rule = match AggregationTemporality::try_from(temporality) {
             Ok(AggregationTemporality::Delta) => Rule::Sum,
-            Ok(AggregationTemporality::Cumulative) => Rule::Replace,
+            Ok(AggregationTemporality::Cumulative) => match self.options {
+                Options { sum_cumulative: true, .. } if kind != MetricType::Gauge => {
+                    Rule::Cumulative
+                }
+                Options { format, .. } if *format < BatchFormat::V5 => Rule::Replace,
+                _ => Rule::Latest,
+            },
             _ => return Err("the temporality is neither delta nor cumulative".into()),
         };
         // Only a suffix would be left, so different metrics would share a name such as `total`.
@@ -158,23 +164,23 @@ impl<'a> Translator<'a> {
     /// Converts the valid points, and rejects the others.
     fn add_points(
         &mut self,
-        points: &'a [impl Point],
         Target { metric, name, kind, rule }: Target<'a>,
+        origin: Origin,
+        points: usize,
         budget: &mut Budget<'_>,
     ) -> Result<(), ParseError> {
-        budget.reserve(3 * size_of::<Row>() * points.len())?;
-        let mut rows = Vec::with_capacity(points.len());
+        budget.reserve(3 * size_of::<Row<'_>>() * points)?;
+        let mut rows = Vec::with_capacity(points);
         let bytes = &mut self.families.bytes;
         let bound = bound_label(kind);
         let implied_bytes = self.key.implied_labels().len();
-        for point in points {
+        let is_added = matches!(rule, Rule::Sum | Rule::Cumulative);
+        let is_total = rule != Rule::Sum && kind != MetricType::Gauge;
+        for point in recorded_points(metric) {
             let header = point.header();
             let start = bytes.len();
-            if !header.has_recorded_value() {
-                continue;
-            }
-            self.options.rules.check_buckets(header.buckets)?;
-            let lines = point.put_value(kind, rule == Rule::Sum, bytes).map_err(Reason::from);
+            let lines = check(&header, rule, self.options)
+                .and_then(|()| Ok(point.put_value(kind, is_added, bytes)?));
             let value = start..bytes.len();
             let labeled = |lines| Ok((lines, self.labeler.put(header.attributes, bound, bytes)?));
             match lines.and_then(labeled) {
@@ -182,12 +188,10 @@ impl<'a> Translator<'a> {
                     budget
                         .count_exposed(name.len() + label_bytes + self.key.text_bytes(), lines)?;
                     budget.reserve(COPIES * (bytes.len() - start) + 2 * implied_bytes)?;
-                    rows.push(Row {
-                        labels: value.end..bytes.len(),
-                        value,
-                        rule,
-                        time: header.time,
-                    });
+                    let stream =
+                        if is_total { origin.stream(header.start, header.attributes) } else { 0 };
+                    let labels = value.end..bytes.len();
+                    rows.push(Row { labels, value, rule, stream, origin, point });
                 }
                 Err(reason) => {
                     bytes.truncate(start);

@@ -1,20 +1,22 @@
 //! Converts the value of a data point into the fields of a Prometheus `Metric`.
 //!
-//! The checks cover all that an addition rejects whatever is stored, because the state machine would
-//! reject the entire resource.
+//! The checks cover all that an addition rejects whatever is stored, because in log format 4 the state
+//! machine would reject the entire resource.
 
 use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::metrics::v1::exponential_histogram_data_point::Buckets;
+use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value;
 use opentelemetry_proto::tonic::metrics::v1::summary_data_point::ValueAtQuantile;
 use opentelemetry_proto::tonic::metrics::v1::{
-    DataPointFlags, ExponentialHistogramDataPoint, HistogramDataPoint, NumberDataPoint,
-    SummaryDataPoint,
+    self as otlp, DataPointFlags, ExponentialHistogramDataPoint, HistogramDataPoint,
+    NumberDataPoint, SummaryDataPoint,
 };
 use prost::Message as _;
 
 use super::exemplars;
 use crate::exposition::flat::encode_number;
+use crate::exposition::wire::Count;
 use crate::pb::client::{
     Bucket, BucketSpan, Counter, Histogram, Metric, MetricType, Quantile, Summary,
 };
@@ -35,16 +37,43 @@ type Lines = Result<usize, &'static str>;
 /// What all data points have.
 pub(super) struct Header<'a> {
     pub(super) attributes: &'a [KeyValue],
+    pub(super) start: u64,
     pub(super) time: u64,
     pub(super) flags: u32,
     /// The number of buckets or quantiles.
     pub(super) buckets: usize,
+    /// The value of a number, or else the count.
+    pub(super) total: f64,
 }
 
-impl Header<'_> {
-    pub(super) fn has_recorded_value(&self) -> bool {
-        self.flags & DataPointFlags::NoRecordedValueMask as u32 == 0
-    }
+/// The header of a point. The four types share the names of these fields, but no trait.
+macro_rules! header {
+    ($point:ident, $buckets:expr, $total:expr) => {
+        Header {
+            attributes: &$point.attributes,
+            start: $point.start_time_unix_nano,
+            time: $point.time_unix_nano,
+            flags: $point.flags,
+            buckets: $buckets,
+            total: $total,
+        }
+    };
+}
+
+/// The points of a metric, without those that have no recorded value.
+pub(super) fn recorded_points(metric: &otlp::Metric) -> impl Iterator<Item = &dyn Point> {
+    let at = |index: usize| -> Option<&dyn Point> {
+        Some(match metric.data.as_ref()? {
+            Data::Gauge(data) => data.data_points.get(index)?,
+            Data::Sum(data) => data.data_points.get(index)?,
+            Data::Histogram(data) => data.data_points.get(index)?,
+            Data::ExponentialHistogram(data) => data.data_points.get(index)?,
+            Data::Summary(data) => data.data_points.get(index)?,
+        })
+    };
+    (0..)
+        .map_while(at)
+        .filter(|it| it.header().flags & DataPointFlags::NoRecordedValueMask as u32 == 0)
 }
 
 /// A data point of any type.
@@ -52,32 +81,34 @@ pub(super) trait Point {
     fn header(&self) -> Header<'_>;
 
     /// Appends the value for a family of this type.
-    fn put_value(&self, kind: MetricType, is_delta: bool, out: &mut Vec<u8>) -> Lines;
+    fn put_value(&self, kind: MetricType, is_added: bool, out: &mut Vec<u8>) -> Lines;
 }
 
 fn require(condition: bool, reason: &'static str) -> Result<(), &'static str> {
     condition.then_some(()).ok_or(reason)
 }
 
+fn double(value: Value) -> f64 {
+    match value {
+        Value::AsDouble(number) => number,
+        #[expect(clippy::cast_precision_loss, reason = "Prometheus has only doubles")]
+        Value::AsInt(number) => number as f64,
+    }
+}
+
 impl Point for NumberDataPoint {
     fn header(&self) -> Header<'_> {
-        let time = self.time_unix_nano;
-        let flags = self.flags;
-        Header { attributes: &self.attributes, time, flags, buckets: 0 }
+        header!(self, 0, self.value.map_or(0.0, double))
     }
 
     #[inline]
-    fn put_value(&self, kind: MetricType, is_delta: bool, out: &mut Vec<u8>) -> Lines {
-        let value = match self.value.ok_or("a point has no value")? {
-            Value::AsDouble(number) => number,
-            #[expect(clippy::cast_precision_loss, reason = "Prometheus has only doubles")]
-            Value::AsInt(number) => number as f64,
-        };
+    fn put_value(&self, kind: MetricType, is_added: bool, out: &mut Vec<u8>) -> Lines {
+        let value = double(self.value.ok_or("a point has no value")?);
         let is_counter = kind == MetricType::Counter;
-        require(!is_delta || value.is_finite(), "a delta is not finite, so it cannot be added")?;
+        require(!is_added || value.is_finite(), "a value is not finite, so it cannot be added")?;
         require(
-            !(is_delta && is_counter && value < 0.0),
-            "a delta of a monotonic sum is negative; use an up-down counter",
+            !(is_added && is_counter && value < 0.0),
+            "a monotonic sum is negative; use an up-down counter",
         )?;
         let exemplars = if is_counter { &*self.exemplars } else { &[] };
         match exemplars.iter().rev().find_map(exemplars::convert) {
@@ -95,15 +126,18 @@ impl Point for NumberDataPoint {
 
 impl Point for SummaryDataPoint {
     fn header(&self) -> Header<'_> {
-        let time = self.time_unix_nano;
-        let flags = self.flags;
-        Header { attributes: &self.attributes, time, flags, buckets: self.quantile_values.len() }
+        header!(self, self.quantile_values.len(), Count::Integer(self.count).as_f64())
     }
 
-    fn put_value(&self, _: MetricType, _: bool, out: &mut Vec<u8>) -> Lines {
+    fn put_value(&self, _: MetricType, is_added: bool, out: &mut Vec<u8>) -> Lines {
+        if is_added {
+            totals(self.count, Some(self.sum), [self.count].iter(), is_added)?;
+        }
         let convert =
             |it: &ValueAtQuantile| Quantile { quantile: Some(it.quantile), value: Some(it.value) };
-        let mut quantile: Vec<_> = self.quantile_values.iter().map(convert).collect();
+        // Quantiles cannot be added.
+        let mut quantile: Vec<_> =
+            self.quantile_values.iter().filter(|_| !is_added).map(convert).collect();
         quantile.sort_by(|a, b| a.quantile().total_cmp(&b.quantile()));
         require(
             is_ascending(quantile.iter().map(Quantile::quantile)),
@@ -123,12 +157,10 @@ fn is_ascending(mut numbers: impl Iterator<Item = f64> + Clone) -> bool {
 
 impl Point for HistogramDataPoint {
     fn header(&self) -> Header<'_> {
-        let time = self.time_unix_nano;
-        let flags = self.flags;
-        Header { attributes: &self.attributes, time, flags, buckets: self.bucket_counts.len() }
+        header!(self, self.bucket_counts.len(), Count::Integer(self.count).as_f64())
     }
 
-    fn put_value(&self, _: MetricType, is_delta: bool, out: &mut Vec<u8>) -> Lines {
+    fn put_value(&self, _: MetricType, is_added: bool, out: &mut Vec<u8>) -> Lines {
         // Without buckets, all observations are in the one for `+Inf`.
         let (counts, bounds) = match &*self.bucket_counts {
             [] => (std::slice::from_ref(&self.count), &[][..]),
@@ -136,7 +168,7 @@ impl Point for HistogramDataPoint {
         };
         require(counts.len() == bounds.len() + 1, "a histogram needs one more bucket than bounds")?;
         require(is_ascending(bounds.iter().copied()), "the bounds of a histogram do not ascend")?;
-        let mut histogram = totals(self.count, self.sum, counts.iter(), is_delta)?;
+        let mut histogram = totals(self.count, self.sum, counts.iter(), is_added)?;
         let bounds = bounds.strip_suffix(&[f64::INFINITY]).unwrap_or(bounds);
         let bucket = |bound: f64, count: u64| Bucket {
             cumulative_count: Some(count),
@@ -164,14 +196,12 @@ impl Point for HistogramDataPoint {
 
 impl Point for ExponentialHistogramDataPoint {
     fn header(&self) -> Header<'_> {
-        let time = self.time_unix_nano;
-        let flags = self.flags;
         let sides = self.negative.iter().chain(&self.positive);
         let buckets = sides.map(|side| side.bucket_counts.len()).sum();
-        Header { attributes: &self.attributes, time, flags, buckets }
+        header!(self, buckets, Count::Integer(self.count).as_f64())
     }
 
-    fn put_value(&self, _: MetricType, is_delta: bool, out: &mut Vec<u8>) -> Lines {
+    fn put_value(&self, _: MetricType, is_added: bool, out: &mut Vec<u8>) -> Lines {
         require(
             self.scale >= SCHEMA_MIN,
             "the scale is below -4; allow the histogram more buckets",
@@ -182,14 +212,16 @@ impl Point for ExponentialHistogramDataPoint {
             "the zero threshold is negative or not finite",
         )?;
         let counts = self.negative.iter().chain(&self.positive).flat_map(|it| &it.bucket_counts);
-        let totals = totals(self.count, self.sum, counts.chain([&self.zero_count]), is_delta)?;
-        let schema = self.scale.min(SCHEMA_MAX);
+        let totals = totals(self.count, self.sum, counts.chain([&self.zero_count]), is_added)?;
+        let mut schema = self.scale.min(SCHEMA_MAX);
         let steps = self.scale.abs_diff(schema);
         let (negative_span, negative_delta) = native_buckets(self.negative.as_ref(), steps)?;
         let (mut positive_span, positive_delta) = native_buckets(self.positive.as_ref(), steps)?;
         if negative_span.is_empty() && positive_span.is_empty() {
             // An empty span marks a histogram without buckets as native.
             positive_span.push(BucketSpan { offset: Some(0), length: Some(0) });
+            // SDKs then send the scale 0, which would lower the resolution of the total for good.
+            schema = SCHEMA_MAX;
         }
         let newest = self.exemplars.iter().rev().filter_map(exemplars::convert);
         let mut exemplars: Vec<_> = newest.take(NATIVE_EXEMPLARS_MAX).collect();
@@ -209,18 +241,19 @@ impl Point for ExponentialHistogramDataPoint {
     }
 }
 
-/// A histogram with only its count and sum, if they are valid. A missing sum is 0.
+/// A histogram with only its count and sum, if they are valid.
 fn totals<'a>(
     count: u64,
     sum: Option<f64>,
     mut buckets: impl Iterator<Item = &'a u64>,
-    is_delta: bool,
+    is_added: bool,
 ) -> Result<Histogram, &'static str> {
-    let sum = sum.unwrap_or_default();
-    require(i64::try_from(count).is_ok(), "the count of a histogram is above 2^63-1")?;
+    require(i64::try_from(count).is_ok(), "a count is above 2^63-1")?;
     let observed = buckets.try_fold(0_u64, |total, count| total.checked_add(*count));
     require(observed == Some(count), "the buckets of a histogram do not add up to its count")?;
-    require(!is_delta || sum.is_finite(), "a sum is not finite, so it cannot be added")?;
+    let sum = sum.or((count == 0).then_some(0.0));
+    let sum = sum.ok_or("a histogram has no sum; record its values with a histogram instrument")?;
+    require(!is_added || sum.is_finite(), "a sum is not finite, so it cannot be added")?;
     Ok(Histogram { sample_count: Some(count), sample_sum: Some(sum), ..Histogram::default() })
 }
 

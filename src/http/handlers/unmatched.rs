@@ -22,7 +22,7 @@ pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestCo
         }
         reply
     };
-    let no_route = |status, text: &str| match no_route_cause(&state.settings().route_prefix, &ctx) {
+    let no_route = |status, text: &str| match no_route_cause(&state, &ctx) {
         Some(cause) => ApiError::NoRoute(status, format!("{text}\ncause: {cause}")).into_response(),
         None => reply::text_line(status, text),
     };
@@ -104,13 +104,16 @@ fn misspelled_path(
 }
 
 /// Why no route matches a request that may be meant as a push or a delete.
-fn no_route_cause(prefix: &str, ctx: &RequestContext) -> Option<String> {
+fn no_route_cause(state: &AppState, ctx: &RequestContext) -> Option<String> {
     let path = ctx.head.uri.path();
     let is_administrative = path.contains("/-/") || path.contains("/api/v1/admin/");
     if !routing::is_change(&ctx.head.method) || is_administrative {
         return None;
     }
-    let expected = group_path_hint(prefix, path);
+    if let Some(cause) = protocol::otlp_cause(&ctx.head, state.options.otlp.is_some()) {
+        return Some(cause.to_owned());
+    }
+    let expected = group_path_hint(&state.settings().route_prefix, path);
     Some(match protocol::unsupported(&ctx.head) {
         Some(protocol) => format!("{protocol}; {expected}"),
         None => expected,

@@ -1,5 +1,6 @@
 //! Recognizes other metric protocols by the request head, to name them in an error.
 
+use http::header::USER_AGENT;
 use http::request::Parts;
 
 use super::otlp::OTLP_PATH;
@@ -8,15 +9,18 @@ use crate::http::response::error::ApiError;
 
 const REMOTE_WRITE: &str = "Prometheus remote write";
 const REMOTE_WRITE_HEADER: &str = "x-prometheus-remote-write-version";
-const OTLP_HINT: &str = "this looks like OTLP, which needs --otlp.enable and POST /v1/metrics";
+const OTLP_DISABLED: &str = "this looks like OTLP, which needs --otlp.enable and POST /v1/metrics";
+const OTLP_WRONG_PATH: &str = "OTLP needs POST /v1/metrics, after any --web.route-prefix; an SDK appends \
+                               that path to OTEL_EXPORTER_OTLP_ENDPOINT, but not to \
+                               OTEL_EXPORTER_OTLP_METRICS_ENDPOINT";
+const OTLP_OTHER_SIGNAL: &str = "OTLP traces and logs are not accepted, only metrics; send them elsewhere, \
+                                 or set OTEL_TRACES_EXPORTER=none and OTEL_LOGS_EXPORTER=none";
 
 /// The usual paths of other protocols. The first that ends the request's path applies.
-const PATHS: &[(&str, Option<&str>)] = &[
-    // One of our own routes, with the wrong method.
-    ("/api/v1/metrics", None),
-    ("/api/v1/write", Some(REMOTE_WRITE)),
-    ("/api/v1/push", Some(REMOTE_WRITE)),
-    ("/write", Some("the InfluxDB line protocol")),
+const PATHS: &[(&str, &str)] = &[
+    ("/api/v1/write", REMOTE_WRITE),
+    ("/api/v1/push", REMOTE_WRITE),
+    ("/write", "the InfluxDB line protocol"),
 ];
 
 /// Names the protocol of a request that matches no route, if it is a known one.
@@ -24,10 +28,23 @@ pub(crate) fn unsupported(head: &Parts) -> Option<String> {
     if head.headers.contains_key(REMOTE_WRITE_HEADER) {
         return Some(unsupported_protocol(REMOTE_WRITE));
     }
-    match PATHS.iter().find(|(end, _)| head.uri.path().ends_with(end)) {
-        Some((_, protocol)) => protocol.map(unsupported_protocol),
-        None => head.uri.path().ends_with(OTLP_PATH).then(|| OTLP_HINT.to_owned()),
+    let known = PATHS.iter().find(|(end, _)| head.uri.path().ends_with(end));
+    known.map(|(_, protocol)| unsupported_protocol(protocol))
+}
+
+/// Why no route matches a request, if its path or its client is that of OTLP.
+pub(crate) fn otlp_cause(head: &Parts, is_enabled: bool) -> Option<&'static str> {
+    let path = head.uri.path().trim_end_matches('/');
+    if path.ends_with("/v1/traces") || path.ends_with("/v1/logs") {
+        return Some(OTLP_OTHER_SIGNAL);
     }
+    let agent = head.headers.get(USER_AGENT).and_then(|it| it.to_str().ok()).unwrap_or_default();
+    let agent = agent.to_ascii_lowercase();
+    // A Collector also speaks other protocols.
+    let is_otlp = ["otlp", "otel", "opentelemetry"].iter().any(|name| agent.contains(name))
+        && unsupported(head).is_none()
+        || path.ends_with(OTLP_PATH) && !path.ends_with("/api/v1/metrics");
+    is_otlp.then_some(if is_enabled { OTLP_WRONG_PATH } else { OTLP_DISABLED })
 }
 
 /// Adds the cause to the error of a push that is a remote write, whose body cannot be decompressed.

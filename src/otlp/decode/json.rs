@@ -5,17 +5,21 @@
 //!
 //! Accepts OTLP's JSON and protobuf's standard mapping: numbers as strings, `null` for a missing field,
 //! names of enum values, and field names in snake case. Errors name the field, and never quote input.
+//! A data point with a field of the wrong type is replaced by one that carries the error.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::metrics::v1::AggregationTemporality;
 use prost::encoding::{WireType, encode_key, encode_varint};
+use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::json;
 
-use super::schema::{BODY, Field, Kind, Message};
+use super::schema::{BODY, Field, Kind, Message, REQUEST, START};
 use crate::exposition::ParseError;
 use crate::exposition::float::parse_float;
 use crate::exposition::wire::{VARINT_BYTES_MAX, put_delimited};
@@ -25,6 +29,16 @@ use crate::otlp::budget::Budget;
 const LENGTH_BYTES: usize = 5;
 /// The key of a field, and a number or a length.
 const FIELD_BYTES_MAX: usize = 1 + VARINT_BYTES_MAX;
+/// The flags of a point that stands for an unreadable one. The key of its attribute is the error.
+const UNREADABLE: u32 = u32::MAX - 1;
+/// A client can set these flags too, so a longer key is not such an error.
+const POINT_ERROR_BYTES_MAX: usize = 100;
+
+/// Why the point with these flags and attributes could not be read, if that is so.
+pub(in crate::otlp) fn point_error(flags: u32, attributes: &[KeyValue]) -> Option<&str> {
+    let key = &*attributes.first()?.key;
+    (flags == UNREADABLE && key.len() <= POINT_ERROR_BYTES_MAX).then_some(key)
+}
 
 /// Returns the same request in protobuf. Fails if it would exceed a limit when it is decoded.
 pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8>, ParseError> {
@@ -32,9 +46,10 @@ pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8
         return Ok(Vec::new());
     }
     let body = without_lone_surrogates(body, budget)?;
-    let mut output = Output { bytes: Vec::new(), budget, error: None };
+    let mut output = Output { bytes: Vec::new(), budget, error: None, point: None };
     let mut reader = serde_json::Deserializer::from_slice(&body);
-    let value = Value { output: &mut output, field: &BODY, position: None, depth: 0 };
+    let value =
+        Value { output: &mut output, parent: &REQUEST, field: &BODY, position: None, depth: 0 };
     let result = value.deserialize(&mut reader).and_then(|_| reader.end());
     let malformed = |error| ParseError::Syntax(format!("the body is not OTLP in JSON: {error}"));
     result.map(|()| output.bytes).map_err(|error| output.error.unwrap_or_else(|| malformed(error)))
@@ -78,6 +93,8 @@ struct Output<'a, 'b> {
     budget: &'a mut Budget<'b>,
     /// The limit that ended the reading. Serde can carry only a text.
     error: Option<ParseError>,
+    /// Within a data point: its first error so far.
+    point: Option<Result<(), String>>,
 }
 
 impl Output<'_, '_> {
@@ -102,6 +119,7 @@ impl Output<'_, '_> {
 /// Reads the value of a field, or one element of its list. The result is false for `null`.
 struct Value<'o, 'a, 'b> {
     output: &'o mut Output<'a, 'b>,
+    parent: &'static Message,
     field: &'static Field,
     /// The position of an element in its list.
     position: Option<usize>,
@@ -113,8 +131,22 @@ impl Value<'_, '_, '_> {
         self.field.is_repeated() && self.position.is_none()
     }
 
+    /// Fails the data point, or outside of one the request.
     #[cold]
-    fn mismatch<E: de::Error>(&self) -> E {
+    fn fail<E: de::Error>(&mut self, error: fmt::Arguments<'_>) -> Result<bool, E> {
+        match &mut self.output.point {
+            None => return Err(E::custom(error)),
+            // Only a summed point needs its start time, and is rejected without one.
+            Some(point @ Ok(())) if self.field.name != START.name => {
+                *point = Err(error.to_string())
+            }
+            Some(_) => {}
+        }
+        Ok(false)
+    }
+
+    #[cold]
+    fn mismatch<E: de::Error>(mut self) -> Result<bool, E> {
         let expected = match self.field.kind {
             _ if self.is_list() => "an array",
             Kind::Message(_) => "an object",
@@ -128,14 +160,12 @@ impl Value<'_, '_, '_> {
             Kind::Uint32 => "an unsigned 32-bit integer",
             Kind::Sint32 | Kind::Temporality => "a 32-bit integer",
         };
-        E::custom(format_args!("expected {expected} for {}", self.field.name))
+        let name = self.field.name;
+        self.fail(format_args!("expected {expected} for {name}"))
     }
 
     /// Counts one value, makes room for it, and writes its key.
     fn begin<E: de::Error>(&mut self, wire_type: WireType, text_bytes: usize) -> Result<(), E> {
-        if self.is_list() {
-            return Err(self.mismatch());
-        }
         let elements = (self.position.unwrap_or_default(), 1);
         let counted = self.field.count(elements, text_bytes, self.output.budget);
         let grown = counted.and_then(|()| self.output.grow(FIELD_BYTES_MAX + text_bytes));
@@ -145,6 +175,9 @@ impl Value<'_, '_, '_> {
     }
 
     fn put_bytes<E: de::Error>(mut self, bytes: &[u8]) -> Result<bool, E> {
+        if self.is_list() {
+            return self.mismatch();
+        }
         self.begin::<E>(WireType::LengthDelimited, bytes.len())?;
         put_delimited(&mut self.output.bytes, bytes);
         Ok(true)
@@ -152,6 +185,9 @@ impl Value<'_, '_, '_> {
 
     /// Writes a number in the wire type of its field.
     fn put_bits<E: de::Error>(mut self, bits: u64) -> Result<bool, E> {
+        if self.is_list() {
+            return self.mismatch();
+        }
         if matches!(self.field.kind, Kind::Double | Kind::Fixed64 | Kind::Sfixed64) {
             self.begin::<E>(WireType::SixtyFourBit, 0)?;
             self.output.bytes.extend_from_slice(&bits.to_le_bytes());
@@ -162,11 +198,16 @@ impl Value<'_, '_, '_> {
         Ok(true)
     }
 
+    #[expect(clippy::cast_precision_loss, reason = "rounds as parsing a double does")]
     fn put_integer<E: de::Error>(self, number: i128) -> Result<bool, E> {
+        self.put_whole(number, number as f64)
+    }
+
+    /// Writes a whole number, which is given in both forms.
+    fn put_whole<E: de::Error>(self, number: i128, double: f64) -> Result<bool, E> {
         let small = || i32::try_from(number).ok().map(i64::from);
         let bits = match self.field.kind {
-            #[expect(clippy::cast_precision_loss, reason = "rounds as parsing a double does")]
-            Kind::Double => Some((number as f64).to_bits()),
+            Kind::Double => Some(double.to_bits()),
             Kind::Fixed64 | Kind::Uint64 => u64::try_from(number).ok(),
             Kind::Sfixed64 | Kind::Int64 => i64::try_from(number).ok().map(i64::cast_unsigned),
             Kind::Uint32 => u32::try_from(number).ok().map(u64::from),
@@ -174,8 +215,17 @@ impl Value<'_, '_, '_> {
             Kind::Sint32 => small().map(|it| ((it << 1) ^ (it >> 63)).cast_unsigned()),
             Kind::Message(_) | Kind::Text | Kind::Bytes | Kind::Id | Kind::Bool => None,
         };
-        let bits = bits.ok_or_else(|| self.mismatch::<E>())?;
-        self.put_bits(bits)
+        if let Some(bits) = bits {
+            return self.put_bits(bits);
+        }
+        // JavaScript sends every whole number as an integer, however large it is.
+        let double_field = self.parent.0.iter().find(|it| matches!(it.kind, Kind::Double));
+        match (self.field.kind, double_field) {
+            (Kind::Sfixed64 | Kind::Int64, Some(field)) => {
+                Value { field, ..self }.put_bits(double.to_bits())
+            }
+            _ => self.mismatch(),
+        }
     }
 
     fn put_fields<'de, A: MapAccess<'de>>(
@@ -190,13 +240,14 @@ impl Value<'_, '_, '_> {
                 map.next_value::<IgnoredAny>()?;
                 continue;
             };
-            let value = Value { output: &mut *self.output, field, position: None, depth };
+            let value =
+                Value { output: &mut *self.output, parent: message, field, position: None, depth };
             if map.next_value_seed(value)?
                 && field.is_choice
                 && let Some(other) = chosen.replace(field.name)
             {
                 let name = field.name;
-                return Err(de::Error::custom(format_args!("{name} cannot follow {other}")));
+                self.fail::<A::Error>(format_args!("{name} cannot follow {other}"))?;
             }
         }
         Ok(())
@@ -224,14 +275,14 @@ impl<'de> Visitor<'de> for Value<'_, '_, '_> {
             // JavaScript writes NaN and the infinities as null. Only that point is invalid.
             Kind::Double => self.put_bits(f64::NAN.to_bits()),
             Kind::Message(_) => self.put_bytes(&[]),
-            _ => Err(self.mismatch()),
+            _ => self.mismatch(),
         }
     }
 
     fn visit_bool<E: de::Error>(self, value: bool) -> Result<bool, E> {
         match self.field.kind {
             Kind::Bool => self.put_bits(value.into()),
-            _ => Err(self.mismatch()),
+            _ => self.mismatch(),
         }
     }
 
@@ -247,8 +298,8 @@ impl<'de> Visitor<'de> for Value<'_, '_, '_> {
         match self.field.kind {
             Kind::Double => self.put_bits(number.to_bits()),
             #[expect(clippy::cast_possible_truncation, reason = "saturates beyond every range")]
-            _ if number.fract() == 0.0 => self.put_integer(number as i128),
-            _ => Err(self.mismatch()),
+            _ if number.fract() == 0.0 => self.put_whole(number as i128, number),
+            _ => self.mismatch(),
         }
     }
 
@@ -264,21 +315,26 @@ impl<'de> Visitor<'de> for Value<'_, '_, '_> {
                 if let Some(integer) = integer {
                     return self.put_integer(integer);
                 }
-                let number = parse_float(text).ok_or_else(|| self.mismatch::<E>())?;
-                return self.visit_f64(number);
+                return match parse_float(text) {
+                    Some(number) => self.visit_f64(number),
+                    // Like an unknown number, an unknown name rejects only its metric.
+                    None if matches!(kind, Kind::Temporality) => Ok(false),
+                    None => self.mismatch(),
+                };
             }
         };
-        let bytes = bytes.ok_or_else(|| self.mismatch::<E>())?;
+        let Some(bytes) = bytes else { return self.mismatch() };
         self.put_bytes(&bytes)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<bool, A::Error> {
         if !self.is_list() {
-            return Err(self.mismatch());
+            IgnoredAny.visit_seq(list)?;
+            return self.mismatch();
         }
-        let Value { output, field, depth, .. } = self;
+        let Value { output, parent, field, depth, .. } = self;
         for position in (0..).map(Some) {
-            let element = Value { output: &mut *output, field, position, depth };
+            let element = Value { output: &mut *output, parent, field, position, depth };
             if list.next_element_seed(element)?.is_none() {
                 break;
             }
@@ -287,14 +343,26 @@ impl<'de> Visitor<'de> for Value<'_, '_, '_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, map: A) -> Result<bool, A::Error> {
-        let Kind::Message(message) = self.field.kind else { return Err(self.mismatch()) };
+        let (Kind::Message(message), false) = (self.field.kind, self.is_list()) else {
+            IgnoredAny.visit_map(map)?;
+            return self.mismatch();
+        };
         if std::ptr::eq(self.field, &raw const BODY) {
             return self.put_fields(message, map).map(|()| true);
         }
         self.begin::<A::Error>(WireType::LengthDelimited, 0)?;
         let start = self.output.bytes.len();
         self.output.bytes.extend_from_slice(&[0; LENGTH_BYTES]);
+        if self.field.is_point() {
+            self.output.point = Some(Ok(()));
+        }
         self.put_fields(message, map)?;
+        if let Some(Err(error)) = self.output.point.take_if(|_| self.field.is_point()) {
+            self.output.bytes.truncate(start + LENGTH_BYTES);
+            let fields = [("flags", json!(UNREADABLE)), ("attributes", json!([{ "key": error }]))];
+            let fields = MapDeserializer::<_, serde_json::Error>::new(fields.into_iter());
+            self.put_fields(message, fields).map_err(de::Error::custom)?;
+        }
         let len = self.output.bytes.len() - start - LENGTH_BYTES;
         for (at, byte) in self.output.bytes.iter_mut().skip(start).take(LENGTH_BYTES).enumerate() {
             let [bits, ..] = (len >> (7 * at)).to_le_bytes();

@@ -14,6 +14,7 @@ use prost::Message as _;
 use super::Encoding;
 use super::budget::Budget;
 use crate::exposition::ParseError;
+pub(super) use json::point_error;
 
 /// Decodes the resources of a request.
 pub(super) fn request(

@@ -12,7 +12,7 @@ use crate::limits::OTLP_ATTRIBUTE_DEPTH_MAX;
 use crate::otlp::budget::Budget;
 
 /// The most fields that a message has here.
-pub(super) const FIELDS_MAX: usize = 11;
+pub(super) const FIELDS_MAX: usize = 12;
 /// Allocator overhead per string.
 const ALLOCATION_BYTES: usize = 16;
 
@@ -63,6 +63,10 @@ pub(super) struct Field {
 impl Field {
     pub(super) fn is_repeated(&self) -> bool {
         self.element_bytes > 0
+    }
+
+    pub(super) fn is_point(&self) -> bool {
+        self.limit == Limit::Points
     }
 
     /// Counts `more` values that follow `before` others, and whose strings have `text_bytes`.
@@ -129,6 +133,7 @@ const fn exemplars(number: u32) -> Field {
 }
 
 const TEMPORALITY: Field = one(2, "aggregationTemporality", Kind::Temporality);
+pub(super) const START: Field = one(2, "startTimeUnixNano", Kind::Fixed64);
 const TIME: Field = one(3, "timeUnixNano", Kind::Fixed64);
 const COUNT: Field = one(4, "count", Kind::Fixed64);
 const TOTAL: Field = one(5, "sum", Kind::Double);
@@ -199,6 +204,7 @@ static SUMMARY: Message = Message(&[points::<SummaryDataPoint>(&SUMMARY_POINT)])
 
 static NUMBER_POINT: Message = Message(&[
     attributes(7, "attributes"),
+    START,
     TIME,
     choice(4, "asDouble", Kind::Double),
     choice(6, "asInt", Kind::Sfixed64),
@@ -208,6 +214,7 @@ static NUMBER_POINT: Message = Message(&[
 
 static HISTOGRAM_POINT: Message = Message(&[
     attributes(9, "attributes"),
+    START,
     TIME,
     COUNT,
     TOTAL,
@@ -219,6 +226,7 @@ static HISTOGRAM_POINT: Message = Message(&[
 
 static EXPONENTIAL_POINT: Message = Message(&[
     attributes(1, "attributes"),
+    START,
     TIME,
     COUNT,
     TOTAL,
@@ -238,6 +246,7 @@ static BUCKETS: Message = Message(&[
 
 static SUMMARY_POINT: Message = Message(&[
     attributes(7, "attributes"),
+    START,
     TIME,
     COUNT,
     TOTAL,

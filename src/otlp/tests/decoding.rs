@@ -13,7 +13,9 @@ use super::*;
 use crate::otlp::{status_body, success_body};
 
 fn translate_body(body: impl AsRef<[u8]>, encoding: Encoding) -> Result<Vec<Resource>, ParseError> {
-    translate(body.as_ref(), encoding, &options(), &mut |_| true)
+    translate(body.as_ref(), encoding, &Options { sum_cumulative: true, ..options() }, &mut |_| {
+        true
+    })
 }
 
 /// A request of the service `j` with one metric, given as text.
@@ -93,21 +95,53 @@ fn an_empty_request_has_no_resources() {
 }
 
 #[test]
+fn a_cumulative_point_has_the_same_writer_in_both_encodings() {
+    let point = otlp::SummaryDataPoint { start_time_unix_nano: 7, ..Default::default() };
+    let body = protobuf_with(Data::Summary(otlp::Summary { data_points: vec![point] }));
+    let expected = translate_body(body, Encoding::Protobuf).unwrap();
+    let mut json = request(&[metric("m", "summary", 0, &[json!({ "startTimeUnixNano": "7" })])]);
+    json["resourceMetrics"][0]["scopeMetrics"][0]["scope"] = json!({ "name": "" });
+    assert_eq!(expected[0].accepted, 1);
+    assert_eq!(translate_body(json.to_string(), Encoding::Json).unwrap(), expected);
+}
+
+#[test]
+fn an_integer_beyond_64_bits_becomes_a_double() {
+    for (number, expected) in [
+        (json!(10_000_000_000_000_000_000_u64), r#"m{a="10000000000000000000"} 1e+19"#),
+        (json!("-10000000000000000000"), r#"m{a="-10000000000000000000"} -1e+19"#),
+        (json!(1e300), r#"m{a="1e+300"} 1e+300"#),
+    ] {
+        let attributes = json!([{ "key": "a", "value": { "intValue": number } }]);
+        let point = json!({ "asInt": number, "attributes": attributes, "exemplars": [{ "asInt": number }] });
+        assert_eq!(stored(&[gauge("m", &[point])]), [expected]);
+    }
+}
+
+#[test]
+fn a_field_of_the_wrong_type_rejects_only_its_point() {
+    for (point, reason) in [
+        (json!({ "asDouble": "777x" }), "expected a number for asDouble"),
+        (json!({ "asDouble": [777] }), "expected a number for asDouble"),
+        (json!({ "asInt": 777.5 }), "64-bit integer for asInt"),
+        (json!({ "asInt": "NaN" }), "64-bit integer for asInt"),
+        (json!({ "asInt": 1, "timeUnixNano": -777 }), "unsigned 64-bit integer"),
+        (json!({ "asDouble": 777, "asInt": 777 }), "asInt cannot follow asDouble"),
+        (json!({ "asInt": 1, "attributes": { "a": 777 } }), "an array for attributes"),
+        (json!({ "attributes": [[]] }), "an object for attributes"),
+        (json!({ "exemplars": [{ "traceId": "777!" }] }), "hexadecimal"),
+    ] {
+        assert_rejected(gauge("m", &[point]), reason);
+    }
+    let sum = json!({ "aggregationTemporality": "delta", "dataPoints": [point(&[], 777)] });
+    assert_rejected(json!({ "name": "m", "sum": sum }), "temporality");
+}
+
+#[test]
 fn malformed_json_is_an_error_that_quotes_no_value() {
-    let point =
-        |fields: &str| json_with(&format!(r#"{{"gauge":{{"dataPoints":[{{{fields}}}]}}}}"#));
     for (body, expected) in [
-        (point(r#""asDouble":"777x""#), "expected a number for asDouble"),
-        (point(r#""asDouble":[777]"#), "expected a number for asDouble"),
-        (point(r#""asDouble":777e777"#), "out of range"),
-        (point(r#""asInt":777.5"#), "64-bit integer for asInt"),
-        (point(r#""asInt":"9777000000000000000""#), "64-bit integer for asInt"),
-        (point(r#""asInt":"NaN""#), "64-bit integer for asInt"),
-        (point(r#""timeUnixNano":-777"#), "unsigned 64-bit integer"),
-        (point(r#""asInt":777,"asDouble":777"#), "asDouble cannot follow asInt"),
-        (point(r#""attributes":{}"#), "an array for attributes"),
-        (point(r#""attributes":[[]]"#), "an object for attributes"),
-        (point(r#""exemplars":[{"traceId":"777!"}]"#), "hexadecimal"),
+        (json_with(r#"{"gauge":{"dataPoints":[{"asDouble":777e777}]}}"#), "out of range"),
+        (json_with(r#"{"gauge":{"dataPoints":{}}}"#), "an array for dataPoints"),
         (json_with(r#"{"name":777}"#), "a string for name"),
         (json_with(r#"{"gauge":{},"sum":{}}"#), "sum cannot follow gauge"),
         ("[777]".to_owned(), "an object for the request"),

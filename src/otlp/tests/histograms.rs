@@ -59,12 +59,12 @@ fn bucket_counts_are_accumulated_and_then_added() {
 }
 
 #[test]
-fn a_missing_sum_is_zero_and_missing_buckets_are_one() {
+fn missing_buckets_are_one() {
     for point in [
-        json!({ "count": 2 }),
-        json!({ "count": 2, "explicitBounds": [1] }),
-        json!({ "count": 2, "bucketCounts": [2] }),
-        json!({ "count": 2, "bucketCounts": [2, 0], "explicitBounds": ["Infinity"] }),
+        json!({ "sum": 0, "count": 2 }),
+        json!({ "sum": 0, "count": 2, "explicitBounds": [1] }),
+        json!({ "sum": 0, "count": 2, "bucketCounts": [2] }),
+        json!({ "sum": 0, "count": 2, "bucketCounts": [2, 0], "explicitBounds": ["Infinity"] }),
     ] {
         for temporality in [DELTA, CUMULATIVE] {
             let found = stored(&[classic(temporality, point.clone())]);
@@ -76,8 +76,7 @@ fn a_missing_sum_is_zero_and_missing_buckets_are_one() {
 #[test]
 fn inconsistent_histograms_are_rejected_alone() {
     let bounded = |bounds: Value| json!({ "bucketCounts": [0, 0, 0], "explicitBounds": bounds });
-    let at =
-        |offset: i32| json!({ "count": 1, "positive": { "offset": offset, "bucketCounts": [1] } });
+    let at = |offset: i32| json!({ "count": 1, "sum": 1, "positive": { "offset": offset, "bucketCounts": [1] } });
     for temporality in [DELTA, CUMULATIVE] {
         for (point, reason) in [
             (bounded(json!([1])), "one more bucket"),
@@ -103,10 +102,11 @@ fn inconsistent_histograms_are_rejected_alone() {
     }
     for make in [classic, exponential] {
         assert_rejected(make(DELTA, json!({ "sum": "Infinity" })), "not finite");
+        assert_rejected(make(DELTA, json!({ "count": 777, "zeroCount": 777 })), "no sum");
         assert_rejected(make(0, json!({})), "temporality");
     }
     let both_forms = [classic(DELTA, json!({})), exponential(DELTA, json!({}))];
-    let result = export(&mut Fixture::new(), &both_forms);
+    let result = export_with(&mut Fixture::new(), &both_forms, &format_4());
     assert_eq!((result.accepted, result.rejected), (1, 1));
 }
 
@@ -122,7 +122,8 @@ fn exponential_buckets_become_native_ones() {
         let side = json!({ "offset": offset, "bucketCounts": counts });
         let count = 2 * counts.iter().sum::<u64>() + 1;
         let point = json!({
-            "scale": scale, "count": count, "zeroCount": 1, "positive": side, "negative": side,
+            "scale": scale, "count": count, "sum": 1, "zeroCount": 1,
+            "positive": side, "negative": side,
         });
         for temporality in [DELTA, CUMULATIVE] {
             let found = histogram(&[exponential(temporality, point.clone())]);
@@ -143,7 +144,7 @@ fn exponential_buckets_become_native_ones() {
 fn exponential_deltas_of_one_series_are_added_without_filling_gaps() {
     let metrics = [(1, -2000), (0, 1000)].map(|(scale, offset)| {
         let side = json!({ "offset": offset, "bucketCounts": [1] });
-        exponential(DELTA, json!({ "scale": scale, "count": 1, "positive": side }))
+        exponential(DELTA, json!({ "scale": scale, "count": 1, "sum": 1, "positive": side }))
     });
     let found = histogram(&metrics);
     assert_eq!(buckets(&found.positive_span, &found.positive_delta), [(-999, 1), (1001, 1)]);
@@ -158,4 +159,24 @@ fn exemplars_go_to_their_buckets() {
     assert_eq!(found, [None, Some(1.0), Some(5.0), Some(11.0)]);
     let found = histogram(&[exponential(CUMULATIVE, point)]).exemplars;
     assert!(found.iter().map(|it| it.value).eq((2..12).map(|n| Some(f64::from(n)))), "{found:?}");
+}
+
+/// A run with one observation, at the scale 8.
+fn run(offset: i32) -> Value {
+    let side = json!({ "offset": offset, "bucketCounts": [1] });
+    exponential(DELTA, json!({ "scale": 8, "count": 1, "sum": 1, "positive": side }))
+}
+
+#[test]
+fn a_point_without_buckets_keeps_the_schema() {
+    let zero = || exponential(DELTA, json!({ "scale": 0, "count": 1, "sum": 0, "zeroCount": 1 }));
+    for metrics in [[zero(), run(9)], [run(9), zero()]] {
+        assert_eq!(histogram(&metrics).schema(), 8);
+    }
+}
+
+#[test]
+fn many_runs_in_one_export_make_a_few_hundred_buckets() {
+    let found = histogram(&(0..2000).map(run).collect::<Vec<_>>());
+    assert_eq!((found.sample_count(), found.positive_delta.len()), (2000, 250));
 }

@@ -152,8 +152,8 @@ fn the_limits_of_a_series_reject_only_its_point() {
 
     let side = json!({ "bucketCounts": vec![0; 6] });
     let wide = [json!({ "positive": side, "negative": side })];
-    let wide = request(&[metric("h", "exponentialHistogram", DELTA, &wide)]);
-    assert_over_limit(translate_json(&wide, &options), "--limits.buckets-per-series");
+    let wide = metric("h", "exponentialHistogram", DELTA, &wide);
+    assert_rejected_with(wide, "--limits.buckets-per-series", &options);
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod histograms;
 mod limits;
 mod naming;
 mod points;
+mod writers;
 
 use serde_json::{Value, json};
 
@@ -13,9 +14,10 @@ use super::{Encoding, GroupBy, Options, Resource, translate};
 use crate::exposition::negotiate::{self, Format};
 use crate::exposition::{ParseError, ParseRules, parse_protobuf};
 use crate::group::tests::{Fixture, TEXT, samples};
-use crate::group::{AddLimits, Outcome};
+use crate::group::{AddLimits, BatchFormat, Outcome, WriterLimits};
 use crate::limits::Limits;
 use crate::pb::client::{Metric, MetricType};
+use crate::time::clock::UnixNanos;
 
 const DELTA: i32 = 1;
 const CUMULATIVE: i32 = 2;
@@ -23,12 +25,20 @@ const CUMULATIVE: i32 = 2;
 fn options() -> Options {
     let limits = Limits::default();
     Options {
-        group_by: GroupBy::default(),
         rules: ParseRules::new(&limits, false),
         decoded_bytes_max: limits.decoded_body_bytes,
         own: &[("own_info", MetricType::Gauge)],
         limits: AddLimits { family_series: 10_000, buckets: 10_000 },
+        group_by: GroupBy::default(),
+        writer_limits: WriterLimits::default(),
+        sum_cumulative: false,
+        format: BatchFormat::NEWEST,
+        now: UnixNanos(0),
     }
+}
+
+fn format_4() -> Options {
+    Options { format: BatchFormat::V4, ..options() }
 }
 
 fn attributes(pairs: &[(&str, &str)]) -> Value {

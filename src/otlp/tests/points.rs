@@ -49,7 +49,7 @@ fn a_summary_keeps_its_quantiles_also_beside_deltas() {
 }
 
 #[test]
-fn a_repeated_series_is_added_or_the_later_point_wins() {
+fn in_format_4_a_repeated_series_is_added_or_the_later_point_wins() {
     let at = |time: u64, value: i32| json!({ "timeUnixNano": time, "asInt": value });
     let sum = |temporality, points: &[Value]| metric("m", "sum", temporality, points);
     for (metrics, first, second) in [
@@ -61,7 +61,7 @@ fn a_repeated_series_is_added_or_the_later_point_wins() {
     ] {
         let mut store = Fixture::new();
         for expected in [first, second] {
-            assert_eq!(export(&mut store, &metrics).rejected, 0);
+            assert_eq!(export_with(&mut store, &metrics, &format_4()).rejected, 0);
             assert_eq!(scrape(&store), [format!("m_total {expected}")], "{metrics:?}");
         }
     }

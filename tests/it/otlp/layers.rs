@@ -86,7 +86,7 @@ fn size_and_storage_limits_apply() {
     assert_eq!(gate.metric("quorumgate_oldest_remembered_request_age_seconds"), None);
 
     assert_stored(&export(&gate, &[], &for_jobs(&["a", "b"])));
-    let grown = |job| resource(job, &[counter("runs", 1.0), counter("more", 1.0)]);
+    let grown = |job| resource(job, &[counter("new", 1.0), counter("more", 1.0)]);
     let partly = request(&[grown("a"), resource("c", &[counter("runs", 1.0)])]);
     for _attempt in 0..2 {
         assert_partial(&export(&gate, &[], &partly), 2, "--limits.series-per-job");

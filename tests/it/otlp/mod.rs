@@ -1,7 +1,10 @@
 //! The OTLP route, end to end: `responses` tests statuses and encodings, `layers` permissions, limits,
-//! expiry and the audit log, and `retries` order, deduplication, outages and upgrades.
+//! expiry and the audit log, `retries` order, deduplication, outages and upgrades, `cumulative` the totals
+//! of writers, and `mistakes` bad points and settings.
 
+mod cumulative;
 mod layers;
+mod mistakes;
 mod responses;
 mod retries;
 
@@ -18,14 +21,18 @@ const PATH: &str = "/v1/metrics";
 const JSON: (&str, &str) = ("Content-Type", "application/json");
 const PROTOBUF: (&str, &str) = ("Content-Type", "application/x-protobuf");
 
-/// A monotonic delta sum with one point.
+/// A metric with one point, monotonic and a delta if its type can be.
+fn metric(name: &str, kind: &str, mut point: Value) -> Value {
+    point["timeUnixNano"] = 1.into();
+    json!({"name": name, kind: {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": [point]}})
+}
+
 pub(crate) fn counter(name: &str, value: f64) -> Value {
-    let points = json!([{"asDouble": value}]);
-    json!({"name": name, "sum": {"aggregationTemporality": 1, "isMonotonic": true, "dataPoints": points}})
+    metric(name, "sum", json!({"asDouble": value}))
 }
 
 fn gauge(name: &str, value: usize) -> Value {
-    json!({"name": name, "gauge": {"dataPoints": [{"asInt": value.to_string()}]}})
+    metric(name, "gauge", json!({"asInt": value.to_string()}))
 }
 
 pub(crate) fn resource(service: &str, metrics: &[Value]) -> Value {

@@ -124,7 +124,7 @@ fn rejected_points_are_counted_and_mark_their_group_also_on_a_retry() {
     assert_eq!(points(&gate, "rejected"), 0);
     assert_eq!(gate.send("PUT", "/metrics/job/old", "# TYPE taken counter\ntaken 1\n").status, 200);
     let (good, bad) = (|| counter("runs", 1.0), || counter("negative", -1.0));
-    let conflicting = |job| resource(job, &[gauge("taken", 1), good()]);
+    let conflicting = |job| resource(job, &[gauge("taken", 1), gauge("taken", 2)]);
     let nameless = resource_with(&[], &[good()]);
     for (resources, rejected, part) in [
         // A later resource of the group must not hide the failure.

@@ -23,7 +23,7 @@ const LONG_TIMEOUT: &str = "--limits.request-timeout=1h";
 fn an_export_keeps_its_order_and_counts_once_at_every_replica_and_through_an_outage() {
     let mut cluster = Cluster::start_all(THREE, &["--otlp.enable", LONG_TIMEOUT]);
     let follower = cluster.follower();
-    // More resources than one log entry holds. Equal ones count separately.
+    // Equal resources count separately.
     let numbered =
         |number: usize| resource("j", &[counter("runs", 1.0), gauge("last", number / 2)]);
     let body = request(&(0..600).map(numbered).collect::<Vec<_>>());

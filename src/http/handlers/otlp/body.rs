@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::exposition::{ParseRules, ReserveMemory};
+use crate::group::BatchFormat;
 use crate::http::access::Caller;
 use crate::http::handlers::parse_body::BodyParser;
 use crate::http::handlers::push_body::{RESERVED_FAMILIES, check_entry_size};
@@ -19,12 +20,14 @@ use crate::limits::{BODY_BYTES_SMALL, Limits};
 use crate::otlp::{self, Encoding, GroupBy, Resource};
 use crate::telemetry::audit::LineHandle;
 use crate::telemetry::trace::{Span, key};
+use crate::time::clock::Clock;
 
 /// Everything needed to translate the body of an export.
 pub(super) struct PendingExport {
     pub(super) state: Arc<AppState>,
     pub(super) group_by: GroupBy,
     pub(super) encoding: Encoding,
+    pub(super) format: BatchFormat,
     pub(super) caller: Caller,
     pub(super) audit: LineHandle,
 }
@@ -57,6 +60,10 @@ impl BodyParser for PendingExport {
             decoded_bytes_max: settings.limits.decoded_body_bytes,
             own: RESERVED_FAMILIES,
             limits: self.state.options.add.limits,
+            writer_limits: self.state.options.add.writer_limits,
+            sum_cumulative: settings.sum_cumulative,
+            format: self.format,
+            now: Clock::System.now(),
         };
         let resources = otlp::translate(&body, self.encoding, &options, reserve)?;
         record(&self.audit, &resources, body.len());
@@ -66,7 +73,11 @@ impl BodyParser for PendingExport {
             }
             resource.change.as_ref().map_or(Ok(()), check_entry_size)?;
         }
-        let ids = ExportIds::new(&self.caller.principal, &body);
+        let ids = if resources.iter().any(|it| it.has_time) {
+            ExportIds::new(&self.caller.principal, &body)
+        } else {
+            ExportIds::random()
+        };
         Ok(Translated { resources, ids, elapsed: start.elapsed() })
     }
 }
@@ -80,7 +91,7 @@ fn record(audit: &LineHandle, resources: &[Resource], bytes: usize) {
         spans::record_group(only);
     }
     Span::current()
-        .set_number("quorumgate.resources", resources.len())
+        .set_number("quorumgate.resources", resources.iter().map(|it| it.count).sum::<usize>())
         .set_number(key::SERIES, points)
         .set_number(key::BYTES, bytes);
     audit.update(|line| {

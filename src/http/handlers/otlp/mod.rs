@@ -1,6 +1,7 @@
 //! `POST /v1/metrics`: translate an OTLP export, commit its additions, record its failures, respond.
 //!
 //! Every change has an id that a retry of the same body repeats, so the retry completes what is missing.
+//! The exception is a body without times, which every run of a script repeats.
 
 mod body;
 mod tally;
@@ -14,7 +15,9 @@ use tokio::time::Instant;
 use self::body::{PendingExport, Translated};
 use self::tally::{Failure, Rejection, Tally};
 use super::parse_body::parse_body;
-use crate::group::{Change, GroupingKey, INSTANCE, Mutation, Schedule, shorten};
+use crate::group::{
+    BatchFormat, Change, GroupingKey, INSTANCE, Mutation, RemarkKind, Schedule, shorten,
+};
 use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;
@@ -44,10 +47,13 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
     ctx.waited += body.waited;
     let deadline = ctx.write_deadline();
+    // An older log format could record the failures of an export, but not its additions.
+    let format = state.replica.format_at_least(BatchFormat::V4, deadline).await?;
     let pending = PendingExport {
         state: Arc::clone(&state),
         group_by: rules.group_by.clone(),
         encoding,
+        format,
         caller: ctx.caller.clone(),
         audit: LineHandle::current(),
     };
@@ -62,8 +68,9 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
             commit.require_ttl(resource);
         }
     }
-    // An older log format could record the failures of an export, but not its additions.
-    state.replica.require_newest_format(deadline).await?;
+    if resources.iter().filter_map(|it| it.change.as_ref()).any(|it| it.format() > format) {
+        state.replica.format_at_least(BatchFormat::V5, deadline).await?;
+    }
     audit::update_current(|line| line.set_id(ids.addition(0).0));
     let mut tally = commit.additions(resources).await?;
     commit.failures(&mut tally).await?;
@@ -142,21 +149,41 @@ impl Commit<'_> {
 
 /// The response to an export whose changes are all decided.
 fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Tally) -> Reply {
-    let Tally { stored, repeated, rejected, rejection, position, .. } = tally;
+    let Tally {
+        stored, repeated, rejected, late, uncounted, rejection, warnings, position, ..
+    } = tally;
+    state.metrics.count_cumulative(late, uncounted);
     state.metrics.count_otlp_points(stored, repeated, rejected);
     audit::update_current(|line| line.repeat = stored == 0 && repeated > 0);
+    let mut texts = log_warnings(ctx, warnings);
     let reply = match rejection {
-        None => success(encoding, None),
+        None if texts.is_empty() => success(encoding, None),
+        None => success(encoding, Some((0, &texts.join("\n")))),
         Some(Rejection { error, .. }) if stored + repeated == 0 => error.into_response(),
         Some(Rejection { text, .. }) => {
             report_partial_success(ctx, rejected, &text);
-            success(encoding, Some((rejected, &text)))
+            texts.insert(0, text);
+            success(encoding, Some((rejected, &texts.join("\n"))))
         }
     };
     match position {
         Some(position) => state.with_position(reply, position),
         None => reply,
     }
+}
+
+/// Logs the warnings, and returns those for the client.
+fn log_warnings(ctx: &RequestContext, warnings: Vec<(RemarkKind, String)>) -> Vec<String> {
+    let logged_source = ctx.exchange.peer;
+    let mut texts = Vec::new();
+    for (kind, err) in warnings {
+        // Each kind has a quota of its own, so that a frequent one hides no other.
+        let quota = kind.as_str_name();
+        warn_about_client!(logged_source, quota, "OTLP export accepted with a warning", %logged_source, err);
+        // A process that has merely restarted overwrites too.
+        texts.extend((kind != RemarkKind::Overwritten).then_some(err));
+    }
+    texts
 }
 
 /// Reports rejected points to the log, the span and the audit line, as the layers do for an error.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::group::{GroupingKey, Outcome, shorten};
+use crate::group::{GroupingKey, Outcome, RemarkKind, shorten};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
 use crate::limits::FAILURE_REASON_BYTES_MAX;
@@ -11,6 +11,8 @@ use crate::raft::{Applied, Unavailable};
 
 /// Longer job names are truncated in a reason.
 const JOB_BYTES_SHOWN: usize = 64;
+/// An export may have thousands of groups, so it reports only this many warnings of each kind.
+const WARNINGS_MAX: usize = 4;
 
 /// The result of an export so far.
 #[derive(Default)]
@@ -20,6 +22,10 @@ pub(super) struct Tally {
     /// Those that an earlier request with the same body had stored.
     pub(super) repeated: u64,
     pub(super) rejected: u64,
+    /// The stored cumulative points that were below their baselines, and those that only set them.
+    pub(super) late: u64,
+    pub(super) uncounted: u64,
+    pub(super) warnings: Vec<(RemarkKind, String)>,
     /// The first rejection for a limit, or else the first rejection.
     pub(super) rejection: Option<Rejection>,
     /// That of the last change.
@@ -66,8 +72,7 @@ impl Tally {
         };
         self.position = Some(LogPosition::from_write(&applied));
         match &applied.outcome {
-            Outcome::Applied if applied.repeat => self.repeated += resource.accepted,
-            Outcome::Applied => self.stored += resource.accepted,
+            Outcome::Applied => self.count_applied(resource, &applied),
             Outcome::Rejected(why) => {
                 self.reject(resource, resource.accepted, why, ApiError::Rejected);
             }
@@ -81,6 +86,33 @@ impl Tally {
         Ok(())
     }
 
+    fn count_applied(&mut self, resource: &Resource, applied: &Applied) {
+        let mut accepted = resource.accepted;
+        for remark in &applied.remarks {
+            match remark.kind() {
+                RemarkKind::Rejected => {
+                    accepted = accepted.saturating_sub(remark.count);
+                    self.reject(resource, remark.count, &remark.text, ApiError::Rejected);
+                    continue;
+                }
+                RemarkKind::Late if !applied.repeat => self.late += remark.count,
+                RemarkKind::Uncounted if !applied.repeat => self.uncounted += remark.count,
+                _ => {}
+            }
+            self.warn(resource, remark.kind(), &remark.text);
+        }
+        for text in &resource.warnings {
+            self.warn(resource, RemarkKind::Other, text);
+        }
+        *(if applied.repeat { &mut self.repeated } else { &mut self.stored }) += accepted;
+    }
+
+    fn warn(&mut self, resource: &Resource, kind: RemarkKind, text: &str) {
+        if self.warnings.iter().filter(|(other, _)| *other == kind).count() < WARNINGS_MAX {
+            self.warnings.push((kind, with_job(resource, text)));
+        }
+    }
+
     fn reject(
         &mut self,
         resource: &Resource,
@@ -89,17 +121,14 @@ impl Tally {
         error: impl FnOnce(String) -> ApiError,
     ) {
         self.rejected += points;
-        let text = match &resource.key {
-            Some(key) => {
-                self.failures.entry(key.clone()).or_insert_with(|| Failure {
-                    position: resource.position,
-                    reason: shorten(reason, FAILURE_REASON_BYTES_MAX).into_owned(),
-                    is_recorded: false,
-                });
-                format!("job {:?}: {reason}", shorten(key.job(), JOB_BYTES_SHOWN))
-            }
-            None => reason.to_owned(),
-        };
+        if let Some(key) = &resource.key {
+            self.failures.entry(key.clone()).or_insert_with(|| Failure {
+                position: resource.position,
+                reason: shorten(reason, FAILURE_REASON_BYTES_MAX).into_owned(),
+                is_recorded: false,
+            });
+        }
+        let text = with_job(resource, reason);
         let error = error(text.clone());
         let is_limit = |error: &ApiError| !matches!(error, ApiError::Rejected(_));
         if self.rejection.as_ref().is_none_or(|first| is_limit(&error) && !is_limit(&first.error)) {
@@ -119,5 +148,12 @@ impl Tally {
         } else {
             unavailable.into()
         }
+    }
+}
+
+fn with_job(resource: &Resource, text: &str) -> String {
+    match &resource.key {
+        Some(key) => format!("job {:?}: {text}", shorten(key.job(), JOB_BYTES_SHOWN)),
+        None => text.to_owned(),
     }
 }

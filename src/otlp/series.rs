@@ -1,0 +1,119 @@
+//! Folds the points that have become one series.
+
+use std::ops::Range;
+
+use super::Options;
+use super::budget::Budget;
+use super::origin::Origin;
+use super::rejection::Rejections;
+use super::values::Point;
+use crate::exposition::ParseError;
+use crate::group::{AddMode, CombineContext, Rule, combine};
+use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
+
+/// Adding two histograms decodes them, to about this many times their size.
+const DECODED_PER_BYTE: usize = 4;
+
+const NOT_ADDABLE: &str = "a delta cannot be added to an earlier one of its series: the result is too \
+                           large, or only one of them is an exponential histogram";
+const COLLAPSED: &str = "different points became one series, and only one was kept; give them different \
+                         attributes other than grouping labels, or have cumulative totals added with \
+                         --otlp.cumulative=sum";
+const FALLS: &str = "a total is below an earlier one with the same start time, so it added nothing; \
+                     give each process its own service.instance.id";
+
+/// One accepted point.
+pub(super) struct Row<'a> {
+    /// The own labels and the value, as ranges of the bytes that all rows share.
+    pub(super) labels: Range<usize>,
+    pub(super) value: Range<usize>,
+    pub(super) rule: Rule,
+    /// 0 unless the point is its writer's total.
+    pub(super) stream: u64,
+    pub(super) origin: Origin,
+    pub(super) point: &'a dyn Point,
+}
+
+impl Row<'_> {
+    /// Whether this row replaces one that precedes it in the request.
+    fn replaces(&self, earlier: &Self) -> bool {
+        let (old, new) = (earlier.point.header(), self.point.header());
+        match self.rule {
+            Rule::Cumulative => new.total >= old.total,
+            _ => (self.origin.resource, new.time) >= (earlier.origin.resource, old.time),
+        }
+    }
+
+    /// A warning, unless this row and the one before it are successive values of one stream.
+    fn loss(&self, before: &Self) -> Option<&'static str> {
+        let (old, new) = (before.point.header(), self.point.header());
+        if self.rule == Rule::Cumulative {
+            let (first, last) = if new.time >= old.time { (old, new) } else { (new, old) };
+            return (last.total < first.total).then_some(FALLS);
+        }
+        let is_history = (self.origin.resource, new.time) != (before.origin.resource, old.time)
+            && (self.rule, self.stream) == (before.rule, before.stream)
+            && self.origin.stream(0, new.attributes) == before.origin.stream(0, old.attributes);
+        (!is_history).then_some(COLLAPSED)
+    }
+}
+
+/// Folds rows into one value. Its buffers are reused.
+pub(super) struct Folder<'a> {
+    bytes: &'a [u8],
+    context: CombineContext,
+    /// The result of [`Folder::fold`].
+    pub(super) value: Vec<u8>,
+    sum: Vec<u8>,
+}
+
+impl<'a> Folder<'a> {
+    pub(super) fn new(bytes: &'a [u8], options: &Options) -> Self {
+        let buckets_max = options.limits.buckets;
+        let context = CombineContext { at: UnixNanos(0), mode: AddMode::Add, buckets_max };
+        Folder { bytes, context, value: Vec::new(), sum: Vec::new() }
+    }
+
+    /// Adds deltas, and otherwise keeps the latest row. Returns that, and the number of accepted points.
+    pub(super) fn fold<'r>(
+        &mut self,
+        (name, kind): (&str, MetricType),
+        rows: &'r [Row<'r>],
+        rejections: &mut Rejections,
+        budget: &mut Budget<'_>,
+    ) -> Result<(&'r Row<'r>, u32), ParseError> {
+        let Folder { bytes, context, value, sum } = self;
+        let mut kept = rows.first().expect("a series has a row");
+        let mut points = 1;
+        part(bytes, &kept.value).clone_into(value);
+        for [before, row] in rows.array_windows() {
+            let pushed = part(bytes, &row.value);
+            if kept.rule == Rule::Sum && row.rule == Rule::Sum {
+                if kind == MetricType::Histogram {
+                    budget.count_decoded(DECODED_PER_BYTE * value.len())?;
+                }
+                sum.clear();
+                if combine(kind, Rule::Sum, Some(value), pushed, context, sum).is_err() {
+                    rejections.add(1, name, NOT_ADDABLE);
+                    continue;
+                }
+                std::mem::swap(value, sum);
+                kept = std::cmp::max_by_key(kept, row, |it| it.point.header().time);
+            } else {
+                rejections.warn(name, row.loss(before));
+                if row.replaces(kept) {
+                    pushed.clone_into(value);
+                    kept = row;
+                }
+            }
+            points += 1;
+        }
+        Ok((kept, points))
+    }
+}
+
+#[inline]
+pub(super) fn part<'a>(bytes: &'a [u8], range: &Range<usize>) -> &'a [u8] {
+    bytes.get(range.clone()).expect("a row is in `bytes`")
+}

@@ -1,0 +1,173 @@
+//! Cumulative points: who their writer is, and how the resources of one group share an addition.
+
+use super::*;
+use crate::group::{AddMode, Addition, Change, Rule};
+
+fn summing() -> Options {
+    Options { sum_cumulative: true, ..options() }
+}
+
+fn total(pairs: &[(&str, &str)], start: u64, value: impl Into<Value>) -> Value {
+    let mut point = point(pairs, value);
+    point["startTimeUnixNano"] = start.into();
+    metric("m", "sum", CUMULATIVE, &[point])
+}
+
+fn process(id: &str, metrics: &[Value]) -> Value {
+    resource(&[("service.name", "j"), ("service.instance.id", id)], metrics)
+}
+
+fn translated(resources: &[Value], options: &Options) -> Vec<Resource> {
+    translate_json(&json!({ "resourceMetrics": resources }), options).unwrap()
+}
+
+fn addition(resource: &Resource) -> &Addition {
+    let Some(Change::Addition(addition)) = &resource.change else { panic!("{resource:?}") };
+    addition
+}
+
+fn scrape_after(found: &[Resource]) -> Vec<String> {
+    scrape(&Fixture::with(found.iter().filter_map(|it| it.change.clone())))
+}
+
+/// Baselines are stored under these hashes, so they must never change.
+#[test]
+fn the_hashes_of_writers_and_streams_are_fixed() {
+    let values = json!([
+        { "stringValue": "x" }, { "boolValue": true }, { "intValue": -1 }, { "doubleValue": 0.5 },
+        { "doubleValue": "NaN" }, { "bytesValue": "AAE=" }, {},
+        { "kvlistValue": { "values": attributes(&[("b", "1"), ("a", "2")]) } },
+    ]);
+    let attributes = json!([{ "key": "all", "value": { "arrayValue": { "values": values } } }]);
+    let point = [json!({ "startTimeUnixNano": 7, "asInt": 1, "attributes": attributes })];
+    let kinds = ["exponentialHistogram", "gauge", "histogram", "sum", "summary", "upDown"];
+    let resources = [process("a", &kinds.map(|kind| metric(kind, kind, CUMULATIVE, &point)))];
+    let [summed, replaced] =
+        [summing(), options()].map(|it| addition(&translated(&resources, &it)[0]).clone());
+    let (added, latest) = (Rule::Cumulative, Rule::Latest);
+    assert_eq!(summed.rules, [added, latest, added, added, added, latest]);
+    assert_eq!(replaced.rules, [latest; 6]);
+    assert_eq!((summed.mode, replaced.mode), (AddMode::Add, AddMode::Set));
+    let [summed, replaced] = [summed, replaced].map(|it| it.sources.unwrap());
+    assert_eq!(summed.series, replaced.series);
+    let writers = summed.writers.iter().map(|it| format!("{}-{:x}", it.started.0, it.hash));
+    let streams = summed.series.iter().map(|it| format!("{:x}", it.stream));
+    assert_eq!(
+        writers.chain(streams).collect::<Vec<_>>().join(" "),
+        "7-df85959041b2655a 5fb2ef276b7c2a9d 0 a4a0684103c9a18a ef910d4d937a4467 f6e025078d67395c 0"
+    );
+}
+
+#[test]
+fn all_streams_of_a_series_count_and_each_counts_once() {
+    let first = process("a", &[total(&[("a.b", "1"), ("job", "x")], 7, 5)]);
+    let text = first.to_string();
+    let mut others = [
+        (r#":"a""#, r#":"b""#),
+        ("library", "other"),
+        (r#""version":"1""#, r#""version":"2""#),
+        (r#""version""#, r#""attributes":[{"key":"k"}],"version""#),
+        (":7", ":8"),
+        (r#""m""#, r#""m.total""#),
+        (r#""m""#, r#""m","unit":"{row}""#),
+        ("a.b", "a_b"),
+        (r#""x""#, r#""y""#),
+        (r#""stringValue":"1""#, r#""intValue":"1""#),
+    ]
+    .map(|(from, to)| (serde_json::from_str(&text.replace(from, to)).unwrap(), 10))
+    .to_vec();
+    let reordered = [total(&[("job", "x"), ("a.b", "1")], 7, 6)];
+    others.push((resource(&[("service.instance.id", "a"), ("service.name", "j")], &reordered), 6));
+    for (other, sum) in others {
+        let both = [first.clone(), other];
+        let together = translated(&both, &summing());
+        let apart: Vec<_> = both.chunks(1).flat_map(|it| translated(it, &summing())).collect();
+        for found in [[&*together, &apart].concat(), together, apart] {
+            assert_eq!(
+                scrape_after(&found),
+                [format!("m_total{{a_b=\"1\"}} {sum}")],
+                "{}",
+                both[1]
+            );
+            assert!(found.iter().all(|it| it.warnings.is_empty()));
+        }
+    }
+}
+
+#[test]
+fn a_summed_point_needs_a_start_time_and_a_value_that_can_be_added() {
+    const HOUR: u64 = 3_600_000_000_000;
+    let summary = json!({ "startTimeUnixNano": 1, "sum": "NaN" });
+    let misspelled = json!({ "startTimeUnixNano": "soon", "asInt": 777 });
+    for (bad, reason) in [
+        (total(&[], 0, 777), "no start time"),
+        (metric("m", "sum", CUMULATIVE, &[misspelled]), "no start time"),
+        (total(&[], HOUR + 1, 777), "an hour ahead"),
+        (total(&[], u64::MAX, 777), "an hour ahead"),
+        (total(&[], HOUR, -777), "negative"),
+        (total(&[], 1, "Infinity"), "not finite"),
+        (metric("m", "summary", 0, &[summary]), "not finite"),
+    ] {
+        assert_rejected_with(bad.clone(), reason, &summing());
+        assert_eq!(export(&mut Fixture::new(), &[bad]).accepted, 1);
+    }
+}
+
+#[test]
+fn a_point_that_loses_its_value_to_another_is_reported() {
+    let at = |time: u64, job: &str| {
+        gauge(
+            "m",
+            &[
+                json!({ "timeUnixNano": time, "asInt": time, "attributes": attributes(&[("job", job)]) }),
+            ],
+        )
+    };
+    for (metrics, options, sample, warning) in [
+        ([at(2, "x"), at(1, "x")], options(), "m 2", None),
+        ([at(2, "x"), at(1, "y")], options(), "m 2", Some("one series")),
+        ([at(2, "x"), at(1, "y")], format_4(), "m 2", Some("one series")),
+        ([total(&[], 1, 5), total(&[], 2, 3)], options(), "m_total 3", Some("one series")),
+        ([total(&[], 1, 3), total(&[], 1, 5)], summing(), "m_total 5", None),
+        ([total(&[], 1, 5), total(&[], 1, 3)], summing(), "m_total 5", Some("is below")),
+    ] {
+        let mut store = Fixture::new();
+        let found = export_with(&mut store, &metrics, &options).warnings.concat();
+        assert_eq!(scrape(&store), [sample]);
+        assert!(warning.map_or(found.is_empty(), |it| found.contains(it)), "{metrics:?}: {found}");
+    }
+}
+
+#[test]
+fn the_resources_of_a_group_share_an_addition_from_format_5_on() {
+    let delta = [metric("m", "sum", DELTA, &[point(&[], 1)])];
+    let mut resources: Vec<_> = (0..3000).map(|id| process(&id.to_string(), &delta)).collect();
+    resources[1] = resource(&[("service.name", "k")], &delta);
+    let found = translated(&resources, &options());
+    let summary =
+        |it: &Resource| (it.position, addition(it).sources.as_ref().unwrap().series[0].points);
+    assert_eq!(found.iter().map(summary).collect::<Vec<_>>(), [(0, 2999), (1, 1)]);
+
+    let older = translated(&resources, &format_4());
+    assert!(older.iter().map(|it| it.position).eq(0..3000));
+    assert!(older.iter().all(|it| addition(it).format() == BatchFormat::V4));
+    assert_eq!(scrape_after(&found), scrape_after(&older));
+}
+
+#[test]
+fn a_resource_with_another_type_does_not_displace_those_with_the_stored_one() {
+    let old = process("a", &[metric("m", "upDown", DELTA, &[point(&[], 1)])]);
+    let new = process("b", &[metric("m", "histogram", DELTA, &[json!({})])]);
+    let mut found = translated(std::slice::from_ref(&old), &options());
+    found.extend(translated(&[new.clone(), old.clone(), new, old], &options()));
+    assert_eq!((found.len(), scrape_after(&found)), (3, vec!["m 3".to_owned()]));
+}
+
+#[test]
+fn large_resources_get_several_additions() {
+    let job = "x".repeat(50_000);
+    let large = resource(&[("service.name", &job)], &[gauge("m", &vec![point(&[], 1); 500])]);
+    let found =
+        translated(&vec![large; 5], &Options { decoded_bytes_max: usize::MAX, ..options() });
+    assert_eq!(found.iter().map(|it| it.position).collect::<Vec<_>>(), [0, 2, 4]);
+}

@@ -1,0 +1,139 @@
+//! Cumulative points, which SDKs send by default, with both values of `--otlp.cumulative`.
+
+use serde_json::{Value, json};
+
+use super::{
+    assert_error, assert_partial, assert_stored, counter, export, has_failed, metric, request,
+    resource_with,
+};
+use crate::adding::samples;
+use crate::ctl::ctl_ok;
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::http::Response;
+use crate::harness::process::Server;
+use crate::upgrade::in_window;
+
+const SUM: [&str; 2] = ["--otlp.enable", "--otlp.cumulative=sum"];
+
+fn cumulative(name: &str, kind: &str, start: u64, mut point: Value) -> Value {
+    point["startTimeUnixNano"] = start.into();
+    let mut metric = metric(name, kind, point);
+    metric[kind]["aggregationTemporality"] = 2.into();
+    metric
+}
+
+fn rows(start: u64, value: i64) -> Value {
+    cumulative("rows", "sum", start, json!({"asInt": value}))
+}
+
+fn process(id: &str, metrics: &[Value]) -> Value {
+    resource_with(&[("service.name", "otlp"), ("service.instance.id", id)], metrics)
+}
+
+/// Exports a body that no earlier request had, so that only the baselines can recognize a retry.
+fn send(gate: &Server, id: &str, metrics: &[Value]) -> Response {
+    static SENT: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
+    let padding = vec![b' '; SENT.fetch_add(1, std::sync::atomic::Ordering::Relaxed)];
+    export(gate, &[], &[request(&[process(id, metrics)]), padding].concat())
+}
+
+#[test]
+fn the_increases_of_all_writers_and_the_deltas_make_one_total() {
+    let cluster = Cluster::start_all(THREE, &SUM);
+    let gate = cluster.server(cluster.follower());
+    assert_stored(&send(gate, "delta", &[counter("rows", 10.0)]));
+    for (id, start, value, total) in
+        [("a", 1, 3, 13), ("a", 1, 5, 15), ("a", 1, 5, 15), ("b", 1, 5, 20), ("b", 2, 1, 21)]
+    {
+        assert_stored(&send(gate, id, &[rows(start, value)]));
+        assert_eq!(samples(gate, "otlp"), format!("rows_total {total}"));
+    }
+    assert_partial(&send(gate, "a", &[rows(1, 4)]), 0, "is below what its writer pushed");
+    assert!(!has_failed(gate, "otlp"));
+    assert_partial(&send(gate, "a", &[rows(1, 6), rows(0, 9), rows(3, -1)]), 2, "no start time");
+    assert_eq!(samples(gate, "otlp"), "rows_total 22");
+
+    assert_eq!(gate.send("DELETE", "/metrics/job/otlp", "").status, 202);
+    assert_stored(&send(gate, "a", &[rows(1, 6)]));
+    assert_eq!(samples(gate, "otlp"), "rows_total 6");
+}
+
+#[test]
+fn histograms_and_summaries_are_summed_and_levels_are_replaced() {
+    let gate = Server::start(&SUM);
+    for (id, count) in [("a", 1), ("a", 3), ("a", 3), ("b", 2)] {
+        let point = json!({
+            "asInt": count, "count": count, "sum": 2 * count, "quantileValues": [{"value": 1}],
+            "explicitBounds": [1], "bucketCounts": [1, count - 1],
+            "scale": 4 - count, "positive": {"bucketCounts": [count]},
+        });
+        let kinds = [
+            ("u", "sum"),
+            ("e", "exponentialHistogram"),
+            ("g", "gauge"),
+            ("h", "histogram"),
+            ("s", "summary"),
+        ];
+        let mut metrics = kinds.map(|(name, kind)| cumulative(name, kind, 1, point.clone()));
+        metrics[0]["sum"]["isMonotonic"] = false.into();
+        assert_stored(&send(&gate, id, &metrics));
+    }
+    let expected = "e_bucket{le=\"+Inf\"} 5; e_sum 10; e_count 5; g 2; h_bucket{le=\"1\"} 2; \
+                    h_bucket{le=\"+Inf\"} 5; h_sum 10; h_count 5; s_sum 10; s_count 5; u 2";
+    assert_eq!(samples(&gate, "otlp"), expected);
+}
+
+#[test]
+fn a_forgotten_writer_only_sets_its_baseline_and_is_reported() {
+    let gate = Server::start(&[SUM[0], SUM[1], "--limits.writer-series=1"]);
+    assert_stored(&send(&gate, "a", &[rows(1, 5)]));
+    assert_stored(&send(&gate, "b", &[rows(2, 5)]));
+    for (value, warning) in [(7, "was not counted"), (6, "is below")] {
+        let body = request(&[process("a", &[rows(1, value)])]);
+        for _attempt in 0..2 {
+            assert_partial(&export(&gate, &[], &body), 0, warning);
+        }
+        gate.wait_for_log(warning);
+    }
+    assert_stored(&send(&gate, "a", &[rows(1, 8)]));
+    assert_eq!(samples(&gate, "otlp"), "rows_total 11");
+    for kind in ["late", "uncounted"] {
+        assert_eq!(gate.metric(&format!("quorumgate_writer_{kind}_values_total")), Some(1.0));
+    }
+}
+
+#[test]
+fn by_default_writers_replace_each_other_but_not_a_total() {
+    let gate = Server::start(&["--otlp.enable"]);
+    assert_stored(&send(&gate, "a", &[rows(1, 8)]));
+    assert_stored(&send(&gate, "b", &[rows(2, 5)]));
+    assert_eq!(samples(&gate, "otlp"), "rows_total 5");
+    gate.wait_for_log("--otlp.cumulative=sum");
+    let both = request(&[process("a", &[rows(1, 9)]), process("b", &[rows(2, 5)])]);
+    assert_partial(&export(&gate, &[], &both), 0, "only one was kept");
+
+    assert_partial(&send(&gate, "c", &[rows(3, 1), counter("rows", 995.0)]), 1, "an added total");
+    assert!(has_failed(&gate, "otlp"));
+    assert_error(&send(&gate, "d", &[rows(4, 5)]), 400, "an added total");
+    assert_eq!(samples(&gate, "otlp"), "rows_total 1000");
+}
+
+#[test]
+fn in_format_4_only_summing_gets_409_and_retries_outlast_the_upgrade() {
+    let (_home, gate) = in_window("format-4", &["--otlp.enable"]);
+    assert_stored(&send(&gate, "a", &[rows(1, 5)]));
+    assert_eq!(samples(&gate, "otlp"), "rows_total 5");
+
+    let (_home, gate) = in_window("format-4", &SUM);
+    let delta = |id| process(id, &[counter("rows", 1.0)]);
+    let deltas = request(&[delta("a"), delta("b")]);
+    let mixed = request(&[delta("c"), process("d", &[rows(1, 5)])]);
+    assert_stored(&export(&gate, &[], &deltas));
+    assert_error(&export(&gate, &[], &mixed), 409, "upgrade");
+    assert_eq!(samples(&gate, "otlp"), "rows_total 2");
+    ctl_ok(&["upgrade", "finish", &format!("--endpoint=http://{}", gate.addr())]);
+    for body in [deltas, mixed] {
+        assert_stored(&export(&gate, &[], &body));
+    }
+    assert_eq!(samples(&gate, "otlp"), "rows_total 8");
+}
