@@ -161,7 +161,7 @@ impl FormatSelector {
         };
         // Every member has to read the format already in use, whether or not it responds.
         let formats =
-            peers.iter().map(|it| it.format.or(self.created_with.map(BatchFormat::number)));
+            peers.iter().map(|it| it.format.or_else(|| self.created_with.map(BatchFormat::number)));
         let known = || common_format(formats).min(self.created_with.unwrap_or(BatchFormat::V3));
         UpgradeStatus { format: written.unwrap_or_else(known), phase }
     }

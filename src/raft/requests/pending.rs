@@ -37,10 +37,10 @@ impl PendingChange {
         match result {
             Err(err) if self.proposed => self.give_up(&err.cause()),
             Ok(Applied { outcome: Outcome::OverLimit(why), .. }) if self.proposed => {
-                self.give_up(&why)
+                self.give_up(&why);
             }
             Ok(Applied { outcome: Outcome::Rejected(why), .. }) if self.proposed && is_import => {
-                self.give_up(&why)
+                self.give_up(&why);
             }
             // What it repeats may be its own earlier attempt.
             Ok(applied) if self.proposed => self.respond(Ok(Applied { repeat: false, ..applied })),
