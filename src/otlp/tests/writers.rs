@@ -27,7 +27,11 @@ fn addition(resource: &Resource) -> &Addition {
 }
 
 fn scrape_after(found: &[Resource]) -> Vec<String> {
-    scrape(&Fixture::with(found.iter().filter_map(|it| it.change.clone())))
+    let mut store = Fixture::new();
+    for change in found.iter().filter_map(|it| it.change.clone()) {
+        store.apply(change);
+    }
+    scrape(&store)
 }
 
 /// Baselines are stored under these hashes, so they must never change.
