@@ -4,6 +4,7 @@
 
 use crate::group::apply::overdue;
 use crate::group::apply::push::malformed;
+use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, has_run_result};
 use crate::group::change::{AddMode, Addition, BatchHeader};
 use crate::group::check::{
     Effects, MergeError, MergeSettings, Merger, NEVER, Plan, Planner, Pushed, Room,
@@ -14,10 +15,6 @@ use crate::group::model::{
     StoredFamily, is_time_family,
 };
 use crate::group::state::GroupStore;
-
-/// Every run of `quorumgate run` pushes the first metric, but only a successful one the second.
-const RUN_SUCCESS: &str = "batch_job_success";
-const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
 
 impl GroupStore {
     pub(super) fn add(
@@ -30,11 +27,24 @@ impl GroupStore {
         if header.format < addition.format() || !key.is_exposable() {
             return malformed();
         }
+        if addition.is_export() && addition.rules.contains(&Rule::Cumulative) {
+            self.forget_replacing_writers(key);
+        }
         let now = header.agreed_at.unwrap_or(header.at);
-        let before = self.groups.get(key).map(|group| group.deadlines()).unwrap_or_default();
-        let deadlines = before.after_success(schedule, now);
-        let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
-        match self.plan_within_limits(header, addition, deadlines, not_overdue.as_ref()) {
+        let group = self.groups.get(key);
+        let before = group.map(|group| group.deadlines()).unwrap_or_default();
+        // A command that hangs may keep adding, and its run must still become overdue.
+        let awaits_run = header.format >= BatchFormat::V5
+            && before.expected.is_some()
+            && schedule.expect_every.is_none()
+            && group.is_some_and(|group| has_run_result(group));
+        let deadlines = if awaits_run {
+            before.renewed(schedule, now)
+        } else {
+            before.after_success(schedule, now)
+        };
+        let overdue_gauge = deadlines.expected.map(|it| overdue::gauge(it.overdue));
+        match self.plan_within_limits(header, addition, deadlines, overdue_gauge.as_ref()) {
             Ok((plan, effects)) => {
                 let is_aggregated = *mode == AddMode::Add || plan.is_aggregated();
                 let outcome =
@@ -58,16 +68,20 @@ impl GroupStore {
         header: BatchHeader,
         addition: &'a Addition,
         deadlines: Deadlines,
-        not_overdue: Option<&'a GroupGauge>,
+        overdue_gauge: Option<&'a GroupGauge>,
     ) -> Result<(Plan<'a>, Effects), MergeError> {
         let mut settings = merge_settings(header, addition, deadlines);
         loop {
-            let (plan, effects) = self.plan_addition(addition, &settings, not_overdue)?;
+            let (plan, effects) = self.plan_addition(addition, &settings, overdue_gauge)?;
             let exceeded =
                 addition.is_export().then(|| self.exceeded_limit(header, &plan.growth()));
             settings.room = match (exceeded.flatten(), settings.room) {
-                (Some(text), Room::Any) => Room::NoNewSeries(text),
-                (Some(text), Room::NoNewSeries(_)) => Room::NoGrowth(text),
+                (Some(limit), Room::Any) => {
+                    let except = plan
+                        .families_that_fit(|growth| self.exceeded_limit(header, growth).is_none());
+                    Room::NoNewSeries { limit, except }
+                }
+                (Some(text), Room::NoNewSeries { .. }) => Room::NoGrowth(text),
                 _ => return Ok((plan, effects)),
             };
         }
@@ -78,14 +92,14 @@ impl GroupStore {
         &self,
         addition: &'a Addition,
         settings: &MergeSettings,
-        not_overdue: Option<&'a GroupGauge>,
+        overdue_gauge: Option<&'a GroupGauge>,
     ) -> Result<(Plan<'a>, Effects), MergeError> {
         let mut plan = Plan::empty(self, &addition.key);
         let families = Pushed::list(addition).ok_or(MergeError::Malformed)?;
-        let owns_overdue = not_overdue.is_some() || plan.deadlines().expected.is_some();
+        let owns_overdue = overdue_gauge.is_some() || plan.deadlines().expected.is_some();
         let planner = Planner::new(self, plan.key, &plan.hasher);
         let mut merger = Merger::new(planner, plan.group.as_deref(), addition, settings);
-        plan.pushed.reserve_exact(families.len() + usize::from(not_overdue.is_some()));
+        plan.pushed.reserve_exact(families.len() + usize::from(overdue_gauge.is_some()));
         let mut deleted = Vec::new();
         let mut before = &[][..];
         for pushed in families {
@@ -97,14 +111,14 @@ impl GroupStore {
                 deleted.push(name);
             } else if owns_overdue && name == PUSH_OVERDUE.as_bytes() {
                 // The group's own gauge replaces this family, or has ended and must not be continued.
-                if not_overdue.is_none() {
+                if overdue_gauge.is_none() {
                     plan.pushed.push(merger.replace(pushed.family)?);
                 }
             } else if !pushed.rules.is_empty() {
                 plan.pushed.extend(merger.merge(pushed)?);
             }
         }
-        if let Some(gauge) = not_overdue {
+        if let Some(gauge) = overdue_gauge {
             let at = plan.pushed.partition_point(|it| it.name() < PUSH_OVERDUE);
             plan.pushed.insert(at, merger.replace(gauge.packed())?);
         }

@@ -1,24 +1,43 @@
-//! Restricts a shared push to the families that ordinary pushes have stored.
+//! Lets the results of `quorumgate run` share a group with additions.
 
 use crate::group::check::Plan;
-use crate::group::model::{RemarkKind, Remarks, StoredFamily};
+use crate::group::model::{Group, Note, RemarkKind, Remarks, StoredFamily};
 use crate::pb::client::MetricType::{Counter, Histogram, Summary};
+
+/// Every run pushes the first metric, but only a successful one the second.
+pub(super) const RUN_SUCCESS: &str = "batch_job_success";
+pub(super) const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
 
 const IS_TOTAL: &str =
     "was not stored, because it would overwrite added totals; rename it, or push it below /add";
 
+/// Whether a push, and not an addition, has stored the result of a run.
+pub(super) fn has_run_result(group: &Group) -> bool {
+    group.family(RUN_SUCCESS.as_bytes()).is_some_and(|it| it.series_times().is_empty())
+}
+
 /// Changes a planned push so that it overwrites no total, and removes nothing that an addition stored.
 pub(super) fn keep_added(plan: &mut Plan<'_>, remarks: &mut Remarks) {
     let Some(group) = &plan.group else { return };
+    // Imports and format 4 leave no notes. What came with a run's result probably belongs to that run.
+    let runs = [RUN_SUCCESS, RUN_LAST_SUCCESS]
+        .map(|name| group.family(name.as_bytes()).map(StoredFamily::pushed_at));
+    let is_of_run = |family: &StoredFamily| {
+        runs.contains(&Some(family.pushed_at()))
+            && family.timed_series().all(|it| Note::split(it.value).0 == Note::Unknown)
+    };
     // The totals of a group that was imported in format 4 have no series times.
     let may_be_added = |family: &StoredFamily| {
         !family.series_times().is_empty()
-            || group.is_aggregated() && matches!(family.kind(), Counter | Histogram | Summary)
+            || group.is_aggregated()
+                && matches!(family.kind(), Counter | Histogram | Summary)
+                && !is_of_run(family)
     };
     plan.removed.retain(|at| !group.families.get(*at).is_some_and(may_be_added));
     plan.pushed.retain(|planned| {
         let stored = planned.replaced.and_then(|at| group.families.get(at));
-        let is_total = stored.is_some_and(|family| group.has_total_in(family));
+        let is_total =
+            stored.is_some_and(|family| group.has_total_in(family) && !is_of_run(family));
         if is_total {
             remarks.add(RemarkKind::Other, 1, planned.family.shape.name, IS_TOTAL);
         }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use crate::group::change::{Change, Sources};
 use crate::group::check::Moves;
 use crate::group::model::{
-    GroupHasher, GroupingKey, Outcome, Writer, Writers, clamp_future, millis,
+    GroupHasher, GroupingKey, Note, Outcome, StoredFamily, Writer, Writers, clamp_future, millis,
 };
 use crate::group::state::{GroupStore, Idle};
+use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
 /// How many writers one push forgets beyond the number of its series, after the limit was lowered.
@@ -52,6 +53,24 @@ impl GroupStore {
                 store.writer_queue.insert(Idle(writers.put(hasher, writer, baselines)));
             }
         });
+    }
+
+    /// Before a group's first cumulative export: without `--otlp.cumulative=sum`, running writers may have
+    /// stored their totals as its values. They count as forgotten, so that they do not add them again.
+    pub(super) fn forget_replacing_writers(&mut self, key: &GroupingKey) {
+        let Some(group) = self.groups.get(key).filter(|group| group.writers.is_none()) else {
+            return;
+        };
+        let families = group.families().filter(|it| {
+            !it.series_times().is_empty()
+                && !matches!(it.kind(), MetricType::Gauge | MetricType::Untyped)
+        });
+        let replaced = families.flat_map(StoredFamily::timed_series).filter(|series| {
+            matches!(Note::split(series.value).0, Note::Replaced(Some(_)) | Note::Unknown)
+        });
+        if let Some(until) = replaced.map(|series| series.pushed_at).max() {
+            self.forget_writers(key, &[], until);
+        }
     }
 
     /// Gives a loaded group its writers; `None` if one occurs twice.

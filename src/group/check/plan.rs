@@ -1,5 +1,6 @@
 //! Computes the effect of a push before the state is changed.
 
+use std::collections::BTreeSet;
 use std::str::from_utf8;
 use std::sync::Arc;
 
@@ -166,7 +167,7 @@ impl<'a> Plan<'a> {
 
     /// The family with this name that the group has before the push.
     pub(crate) fn stored_named(&self, name: &[u8]) -> Option<&StoredFamily> {
-        self.stored(self.group.as_ref()?.position(name, usize::MAX)?)
+        self.group.as_ref()?.family(name)
     }
 
     fn stored(&self, position: usize) -> Option<&StoredFamily> {
@@ -175,13 +176,40 @@ impl<'a> Plan<'a> {
 
     /// How the push changes the size of the state.
     pub(crate) fn growth(&self) -> Growth<'a> {
+        self.growth_with(self.pushed.iter())
+    }
+
+    /// The names of as many pushed families as fit together, preferring those with few new series.
+    pub(crate) fn families_that_fit(
+        &self,
+        fits: impl Fn(&Growth<'_>) -> bool,
+    ) -> BTreeSet<Vec<u8>> {
+        let mut families: Vec<_> = self.pushed.iter().collect();
+        families.sort_by_key(|it| {
+            let before = it.replaced.and_then(|at| self.stored(at)).map_or(0, StoredFamily::series);
+            it.new_shape.as_ref().map_or(0, |new| i64::from(new.shape.series) - i64::from(before))
+        });
+        // Growth need not be monotonic, and `partition_point` may then differ between Rust versions.
+        let mut count = 0;
+        for step in (0..=families.len().max(1).ilog2()).rev().map(|bit| 1 << bit) {
+            if families
+                .get(..count + step)
+                .is_some_and(|first| fits(&self.growth_with(first.iter().copied())))
+            {
+                count += step;
+            }
+        }
+        families.iter().take(count).map(|it| it.family.shape.name.to_vec()).collect()
+    }
+
+    fn growth_with<'p>(&self, pushed: impl Iterator<Item = &'p PlannedFamily<'p>>) -> Growth<'a> {
         let mut growth = match self.group {
             Some(_) => Growth { job: self.key.job(), ..Growth::default() },
             None => Growth::for_new_group(self.key),
         };
         growth.bytes.added += self.writer_bytes.added;
         growth.bytes.removed += self.writer_bytes.removed;
-        for PlannedFamily { replaced, content, new_shape, .. } in &self.pushed {
+        for PlannedFamily { replaced, content, new_shape, .. } in pushed {
             let old = replaced.and_then(|at| self.stored(at));
             let shape = new_shape.as_ref().map(|new| &new.shape);
             if let Some(shape) = shape.or_else(|| old.map(|old| &old.shape)) {

@@ -3,11 +3,10 @@
 use super::plan::Delta;
 use super::pushed::Row;
 use super::{MergeSettings, Room};
-use crate::group::change::{Addition, Source};
+use crate::group::change::{AddMode, Addition, Source};
 use crate::group::combine::{self, CombineError, Progress, Upkeep};
 use crate::group::model::{
-    Baseline, BatchFormat, Group, Note, RemarkKind, Remarks, Rule, ShapeRef, TimedSeries,
-    WRITER_BYTES, Writer,
+    Baseline, BatchFormat, Group, Note, RemarkKind, Remarks, Rule, ShapeRef, TimedSeries, Writer,
 };
 use crate::pb::client::MetricType;
 
@@ -23,7 +22,7 @@ const UNRELATED: &str = "was not counted, and only sets its baseline: its bucket
                          that its writer pushed before; later increases count";
 const RETRIED: &str =
     "repeats a push that was not counted in full, and only set baselines; later increases count";
-const OVERWRITTEN: &str = "is cumulative, and has replaced the value of another process; to get their \
+const OVERWRITTEN: &str = "is cumulative, and has replaced the value of another process or instrument; to get their \
                            total, set --otlp.cumulative=sum, or use delta temporality";
 const RESTARTED: &str =
     "restarts from zero, because the pushed value cannot be added to the stored one";
@@ -52,6 +51,8 @@ pub(crate) struct Moves {
 struct Known<'s> {
     stored: Option<&'s Writer>,
     may_be_forgotten: bool,
+    /// The number of its baselines, with those that the addition has added so far.
+    baselines: u64,
     /// A metric that repeats its baseline, if the writer [has a gap](Writer::has_gap).
     repeated: Option<&'s [u8]>,
 }
@@ -61,6 +62,8 @@ pub(super) struct Combiner<'s> {
     settings: &'s MergeSettings,
     is_aggregated: bool,
     native_max: usize,
+    writer_bytes: u64,
+    baselines_max: u64,
     writers: Vec<Known<'s>>,
     pub(super) effects: Effects,
     /// Buffers for one series.
@@ -81,13 +84,16 @@ impl<'s> Combiner<'s> {
                 || all.is_some_and(|all| all.may_have_forgotten(*id)),
                 |it| it.may_be_forgotten,
             );
-            Known { stored, may_be_forgotten, repeated: None }
+            let baselines = stored.map_or(0, |it| it.baselines().len() as u64);
+            Known { stored, may_be_forgotten, baselines, repeated: None }
         };
         let writers: Vec<_> =
             addition.sources.iter().flat_map(|it| &it.writers).map(find).collect();
         Combiner {
             settings,
             is_aggregated: group.is_some_and(Group::is_aggregated),
+            writer_bytes: Writer::header_bytes(&addition.key),
+            baselines_max: addition.sources.as_ref().map_or(0, |it| it.limits.baselines),
             native_max: if addition.is_export() { EXPORT_NATIVE_BUCKETS } else { usize::MAX },
             effects: Effects { moves: vec![Moves::default(); writers.len()], ..Effects::default() },
             writers,
@@ -122,7 +128,10 @@ impl<'s> Combiner<'s> {
         };
         // A series past its TTL is still shown, so it restarts only if it cannot continue.
         match apply(stored) {
-            Err(_) if stored.is_some() && live.is_none() => apply(None),
+            Err(_) if stored.is_some() && live.is_none() && row.rule != Rule::Latest => apply(None)
+                .inspect(|()| {
+                    self.effects.remarks.add(RemarkKind::Other, 1, shape.name, RESTARTED);
+                }),
             result => result,
         }
     }
@@ -139,14 +148,16 @@ impl<'s> Combiner<'s> {
         let known = *self.writers.get(writer as usize).ok_or_else(CombineError::malformed)?;
         let old = known.stored.and_then(|it| it.baseline(stream));
         let new = combine::baseline(shape.kind, row.value)?;
-        // Until `--otlp.cumulative=sum` was set, this stream may have stored its total as the value.
-        let own = stored
-            .map(|it| Note::split(it.value))
-            .filter(|it| it.0 == Note::Replaced(Some(stream)));
-        let own = own.and_then(|(_, value)| combine::baseline(shape.kind, value).ok());
-        let before = own.or_else(|| old.map(|it| &*it.value));
+        let before = old.map(|it| &*it.value);
         let is_doubtful = before.is_none() && known.may_be_forgotten;
-        self.require_room(old.map(|it| &*it.value), new)?;
+        self.require_room(before, new)?;
+        // Such a writer would displace all others, and then itself.
+        if old.is_none() && (1..=known.baselines).contains(&self.baselines_max) {
+            return Err(CombineError::OverLimit(format!(
+                "would give its writer more baselines than the limit of {} (--limits.writer-series)",
+                self.baselines_max
+            )));
+        }
 
         let mut increase = std::mem::take(&mut self.increase);
         increase.clear();
@@ -155,25 +166,27 @@ impl<'s> Combiner<'s> {
         self.write(shape, Row { value: &increase, rule: Rule::Sum, ..row }, stored, out)?;
         self.increase = increase;
 
-        let (kept, remark) = match progress {
-            _ if is_doubtful => (None, Some((RemarkKind::Uncounted, FORGOTTEN))),
-            Progress::Unrelated => (None, Some((RemarkKind::Uncounted, UNRELATED))),
-            Progress::Ahead => (None, None),
-            Progress::Equal => (before, None),
-            Progress::Behind => (before, Some((RemarkKind::Late, LATE))),
+        let (is_moved, remark) = match progress {
+            _ if is_doubtful => (true, Some((RemarkKind::Uncounted, FORGOTTEN))),
+            Progress::Unrelated => (true, Some((RemarkKind::Uncounted, UNRELATED))),
+            Progress::Ahead => (true, None),
+            Progress::Equal => (false, None),
+            Progress::Behind => (false, Some((RemarkKind::Late, LATE))),
         };
         if let Some((kind, what)) = remark {
             self.effects.remarks.add(kind, points, shape.name, what);
         }
-        if kept.is_none() || own.is_some() {
-            let new = Baseline { stream, value: kept.unwrap_or(new).into() };
+        let known = self.writers.get_mut(writer as usize).expect("it was found above");
+        if is_moved {
+            known.baselines += u64::from(old.is_none());
+            let new = Baseline { stream, value: new.into() };
             let Effects { moves, writer_bytes, .. } = &mut self.effects;
             writer_bytes.added += new.state_bytes();
             writer_bytes.removed += old.map_or(0, Baseline::state_bytes);
             let moves = moves.get_mut(writer as usize).expect("each writer has its moves");
             moves.has_gap |= matches!(remark, Some((RemarkKind::Uncounted, _)));
             moves.baselines.push(new);
-        } else if let Some(known) = self.writers.get_mut(writer as usize) {
+        } else {
             known.repeated = known.stored.filter(|it| it.has_gap).map(|_| shape.name);
         }
         Ok(())
@@ -235,8 +248,10 @@ impl<'s> Combiner<'s> {
             (Note::Added(_), _) => true,
             (Note::Replaced(_), _) => false,
             // Format 4 and imports do not record which series are totals, so none of them may fall.
+            // But if an export also has deltas, its SDK never sends this series as one.
             (Note::Unknown, value) => {
                 self.is_aggregated
+                    && (kind == MetricType::Untyped || self.settings.context.mode == AddMode::Set)
                     && kind != MetricType::Gauge
                     && combine::is_below(kind, pushed, value)
             }
@@ -255,7 +270,7 @@ impl<'s> Combiner<'s> {
     pub(super) fn finish(mut self) -> Effects {
         for (known, moves) in self.writers.iter().zip(&self.effects.moves) {
             if !moves.baselines.is_empty() {
-                self.effects.writer_bytes.added += known.stored.map_or(WRITER_BYTES, |_| 0);
+                self.effects.writer_bytes.added += known.stored.map_or(self.writer_bytes, |_| 0);
             } else if let Some(name) = known.repeated {
                 self.effects.remarks.add(RemarkKind::Uncounted, 0, name, RETRIED);
             }

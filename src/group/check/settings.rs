@@ -1,5 +1,7 @@
 //! The settings of one addition, for a merge and for a change in place.
 
+use std::collections::BTreeSet;
+
 use crate::group::combine::Context;
 use crate::group::model::BatchFormat;
 use crate::time::clock::UnixNanos;
@@ -26,7 +28,11 @@ pub(crate) struct MergeSettings {
 #[derive(Debug)]
 pub(crate) enum Room {
     Any,
-    NoNewSeries(String),
+    /// Only the families with these names may get new series.
+    NoNewSeries {
+        limit: String,
+        except: BTreeSet<Vec<u8>>,
+    },
     /// No new series, and no longer values or baselines.
     NoGrowth(String),
 }

@@ -107,7 +107,7 @@ impl<'s> Updater<'s> {
                 self.is_export && old.is_none_or(|it| it.pushed_at < self.settings.expired_before);
             let mut admitted = if is_added {
                 let live = *live.get_or_insert_with(|| base.map_or(0, |it| self.live_series(it)));
-                self.require_room(old.is_none(), live)
+                self.require_room(shape.name, old.is_none(), live)
                     .and_then(|()| planner.admit_series(self.slot, shape, own))
             } else {
                 Ok(())
@@ -178,10 +178,15 @@ impl<'s> Updater<'s> {
     }
 
     /// Fails if an export cannot add a series, new or past its TTL, to the `live` ones of its family.
-    fn require_room(&self, is_new: bool, live: u64) -> Result<(), CombineError> {
+    fn require_room(&self, name: &[u8], is_new: bool, live: u64) -> Result<(), CombineError> {
         let MergeSettings { series_max, room, .. } = self.settings;
-        match room {
-            Room::NoNewSeries(limit) | Room::NoGrowth(limit) if is_new => {
+        let limit = match room {
+            Room::Any => None,
+            Room::NoNewSeries { limit, except } => Some(limit).filter(|_| !except.contains(name)),
+            Room::NoGrowth(limit) => Some(limit),
+        };
+        match limit {
+            Some(limit) if is_new => {
                 Err(CombineError::OverLimit(format!("cannot get new series: {limit}")))
             }
             _ if (1..=live).contains(series_max) => Err(CombineError::OverLimit(format!(

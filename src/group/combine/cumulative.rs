@@ -51,7 +51,8 @@ pub(crate) fn increase(
         let progress = if is_less(now, before) {
             Progress::Behind
         } else if !is_less(before, now) {
-            Progress::Equal
+            // Another sum with the same count is no retry: two processes may share a writer id.
+            if sum(baseline) == sum(pushed) { Progress::Equal } else { Progress::Behind }
         } else if subtract(pushed, baseline, out).is_some() {
             return Ok(Progress::Ahead);
         } else {
@@ -65,6 +66,12 @@ pub(crate) fn increase(
 pub(crate) fn is_below(kind: MetricType, a: &[u8], b: &[u8]) -> bool {
     let [a, b] = [a, b].map(|value| last_field(value, value_field(kind)).map(count));
     a.zip(b).is_some_and(|(a, b)| is_less(a, b))
+}
+
+/// The bits of the sum of a summary or histogram.
+fn sum(message: &[u8]) -> Option<u64> {
+    Fields::new(message)
+        .find_map(|field| if let (2, Wire::Fixed64(bits)) = field { Some(bits) } else { None })
 }
 
 /// Field 1 is the value of a counter, and the count of the others. Field 4 is a histogram's float count.

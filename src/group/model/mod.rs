@@ -46,5 +46,5 @@ pub(crate) use timed::{SeriesRun, SeriesTime, TimedSeries, decode_time, encode_t
 pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
 pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};
 pub(crate) use values::{INDEX_STRIDE, Patch, Values};
-pub(crate) use writer::{Baseline, WRITER_BYTES, Writer, WriterId, stable_hash};
+pub(crate) use writer::{Baseline, Writer, WriterId, stable_hash};
 pub(crate) use writers::Writers;

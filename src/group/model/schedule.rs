@@ -67,7 +67,7 @@ impl Deadlines {
     }
 
     /// Restarts the TTL.
-    fn renewed(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
+    pub(crate) fn renewed(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let ttl = schedule.ttl.or(self.ttl);
         let lifetime =
             Some(ttl.unwrap_or(schedule.ttl_by_rule)).filter(|lifetime| !lifetime.is_zero());

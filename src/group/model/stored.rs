@@ -276,6 +276,10 @@ impl Group {
         self.families().filter(|family| !is_time_family(family.name()))
     }
 
+    pub(crate) fn family(&self, name: &[u8]) -> Option<&StoredFamily> {
+        self.families.get(self.position(name, usize::MAX)?)
+    }
+
     /// The index in `families` of the one with this name. `guess` is tried first.
     #[inline]
     pub(crate) fn position(&self, name: &[u8], guess: usize) -> Option<usize> {

@@ -9,7 +9,7 @@ use crate::time::clock::UnixNanos;
 
 /// The accounted overhead of a writer and of a baseline. Limits count them, so changing them requires a
 /// new log format.
-pub(crate) const WRITER_BYTES: u64 = 96;
+const WRITER_BYTES: u64 = 96;
 const BASELINE_BYTES: u64 = 24;
 
 /// Identifies a writer within its group.
@@ -79,6 +79,11 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
+    /// The accounted size without the baselines. The writer's state item repeats the key of its group.
+    pub(crate) fn header_bytes(key: &GroupingKey) -> u64 {
+        WRITER_BYTES + key.text_bytes() as u64
+    }
+
     /// A writer without baselines.
     pub(crate) fn new(key: Arc<GroupingKey>, id: WriterId, may_be_forgotten: bool) -> Writer {
         let baselines = Baselines::Many(Vec::new());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Baseline, Digest, GroupHasher, WRITER_BYTES, Writer, WriterId};
+use super::{Baseline, Digest, GroupHasher, Writer, WriterId};
 use crate::group::chunked::{Chunked, Entry};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
@@ -53,7 +53,7 @@ impl Writers {
     /// Takes a writer out in order to change it. Its baselines stay counted.
     pub(crate) fn take(&mut self, hasher: &GroupHasher, id: WriterId) -> Option<Arc<Writer>> {
         let writer = self.list.remove(&id)?;
-        self.state_bytes -= WRITER_BYTES;
+        self.state_bytes -= Writer::header_bytes(&writer.key);
         self.digest = self.digest.minus(hasher.writer(id).header(&writer));
         Some(writer)
     }
@@ -73,7 +73,7 @@ impl Writers {
         }
         writer.set_baselines(moved, |old| self.subtract(old, hasher.baseline(old)));
         writer.mark = hasher.mark();
-        self.state_bytes += WRITER_BYTES;
+        self.state_bytes += Writer::header_bytes(&writer.key);
         self.digest = self.digest.plus(hasher.header(&writer));
         let writer = Arc::new(writer);
         self.list.insert(Arc::clone(&writer));

@@ -196,8 +196,8 @@ pub(crate) fn assert_index(store: &GroupStore) {
     }
     let writers: Vec<_> = view.groups().flat_map(crate::group::Group::writers).collect();
     let baselines = || writers.iter().flat_map(|it| it.baselines());
-    bytes +=
-        96 * writers.len() as u64 + baselines().map(|it| 24 + it.value.len() as u64).sum::<u64>();
+    bytes += writers.iter().map(|it| 96 + it.key.text_bytes() as u64).sum::<u64>()
+        + baselines().map(|it| 24 + it.value.len() as u64).sum::<u64>();
     assert_eq!(store.writer_queue, writers.iter().map(|it| Idle(Arc::clone(it))).collect());
     assert_eq!(
         (view.totals.writers, view.totals.baselines),

@@ -3,10 +3,13 @@
 use super::additions::{add, addition_of, set, ttl};
 use super::writers::{counter, counters, from_writer, histogram, sum};
 use super::*;
-use crate::group::{AddMode, Rule};
+use crate::group::{AddMode, Import, Rule, Schedule};
 
 fn export(rule: Rule, writer: u8, body: &str) -> Change {
     let mut addition = from_writer(&post("j", body), rule, writer, true);
+    if rule == Rule::Latest {
+        addition.mode = AddMode::Set;
+    }
     addition.limits.family_series = 3;
     Change::Addition(addition.into())
 }
@@ -32,7 +35,10 @@ fn a_series_past_its_ttl_continues_while_it_is_shown() {
         "another type"
     );
     let huge = add("j", "m 1e308\n").scheduled(ttl(1));
-    assert_eq!(in_both_formats(&[huge.clone(), add("j", ""), huge]), ["m 1e+308"; 2]);
+    assert_eq!(
+        in_both_formats(&[huge.clone(), add("j", ""), huge]),
+        ["m 1e+308", "m 1e+308 (Other 1)"]
+    );
 }
 
 #[test]
@@ -101,14 +107,20 @@ fn a_cumulative_point_replaces_anything_but_a_total() {
     let latest = |writer, value| export(Rule::Latest, writer, &counters([1, 2], value));
     assert_eq!(fixture.step(latest(1, 20)), "c{n=1} 9; c{n=2} 20 (Rejected 1)");
     assert_eq!(fixture.step(latest(2, 5)), "c{n=1} 9; c{n=2} 5 (Rejected 1) (Overwritten 1)");
-    // The stored value is this writer's own, so it is its baseline.
-    assert_eq!(fixture.step(sum("j", 2, &counters([2], 6))), "c{n=1} 9; c{n=2} 6");
+    // The stored value may be that of any running writer.
+    let summed = |writer, value| export(Rule::Cumulative, writer, &counters([2], value));
+    assert_eq!(fixture.step(summed(1, 20)), "c{n=1} 9; c{n=2} 5 (Uncounted 1)");
+    assert_eq!(fixture.step(summed(2, 5)), "c{n=1} 9; c{n=2} 5 (Uncounted 1)");
+    assert_eq!(fixture.step(summed(2, 6)), "c{n=1} 9; c{n=2} 6");
     fixture.assert_rejects(latest(2, 7), "would overwrite an added total");
 
     let mut upgraded = Fixture { format: BatchFormat::V4, ..Fixture::new() };
     upgraded.apply(add("j", &counter(1000)));
     upgraded.format = BatchFormat::V5;
     upgraded.assert_rejects(export(Rule::Latest, 1, &counter(5)), "would overwrite an added total");
+    let mut beside_a_delta = from_writer(&post("j", &(counter(5) + "d 1\n")), Rule::Sum, 1, true);
+    beside_a_delta.rules[0] = Rule::Latest;
+    assert_eq!(upgraded.step(Change::Addition(beside_a_delta.into())), "c 5; d 1");
 }
 
 #[test]
@@ -143,6 +155,14 @@ fn a_limit_costs_an_export_only_what_grows() {
 }
 
 #[test]
+fn a_metric_that_does_not_fit_leaves_room_for_the_others() {
+    let mut fixture = Fixture::new();
+    let limits = StateLimits { series: 5, ..StateLimits::default() };
+    fixture.apply_within(export(Rule::Sum, 1, &(counters(0..3, 1) + "a 1\nd 1\n")), limits);
+    assert_eq!(fixture.shown_with_remarks(), "a 1; d 1 (Rejected 3)");
+}
+
+#[test]
 fn a_shared_push_replaces_only_what_pushes_have_stored() {
     let shared = |body| put("j", body).packed().shared(true);
     let mut fixture =
@@ -150,6 +170,41 @@ fn a_shared_push_replaces_only_what_pushes_have_stored() {
     assert_eq!(fixture.step(shared("a 0\nc 2\nnew 1\n")), "a 5; b 1; c 2; new 1 (Other 1)");
     assert_eq!(fixture.step(shared("")), "a 5; b 1");
     fixture.assert_rejects(put("j", ""), "has been added to");
+}
+
+#[test]
+fn a_run_updates_and_removes_its_own_metrics_after_an_import() {
+    let run = |body: &str| put("j", body).packed().shared(true);
+    let Change::Push { key, families, .. } = put("j", &(counter(7) + "a 5\nbatch_job_success 1\n"))
+    else {
+        panic!()
+    };
+    let import =
+        Import { key, families, schedule: Schedule::default(), replace: true, aggregated: true };
+    let mut fixture = Fixture::with([Change::Import(import.into())]);
+    assert_eq!(
+        fixture.step(run(&(counter(2) + "batch_job_success 0\n"))),
+        "a 5; batch_job_success 0; c 2"
+    );
+    assert_eq!(fixture.step(run("batch_job_success 1\n")), "a 5; batch_job_success 1");
+}
+
+#[test]
+fn additions_do_not_keep_a_run_from_becoming_overdue() {
+    let schedule = Schedule { expect_every: ttl(2).ttl, ..Schedule::default() };
+    let run = put("j", "batch_job_success 1\n").packed().shared(true).scheduled(schedule);
+    let expiry = Change::Expire { until: UnixNanos(3 * SECOND), most: 1 };
+    let mut fixture = Fixture::with([run.clone(), add("j", "a 1\n"), expiry, add("j", "a 1\n")]);
+    let is_overdue = |it: &Fixture| it.text().contains("push_overdue{instance=\"\",job=\"j\"} 1");
+    assert!(is_overdue(&fixture));
+    fixture.step(run);
+    assert!(!is_overdue(&fixture));
+}
+
+#[test]
+fn a_total_past_its_ttl_is_not_overwritten_while_it_is_shown() {
+    let mut fixture = Fixture::with([add("j", &counter(100)).scheduled(ttl(1)), add("j", "")]);
+    fixture.assert_rejects(export(Rule::Latest, 1, &counter(5)), "would overwrite an added total");
 }
 
 #[test]

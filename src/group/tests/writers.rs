@@ -124,6 +124,7 @@ fn the_count_of_a_histogram_or_summary_decides() {
         |total, count| sum("j", 1, &format!("# TYPE s summary\ns_sum {total}\ns_count {count}\n"));
     let mut fixture = Fixture::with([summary(5, 1)]);
     assert_eq!(fixture.step(summary(-2, 3)), "s_sum -2; s_count 3");
+    assert_eq!(fixture.step(summary(7, 3)), "s_sum -2; s_count 3 (Late 1)");
     assert_eq!(fixture.step(summary(9, 2)), "s_sum -2; s_count 3 (Late 1)");
 }
 
@@ -170,6 +171,15 @@ fn the_limit_forgets_the_longest_idle_writer_of_any_group() {
     let mut store = GroupStore::new(HASH_KEY);
     store.apply(1, &Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations.collect()));
     assert_eq!(store.view().jobs().map(|job| job.baselines).collect::<Vec<_>>(), [2, 0]);
+}
+
+#[test]
+fn a_writer_that_alone_exceeds_the_limit_displaces_no_other() {
+    let limits = WriterLimits { baselines: 3, ..WriterLimits::default() };
+    let mut fixture = Fixture::with([sum("k", 1, &counter(1)), sum("j", 2, &counters(0..2, 1))]);
+    let outcome = fixture.apply(sum_within("j", 2, &counters(1..4, 2), limits));
+    assert!(matches!(outcome, Outcome::OverLimit(it) if it.contains("--limits.writer-series")));
+    assert_eq!(fixture.store.totals.writers, 2);
 }
 
 #[test]

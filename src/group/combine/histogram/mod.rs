@@ -10,7 +10,7 @@ use prost::Message as _;
 
 use super::error::CombineError;
 use super::fields::Origin;
-use super::totals::{Totals, is_valid, split};
+use super::totals::{Totals, ZERO, is_less, is_valid, split};
 use crate::exposition::wire::Count;
 use crate::pb::client::Histogram;
 
@@ -56,10 +56,18 @@ pub(super) fn add_decoded(
     out: &mut Vec<u8>,
 ) -> Result<Origin, CombineError> {
     let mut result = Decoded::new(pushed)?;
-    let stored = stored.and_then(|stored| Decoded::new(stored).ok());
+    let mut stored = stored.and_then(|stored| Decoded::new(stored).ok());
     // Writers migrate from classic to native buckets. The reverse fails, so that a rollout restarts once.
-    let replaces_classic = upkeep.is_some() && !result.has_classic_form();
-    let stored = stored.filter(|stored| stored.native.is_some() || !replaces_classic);
+    if upkeep.is_some()
+        && !result.has_classic_form()
+        && stored.as_ref().is_some_and(|it| it.native.is_none())
+    {
+        if is_less(ZERO, result.totals.count) {
+            stored = None;
+        } else {
+            result.native = None;
+        }
+    }
     let origin = Origin::of(stored.as_ref());
     // A histogram that does not grow passes, even if the limit has been lowered.
     let allowed = stored.as_ref().map_or(0, Decoded::buckets).max(buckets_max);

@@ -227,6 +227,7 @@ fn native_buckets_restart_a_classic_histogram_but_not_the_reverse() {
     let (old, new) = (classic(5, &[(1.0, 5)]), native(3, &[(1, 1)]));
     let restarted = Histogram { created_timestamp: LATER_TIME, ..new.clone() };
     assert_eq!(add_with_upkeep(&old, &new), Ok((Origin::New, restarted)));
+    assert_eq!(add_with_upkeep(&old, &native(3, &[])).unwrap().1.sample_count(), 5, "unless empty");
     assert!(invalid(add_with_upkeep(&new, &old)).contains("only classic buckets"));
 }
 
