@@ -169,6 +169,8 @@ impl GroupStore {
         self.totals.subtract_writers(writers);
         change(self, writers, &hasher, &group.key);
         self.totals.add_writers(writers);
+        // An empty list is not persisted, and a restored group must be equal.
+        group.writers.take_if(|it| it.list.is_empty() && it.forgotten_until.is_none());
         self.groups.put(shared);
     }
 }

@@ -171,6 +171,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
     let mut shapes = std::collections::BTreeSet::new();
     for group in store.groups.iter() {
         assert!(group.families.is_sorted_by(|a, b| a.name() < b.name()));
+        assert!(group.writers.iter().all(|it| it.baselines > 0 || it.forgotten_until.is_some()));
         assert!(!store.free_slots.contains(&group.slot));
         for family in &group.families {
             let entry = store.families.get(family.name()).unwrap();
