@@ -10,11 +10,12 @@ use prost::Message as _;
 
 use super::Options;
 use super::budget::{Budget, COPIES};
-use super::origin::type_bit;
+use super::names::family_of;
 use super::values::recorded_points;
 use crate::exposition::ParseError;
-use crate::group::{BatchFormat, GroupingKey};
+use crate::group::{BatchFormat, GroupingKey, suffix_collision};
 use crate::limits::ENTRY_BYTES_MAX;
+use crate::pb::client::MetricType;
 
 /// The memory of a resource's result, apart from its texts and series.
 const RESOURCE_BYTES: usize = 2048;
@@ -32,33 +33,41 @@ pub(super) struct Bundle<'a> {
     pub(super) resources: Vec<&'a ResourceMetrics>,
 }
 
-/// What the earlier resources of a group have left.
+/// The last bundle of a group.
 #[derive(Default)]
-struct Earlier<'a> {
-    /// The [`type_bit`]s of each metric name.
-    types: BTreeMap<&'a str, u8>,
-    /// The index and size of the last bundle that has these types, and of the last that has others. During
-    /// a rollout that changes a type, only the state machine knows which of them it can store.
-    open: [Option<(usize, usize)>; 2],
+struct Open {
+    index: Option<usize>,
+    bytes: usize,
+    families: BTreeMap<String, MetricType>,
 }
 
-impl<'a> Earlier<'a> {
-    /// The index of the bundle for a resource; `new` if it starts one.
-    fn choose(&mut self, resource: &'a ResourceMetrics, key: &GroupingKey, new: usize) -> usize {
-        let has_other_type =
-            |it: &Metric| self.types.get(&*it.name).is_some_and(|bits| bits & type_bit(it) == 0);
-        let [same, other] = &mut self.open;
-        let open = if metrics(resource).any(has_other_type) {
-            other
-        } else {
-            metrics(resource)
-                .for_each(|it| *self.types.entry(&it.name).or_default() |= type_bit(it));
-            same
-        };
+impl Open {
+    /// The index of the bundle for a resource; `new` if it starts one. It does so if its families conflict
+    /// with earlier ones, because only the state machine knows which of them it can store.
+    fn choose(&mut self, resource: &ResourceMetrics, key: &GroupingKey, new: usize) -> usize {
         let points = metrics(resource).flat_map(recorded_points).count();
         let bytes = resource.encoded_len() + points * (key.implied_labels().len() + POINT_BYTES);
-        let grown = open.map(|(index, before)| (index, before + bytes));
-        open.insert(grown.filter(|(_, sum)| *sum <= BUNDLE_BYTES_MAX).unwrap_or((new, bytes))).0
+        let mut own = Open { bytes, ..Open::default() };
+        for (name, kind) in metrics(resource).map(family_of) {
+            if own.admits(&name, kind) {
+                own.families.insert(name, kind);
+            }
+        }
+        self.bytes += bytes;
+        if self.bytes <= BUNDLE_BYTES_MAX
+            && own.families.iter().all(|(name, kind)| self.admits(name, *kind))
+        {
+            self.families.extend(own.families);
+        } else {
+            *self = own;
+        }
+        *self.index.get_or_insert(new)
+    }
+
+    fn admits(&self, name: &str, kind: MetricType) -> bool {
+        let kind_of = |name: &str| self.families.get(name).copied();
+        kind_of(name)
+            .map_or_else(|| suffix_collision(name, kind, kind_of).is_none(), |it| it == kind)
     }
 }
 
@@ -70,7 +79,7 @@ pub(super) fn bundles<'a>(
 ) -> Result<Vec<Bundle<'a>>, ParseError> {
     let merges = options.format >= BatchFormat::V5 && resources.len() > 1;
     let mut bundles = Vec::<Bundle<'_>>::new();
-    let mut groups = BTreeMap::<GroupingKey, Earlier<'_>>::new();
+    let mut groups = BTreeMap::<GroupingKey, Open>::new();
     for (position, resource) in resources.iter().enumerate() {
         let key = options.group_by.key(attributes(resource), &options.rules);
         budget.reserve(

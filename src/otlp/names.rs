@@ -1,5 +1,10 @@
 //! Metric and label names, as Prometheus 3 translates them by default.
 
+use opentelemetry_proto::tonic::metrics::v1::Metric;
+use opentelemetry_proto::tonic::metrics::v1::metric::Data;
+
+use crate::pb::client::MetricType;
+
 /// Units and their words. The spelling of `tibibytes` is that of Prometheus.
 const UNITS: [(&str, &str); 26] = [
     ("1", ""),
@@ -49,6 +54,20 @@ pub(super) enum Naming {
     /// A gauge with the unit `1` ends in `_ratio`. A non-monotonic sum does not.
     Gauge,
     Other,
+}
+
+/// The name and the type of a metric's family.
+pub(super) fn family_of(metric: &Metric) -> (String, MetricType) {
+    let (naming, kind) = match &metric.data {
+        Some(Data::Gauge(_)) | None => (Naming::Gauge, MetricType::Gauge),
+        Some(Data::Sum(it)) if it.is_monotonic => (Naming::Counter, MetricType::Counter),
+        Some(Data::Sum(_)) => (Naming::Other, MetricType::Gauge),
+        Some(Data::Histogram(_) | Data::ExponentialHistogram(_)) => {
+            (Naming::Other, MetricType::Histogram)
+        }
+        Some(Data::Summary(_)) => (Naming::Other, MetricType::Summary),
+    };
+    (metric_name(&metric.name, &metric.unit, naming), kind)
 }
 
 /// The name of a metric; empty if nothing of it is valid.

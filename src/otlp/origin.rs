@@ -36,7 +36,7 @@ impl Origin {
     }
 
     pub(super) fn with_metric(self, metric: &Metric) -> Origin {
-        let parts = [&[type_bit(metric)], metric.name.as_bytes(), metric.unit.as_bytes()];
+        let parts = [&[type_tag(metric)], metric.name.as_bytes(), metric.unit.as_bytes()];
         Origin { metric: parts.into_iter().fold(self.writer, stable_hash), ..self }
     }
 
@@ -50,8 +50,7 @@ impl Origin {
     }
 }
 
-/// A different bit for each type of metric.
-pub(super) fn type_bit(metric: &Metric) -> u8 {
+fn type_tag(metric: &Metric) -> u8 {
     match &metric.data {
         Some(Data::Sum(sum)) if sum.is_monotonic => 1,
         Some(Data::Histogram(_)) => 2,

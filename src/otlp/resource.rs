@@ -9,7 +9,7 @@ use super::decode::point_error;
 use super::families::{Families, Family};
 use super::grouping::default_name_warning;
 use super::labels::Labeler;
-use super::names::{Naming, metric_name};
+use super::names::family_of;
 use super::origin::Origin;
 use super::rejection::{Reason, Rejections};
 use super::series::Row;
@@ -46,6 +46,7 @@ pub(super) fn translate(
         labeler: Labeler::new(&key, &options.rules),
         families: Families::default(),
         rejections: Rejections::default(),
+        has_time,
     };
     for (order, resource) in resources.iter().enumerate() {
         let origin = Origin::of_resource(order, attributes(resource));
@@ -56,7 +57,7 @@ pub(super) fn translate(
             }
         }
     }
-    let Translator { families, mut rejections, .. } = translator;
+    let Translator { families, mut rejections, has_time, .. } = translator;
     let points = families.points() + rejections.points;
     let change = if points > rejections.points {
         let addition = families.finish(&key, options, &mut rejections, budget)?;
@@ -68,7 +69,7 @@ pub(super) fn translate(
     let Rejections { points: rejected, reason, warning } = rejections;
     let warnings = warning.into_iter().chain(default_name_warning(&key)).collect();
     let accepted = points - rejected;
-    Ok(Resource { key: Some(key), change, accepted, rejected, reason, warnings, ..empty })
+    Ok(Resource { key: Some(key), change, accepted, rejected, reason, warnings, has_time, ..empty })
 }
 
 /// Checks what the points of all types have.
@@ -100,6 +101,7 @@ struct Translator<'a> {
     labeler: Labeler<'a>,
     families: Families<'a>,
     rejections: Rejections,
+    has_time: bool,
 }
 
 impl<'a> Translator<'a> {
@@ -122,19 +124,12 @@ impl<'a> Translator<'a> {
 
     /// Fails if all points of the metric must be rejected.
     fn target(&self, metric: &'a Metric, data: &Data) -> Result<Target<'a>, Reason> {
-        let cumulative = AggregationTemporality::Cumulative.into();
-        let (kind, temporality) = match data {
-            Data::Gauge(_) => (MetricType::Gauge, cumulative),
-            Data::Sum(it) if it.is_monotonic => (MetricType::Counter, it.aggregation_temporality),
-            Data::Sum(it) => (MetricType::Gauge, it.aggregation_temporality),
-            Data::Histogram(it) => (MetricType::Histogram, it.aggregation_temporality),
-            Data::ExponentialHistogram(it) => (MetricType::Histogram, it.aggregation_temporality),
-            Data::Summary(_) => (MetricType::Summary, cumulative),
-        };
-        let naming = match data {
-            Data::Gauge(_) => Naming::Gauge,
-            _ if kind == MetricType::Counter => Naming::Counter,
-            _ => Naming::Other,
+        let (name, kind) = family_of(metric);
+        let temporality = match data {
+            Data::Gauge(_) | Data::Summary(_) => AggregationTemporality::Cumulative.into(),
+            Data::Sum(it) => it.aggregation_temporality,
+            Data::Histogram(it) => it.aggregation_temporality,
+            Data::ExponentialHistogram(it) => it.aggregation_temporality,
         };
         let rule = match AggregationTemporality::try_from(temporality) {
             Ok(AggregationTemporality::Delta) => Rule::Sum,
@@ -151,7 +146,6 @@ impl<'a> Translator<'a> {
         if !metric.name.contains(|c: char| c.is_ascii_alphanumeric()) {
             return Err("its name has no ASCII letter or digit; rename it".into());
         }
-        let name = metric_name(&metric.name, &metric.unit, naming);
         let Options { rules, own, .. } = self.options;
         let push_rules = PushRules { labels_max: rules.labels_max, own };
         let error = rules.name_error("metric", name.len());
@@ -178,6 +172,8 @@ impl<'a> Translator<'a> {
         let is_total = rule != Rule::Sum && kind != MetricType::Gauge;
         for point in recorded_points(metric) {
             let header = point.header();
+            // Only the start time of a delta differs between exports.
+            self.has_time |= rule == Rule::Sum && header.start > 0;
             let start = bytes.len();
             let lines = check(&header, rule, self.options)
                 .and_then(|()| Ok(point.put_value(kind, is_added, bytes)?));

@@ -18,10 +18,11 @@ const DECODED_PER_BYTE: usize = 4;
 const NOT_ADDABLE: &str = "a delta cannot be added to an earlier one of its series: the result is too \
                            large, or only one of them is an exponential histogram";
 const COLLAPSED: &str = "different points became one series, and only one was kept; give them different \
-                         attributes other than grouping labels, or have cumulative totals added with \
-                         --otlp.cumulative=sum";
-const FALLS: &str = "a total is below an earlier one with the same start time, so it added nothing; \
-                     give each process its own service.instance.id";
+                         attributes other than grouping labels";
+const TOTALS_COLLAPSED: &str = "different totals became one series, and only one was kept; to add them, \
+                                set --otlp.cumulative=sum";
+const SAME_STREAM: &str = "a total is below an earlier one of its stream, or has the same time, so only \
+                           the highest counts; give each process its own service.instance.id";
 
 /// One accepted point.
 pub(super) struct Row<'a> {
@@ -50,12 +51,15 @@ impl Row<'_> {
         let (old, new) = (before.point.header(), self.point.header());
         if self.rule == Rule::Cumulative {
             let (first, last) = if new.time >= old.time { (old, new) } else { (new, old) };
-            return (last.total < first.total).then_some(FALLS);
+            // An equal point in another resource is a retry that a Collector has batched.
+            let is_second = first.time == last.time
+                && (last.total > first.total || self.origin.resource == before.origin.resource);
+            return (is_second || last.total < first.total).then_some(SAME_STREAM);
         }
         let is_history = (self.origin.resource, new.time) != (before.origin.resource, old.time)
             && (self.rule, self.stream) == (before.rule, before.stream)
             && self.origin.stream(0, new.attributes) == before.origin.stream(0, old.attributes);
-        (!is_history).then_some(COLLAPSED)
+        (!is_history).then_some(if self.stream == 0 { COLLAPSED } else { TOTALS_COLLAPSED })
     }
 }
 

@@ -251,7 +251,7 @@ fn totals<'a>(
     require(i64::try_from(count).is_ok(), "a count is above 2^63-1")?;
     let observed = buckets.try_fold(0_u64, |total, count| total.checked_add(*count));
     require(observed == Some(count), "the buckets of a histogram do not add up to its count")?;
-    let sum = sum.or((count == 0).then_some(0.0));
+    let sum = sum.or_else(|| (count == 0).then_some(0.0));
     let sum = sum.ok_or("a histogram has no sum; record its values with a histogram instrument")?;
     require(!is_added || sum.is_finite(), "a sum is not finite, so it cannot be added")?;
     Ok(Histogram { sample_count: Some(count), sample_sum: Some(sum), ..Histogram::default() })

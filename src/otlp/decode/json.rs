@@ -93,7 +93,7 @@ struct Output<'a, 'b> {
     budget: &'a mut Budget<'b>,
     /// The limit that ended the reading. Serde can carry only a text.
     error: Option<ParseError>,
-    /// Within a data point: its first error so far.
+    /// Within a data point or an exemplar: its first error so far.
     point: Option<Result<(), String>>,
 }
 
@@ -138,7 +138,7 @@ impl Value<'_, '_, '_> {
             None => return Err(E::custom(error)),
             // Only a summed point needs its start time, and is rejected without one.
             Some(point @ Ok(())) if self.field.name != START.name => {
-                *point = Err(error.to_string())
+                *point = Err(error.to_string());
             }
             Some(_) => {}
         }
@@ -353,11 +353,12 @@ impl<'de> Visitor<'de> for Value<'_, '_, '_> {
         self.begin::<A::Error>(WireType::LengthDelimited, 0)?;
         let start = self.output.bytes.len();
         self.output.bytes.extend_from_slice(&[0; LENGTH_BYTES]);
-        if self.field.is_point() {
-            self.output.point = Some(Ok(()));
-        }
+        let fails_alone = self.field.is_point() || self.field.is_exemplar();
+        let outer = fails_alone.then(|| self.output.point.replace(Ok(())));
         self.put_fields(message, map)?;
-        if let Some(Err(error)) = self.output.point.take_if(|_| self.field.is_point()) {
+        if let Some(Err(error)) = outer.and_then(|it| std::mem::replace(&mut self.output.point, it))
+        {
+            // An exemplar has neither of these fields, so it stays empty and is dropped.
             self.output.bytes.truncate(start + LENGTH_BYTES);
             let fields = [("flags", json!(UNREADABLE)), ("attributes", json!([{ "key": error }]))];
             let fields = MapDeserializer::<_, serde_json::Error>::new(fields.into_iter());

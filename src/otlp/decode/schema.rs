@@ -69,6 +69,10 @@ impl Field {
         self.limit == Limit::Points
     }
 
+    pub(super) fn is_exemplar(&self) -> bool {
+        matches!(self.kind, Kind::Message(it) if std::ptr::eq(it, &raw const EXEMPLAR))
+    }
+
     /// Counts `more` values that follow `before` others, and whose strings have `text_bytes`.
     #[inline]
     pub(super) fn count(

@@ -129,10 +129,12 @@ fn a_field_of_the_wrong_type_rejects_only_its_point() {
         (json!({ "asDouble": 777, "asInt": 777 }), "asInt cannot follow asDouble"),
         (json!({ "asInt": 1, "attributes": { "a": 777 } }), "an array for attributes"),
         (json!({ "attributes": [[]] }), "an object for attributes"),
-        (json!({ "exemplars": [{ "traceId": "777!" }] }), "hexadecimal"),
+        (json!({ "asInt": true, "exemplars": [{}] }), "integer for asInt"),
     ] {
         assert_rejected(gauge("m", &[point]), reason);
     }
+    let traced = json!({ "asInt": 1, "exemplars": [{ "traceId": "777!", "asInt": 1 }] });
+    assert_eq!(stored(&[metric("m", "sum", DELTA, &[traced])]), ["m_total 1"]);
     let sum = json!({ "aggregationTemporality": "delta", "dataPoints": [point(&[], 777)] });
     assert_rejected(json!({ "name": "m", "sum": sum }), "temporality");
 }

@@ -80,8 +80,8 @@ fn all_streams_of_a_series_count_and_each_counts_once() {
     ]
     .map(|(from, to)| (serde_json::from_str(&text.replace(from, to)).unwrap(), 10))
     .to_vec();
-    let reordered = [total(&[("job", "x"), ("a.b", "1")], 7, 6)];
-    others.push((resource(&[("service.instance.id", "a"), ("service.name", "j")], &reordered), 6));
+    let reordered = [total(&[("job", "x"), ("a.b", "1")], 7, 5)];
+    others.push((resource(&[("service.instance.id", "a"), ("service.name", "j")], &reordered), 5));
     for (other, sum) in others {
         let both = [first.clone(), other];
         let together = translated(&both, &summing());
@@ -129,10 +129,11 @@ fn a_point_that_loses_its_value_to_another_is_reported() {
     };
     for (metrics, options, sample, warning) in [
         ([at(2, "x"), at(1, "x")], options(), "m 2", None),
-        ([at(2, "x"), at(1, "y")], options(), "m 2", Some("one series")),
-        ([at(2, "x"), at(1, "y")], format_4(), "m 2", Some("one series")),
-        ([total(&[], 1, 5), total(&[], 2, 3)], options(), "m_total 3", Some("one series")),
-        ([total(&[], 1, 3), total(&[], 1, 5)], summing(), "m_total 5", None),
+        ([at(2, "x"), at(1, "y")], options(), "m 2", Some("different attributes")),
+        ([at(2, "x"), at(1, "y")], format_4(), "m 2", Some("different attributes")),
+        ([total(&[], 1, 5), total(&[], 2, 3)], options(), "m_total 3", Some("cumulative=sum")),
+        ([total(&[], 1, 3), total(&[], 1, 5)], summing(), "m_total 5", Some("same time")),
+        ([total(&[], 1, 5), total(&[], 1, 5)], summing(), "m_total 5", Some("same time")),
         ([total(&[], 1, 5), total(&[], 1, 3)], summing(), "m_total 5", Some("is below")),
     ] {
         let mut store = Fixture::new();
@@ -160,11 +161,28 @@ fn the_resources_of_a_group_share_an_addition_from_format_5_on() {
 
 #[test]
 fn a_resource_with_another_type_does_not_displace_those_with_the_stored_one() {
-    let old = process("a", &[metric("m", "upDown", DELTA, &[point(&[], 1)])]);
-    let new = process("b", &[metric("m", "histogram", DELTA, &[json!({})])]);
-    let mut found = translated(std::slice::from_ref(&old), &options());
-    found.extend(translated(&[new.clone(), old.clone(), new, old], &options()));
-    assert_eq!((found.len(), scrape_after(&found)), (3, vec!["m 3".to_owned()]));
+    for (kind, rival, sample) in [
+        ("sum", "m_total", "m_total 3"),
+        ("histogram", "m", "m_count 3"),
+        ("histogram", "m.count", "m_count 3"),
+    ] {
+        let level = |value: i32| gauge("g", &[point(&[], value)]);
+        let one = [json!({ "asInt": 1, "count": 1, "sum": 1 })];
+        let old = |value| process("a", &[metric("m", kind, DELTA, &one), level(value)]);
+        let new = |value| process("b", &[gauge(rival, &one), level(value)]);
+        let mut found = translated(&[old(0)], &options());
+        found.extend(translated(&[new(1), old(2), old(3), new(4)], &options()));
+        let samples = scrape_after(&found);
+        assert_eq!((found.len(), &*samples[0], &**samples.last().unwrap()), (4, "g 4", sample));
+    }
+}
+
+#[test]
+fn only_the_start_time_of_a_delta_identifies_an_export() {
+    for (temporality, has_time) in [(DELTA, true), (CUMULATIVE, false)] {
+        let sum = metric("m", "sum", temporality, &[json!({ "asInt": 1, "startTimeUnixNano": 7 })]);
+        assert_eq!(export(&mut Fixture::new(), &[sum]).has_time, has_time);
+    }
 }
 
 #[test]

@@ -93,6 +93,7 @@ fn a_forgotten_writer_only_sets_its_baseline_and_is_reported() {
         for _attempt in 0..2 {
             assert_partial(&export(&gate, &[], &body), 0, warning);
         }
+        assert_eq!(has_failed(&gate, "otlp"), warning == "was not counted");
         gate.wait_for_log(warning);
     }
     assert_stored(&send(&gate, "a", &[rows(1, 8)]));
@@ -132,8 +133,9 @@ fn in_format_4_only_summing_gets_409_and_retries_outlast_the_upgrade() {
     assert_error(&export(&gate, &[], &mixed), 409, "upgrade");
     assert_eq!(samples(&gate, "otlp"), "rows_total 2");
     ctl_ok(&["upgrade", "finish", &format!("--endpoint=http://{}", gate.addr())]);
-    for body in [deltas, mixed] {
-        assert_stored(&export(&gate, &[], &body));
-    }
-    assert_eq!(samples(&gate, "otlp"), "rows_total 8");
+    assert_stored(&export(&gate, &[], &deltas));
+    // Format 4 does not record whether a running writer has stored its total in the group.
+    assert_partial(&export(&gate, &[], &mixed), 0, "only sets its baseline");
+    assert_stored(&send(&gate, "d", &[rows(1, 9)]));
+    assert_eq!(samples(&gate, "otlp"), "rows_total 7");
 }

@@ -127,7 +127,7 @@ impl Commit<'_> {
         Ok(tally)
     }
 
-    /// Sets the failure time of each group with rejected points, after all its additions. An SDK may not
+    /// Sets the failure time of each group with lost points, after all its additions. An SDK may not
     /// report a partial success, so only this makes it visible.
     async fn failures(&self, tally: &mut Tally) -> ApiResult<()> {
         let mutation = |(key, Failure { position, reason, .. })| {

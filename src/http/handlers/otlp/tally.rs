@@ -96,7 +96,10 @@ impl Tally {
                     continue;
                 }
                 RemarkKind::Late if !applied.repeat => self.late += remark.count,
-                RemarkKind::Uncounted if !applied.repeat => self.uncounted += remark.count,
+                RemarkKind::Uncounted if remark.count > 0 => {
+                    self.uncounted += if applied.repeat { 0 } else { remark.count };
+                    self.record_failure(resource, &remark.text);
+                }
                 _ => {}
             }
             self.warn(resource, remark.kind(), &remark.text);
@@ -113,6 +116,16 @@ impl Tally {
         }
     }
 
+    fn record_failure(&mut self, resource: &Resource, reason: &str) {
+        if let Some(key) = &resource.key {
+            self.failures.entry(key.clone()).or_insert_with(|| Failure {
+                position: resource.position,
+                reason: shorten(reason, FAILURE_REASON_BYTES_MAX).into_owned(),
+                is_recorded: false,
+            });
+        }
+    }
+
     fn reject(
         &mut self,
         resource: &Resource,
@@ -121,13 +134,7 @@ impl Tally {
         error: impl FnOnce(String) -> ApiError,
     ) {
         self.rejected += points;
-        if let Some(key) = &resource.key {
-            self.failures.entry(key.clone()).or_insert_with(|| Failure {
-                position: resource.position,
-                reason: shorten(reason, FAILURE_REASON_BYTES_MAX).into_owned(),
-                is_recorded: false,
-            });
-        }
+        self.record_failure(resource, reason);
         let text = with_job(resource, reason);
         let error = error(text.clone());
         let is_limit = |error: &ApiError| !matches!(error, ApiError::Rejected(_));
@@ -143,7 +150,7 @@ impl Tally {
 
     /// The error for a change without an outcome. It claims that nothing was applied only if that is so.
     pub(super) fn undecided(&self, unavailable: Unavailable) -> ApiError {
-        if self.stored > 0 || matches!(unavailable, Unavailable::Timeout(_)) {
+        if self.stored + self.repeated > 0 || matches!(unavailable, Unavailable::Timeout(_)) {
             ApiError::Undecided(unavailable.cause())
         } else {
             unavailable.into()
