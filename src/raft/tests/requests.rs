@@ -69,22 +69,28 @@ async fn a_push_whose_response_is_lost_takes_effect_once() {
 /// The first attempt could still arrive, and then find room.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_limit_after_an_unanswered_attempt_is_an_unknown_outcome() {
-    let cluster = Cluster::configured(THREE, 20_000, |it| it.limits.groups = 1).await;
-    let leader = cluster.leader_among(THREE).await;
-    let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
-    cluster.push(follower, 1, "occupant", 1.0).await;
-    let applied = || cluster.replica(leader).view().applied_index();
-    let before = applied();
-    cluster.net.cut(&address(leader), &address(follower));
-    let replica = cluster.replica(follower).clone();
-    let late = tokio::spawn(async move { replica.propose(id(2), push("late", 1.0), soon()).await });
-    eventually("the first attempt", || (applied() > before).then_some(())).await;
-    cluster.net.isolate(&address(leader));
-    let result = late.await.unwrap();
-    assert!(
-        matches!(&result, Err(Unavailable::Timeout(why)) if why.contains("limit")),
-        "{result:?}"
-    );
+    for _ in 0..10 {
+        let cluster = Cluster::configured(THREE, 20_000, |it| it.limits.groups = 1).await;
+        cluster.push(THREE[0], 1, "occupant", 1.0).await;
+        let leader = cluster.leader_among(THREE).await;
+        let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
+        let applied = || cluster.replica(leader).view().applied_index();
+        let before = cluster.read(leader).await.view.applied_index();
+        cluster.net.cut(&address(leader), &address(follower));
+        let replica = cluster.replica(follower).clone();
+        let late =
+            tokio::spawn(async move { replica.propose(id(2), push("late", 1.0), soon()).await });
+        let first =
+            eventually("the first attempt", || Some(applied()).filter(|it| *it > before)).await;
+        cluster.net.isolate(&address(leader));
+        match late.await.unwrap() {
+            // Leadership had moved, so the first attempt got its response.
+            Ok(only) if only.index == first => {}
+            Err(Unavailable::Timeout(why)) if why.contains("limit") => return,
+            other => panic!("{other:?}"),
+        }
+    }
+    panic!("no response was lost");
 }
 
 /// The pushed value in the exposition of the one group.
