@@ -1,4 +1,4 @@
-//! Generates the protobuf code, records build information and links the allocator's settings.
+//! Generates the protobuf code, records build information and links the C files of releases.
 
 #[path = "build/revision.rs"]
 mod revision;
@@ -23,7 +23,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         record_revision()?;
     }
     #[cfg(feature = "jemalloc")]
-    link_allocator_settings();
+    link_c_files();
     Ok(())
 }
 
@@ -92,12 +92,23 @@ fn record_revision() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Links the jemalloc settings as an object file: the linker would drop them from a library.
+/// Links the jemalloc settings, and with musl the resolver's search.
 #[cfg(feature = "jemalloc")]
-fn link_allocator_settings() {
-    const SETTINGS: &str = "build/allocator.c";
-    println!("cargo:rerun-if-changed={SETTINGS}");
-    for object in cc::Build::new().file(SETTINGS).compile_intermediates() {
+fn link_c_files() {
+    link_object("build/allocator.c");
+    if std::env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|libc| libc == "musl") {
+        link_object("build/resolver.c");
+        // Zig accepts only this spelling, and GNU ld needs the library after the object.
+        println!("cargo:rustc-link-arg=-Wl,-wrap,getaddrinfo");
+        println!("cargo:rustc-link-arg=-lc");
+    }
+}
+
+/// Links a C file as an object file: the linker would drop it from a library.
+#[cfg(feature = "jemalloc")]
+fn link_object(source: &str) {
+    println!("cargo:rerun-if-changed={source}");
+    for object in cc::Build::new().file(source).compile_intermediates() {
         println!("cargo:rustc-link-arg={}", object.display());
     }
 }
