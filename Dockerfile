@@ -1,6 +1,6 @@
-# The binary, the libraries that it links to, and their licences. docs/containers.md describes the image.
+# The static binary and its licences. docs/containers.md describes the image.
 # Every command runs on the build machine's architecture, so a build for another one needs no emulation.
-# There is no `# syntax=` line, so that a native build works offline if the base images and the crates are cached.
+# There is no `# syntax=` line, so that a native build works offline if the build image has the tools and crates.
 # It also works without BuildKit: that builder sets no platform arguments, and runs every stage.
 
 ARG RUST_VERSION=1.95.0
@@ -8,7 +8,7 @@ ARG RUST_VERSION=1.95.0
 ARG VERSION=0.4.0-dev
 # Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
-# Provides the C libraries. Those of the cross compiler get no security updates.
+# Provides the C libraries, if `ready` takes a dynamically linked binary.
 ARG LIBRARIES_IMAGE=debian:bookworm-slim
 
 FROM ${LIBRARIES_IMAGE} AS libraries
@@ -24,19 +24,23 @@ ARG TARGETARCH
 # The target architecture, as Debian (ARCH) and the compilers (CPU) name it.
 RUN arch=${TARGETARCH:-$(dpkg --print-architecture)} \
  && echo "ARCH=$arch CPU=$(echo "$arch" | sed 's/amd64/x86_64/; s/arm64/aarch64/')" > /target.env
-RUN . /target.env; command -v "$CPU-linux-gnu-gcc" || { apt-get update \
- && apt-get install -y --no-install-recommends "gcc-$(echo "$CPU" | tr _ -)-linux-gnu" "libc6-dev-$ARCH-cross"; }
+RUN . /target.env; command -v "$CPU-linux-gnu-strip" || { apt-get update \
+ && apt-get install -y --no-install-recommends "binutils-$(echo "$CPU" | tr _ -)-linux-gnu"; }
 
 # Compiles the dependencies for an empty binary, so that a change in src/ does not compile them again.
 FROM toolchain AS dependencies
-RUN . /target.env; [ -d "$(rustc --print target-libdir --target "$CPU-unknown-linux-gnu")" ] \
- || rustup target add "$CPU-unknown-linux-gnu"
-COPY --from=auditable /auditable/bin /usr/local/bin
 WORKDIR /src
+COPY scripts/install-zig scripts/rust-source scripts/
+RUN command -v cargo-zigbuild || { apt-get update \
+ && apt-get install -y --no-install-recommends python3-pip && scripts/install-zig; }
+# Without rustup, the build image must have the target or the source of the standard library.
+RUN . /target.env; ! command -v rustup || rustup target add "$CPU-unknown-linux-musl"
+COPY --from=auditable /auditable/bin /usr/local/bin
 # Optimised as a whole, the binary takes longer to compile and is smaller.
 ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
 COPY Cargo.toml Cargo.lock ./
 COPY scripts/build-release scripts/notices scripts/
+COPY licenses licenses
 # Without the tables of tests and benchmarks, whose files are not here.
 RUN . /target.env && sed -i '/^\[\[/,/^$/d' Cargo.toml \
  && mkdir src && touch src/lib.rs && echo 'fn main() {}' | tee build.rs > src/main.rs \
@@ -74,9 +78,10 @@ RUN . /target.env && mkdir bin \
  && find . -maxdepth 1 -type f -exec chmod 644 {} + \
  && mkdir etc && echo 'hosts: files dns' > etc/nsswitch.conf \
  && echo 'nobody:x:65534:65534:nobody:/:/bin/false' > etc/passwd && echo 'nobody:x:65534:' > etc/group
-# readelf, because ldd cannot read another architecture's binary.
+# Only a dynamically linked binary needs libraries. readelf, because ldd cannot read another architecture's binary.
 RUN . /target.env && lib=lib/$CPU-linux-gnu \
  && loader=$(readelf -l bin/quorumgate | sed -n 's/.*interpreter: \(.*\)]/\1/p') \
+ && if [ -z "$loader" ]; then exit 0; fi \
  && install -D "/debian/$lib/${loader##*/}" ".$loader" \
  && for name in $(readelf -d bin/quorumgate | sed -n 's/.*(NEEDED).*\[\(.*\)]/\1/p' | grep -v '^ld-'); do \
       install -D "/debian/$lib/$name" "$lib/$name" || exit; \

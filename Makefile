@@ -58,7 +58,7 @@ release: ## build the archives, SBOMs, chart and checksums of a release, in targ
 	scripts/release
 
 .PHONY: release-test
-release-test: ## check the files of `make release`, and run both binaries (needs qemu-user)
+release-test: ## check the files of `make release`, and run both binaries, also without a C library (as root)
 	tests/release/run
 
 .PHONY: lint-scripts

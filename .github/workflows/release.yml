@@ -62,10 +62,10 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - name: Install the cross toolchain
+      - name: Install the tools and Rust's targets
         run: |
-          apt-get -qq -y --no-install-recommends install gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
-          rustup target add aarch64-unknown-linux-gnu
+          apt-get -qq -y --no-install-recommends install binutils-aarch64-linux-gnu python3-pip qemu-user-static dnsmasq-base
+          rustup target add x86_64-unknown-linux-musl aarch64-unknown-linux-musl
       - run: make release release-test
         env:
           IMAGE: ${{ needs.check.outputs.image }}

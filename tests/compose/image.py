@@ -64,6 +64,14 @@ def contents(image: str) -> dict[str, tuple[int, int, int]]:
         return {file.name + "/" * file.isdir(): (file.uid, file.gid, file.mode) for file in archive}
 
 
+def without_libraries(files: dict[str, tuple[int, int, int]]) -> dict[str, tuple[int, int, int]]:
+    """A prebuilt binary may be linked dynamically. Its image then has the libraries and their licences."""
+    if "QUORUMGATE_BIN" not in os.environ or "lib/" not in files:
+        return files
+    assert "usr/share/doc/libc6/copyright" in files
+    return {name: file for name, file in files.items() if not name.startswith(("lib/", "lib64/", "usr/"))}
+
+
 def builds_without_buildkit() -> None:
     """the legacy builder makes an image with the same files, owners and modes"""
     # Only to save time, this build of the source is not optimised.
@@ -71,8 +79,20 @@ def builds_without_buildkit() -> None:
     command = ["docker", "build", "--quiet", "--tag=rust:unoptimised-bookworm", "-"]
     subprocess.run(command, input=base.encode(), check=True, capture_output=True)
     run("env", "DOCKER_BUILDKIT=0", "docker", "build", "--build-arg=RUST_VERSION=unoptimised", "--tag=legacy", ".")
-    same(contents("legacy").items() ^ contents(IMAGE).items(), set())
+    same(contents("legacy").items() ^ without_libraries(contents(IMAGE)).items(), set())
     same(docker("run", "--rm", "legacy", "--version").split(",")[0], "quorumgate")
+
+
+def provides_the_client() -> None:
+    """one `COPY --from` gives an empty image a working client"""
+    source = "legacy" if "QUORUMGATE_BIN" in os.environ else IMAGE
+    dockerfile = f"FROM scratch\nCOPY --from={source} /bin/quorumgate /usr/local/bin/"
+    subprocess.run(["docker", "build", "--tag=job", "-"], input=dockerfile.encode(), check=True, capture_output=True)
+    with container() as name:
+        push()
+        job = ("quorumgate", "run", "--endpoint=http://localhost:9091", "--job=copied", "--", "quorumgate", "--version")
+        docker("run", "--rm", f"--network=container:{name}", "job", *job)
+        assert 'batch_job_success{instance="",job="copied"} 1' in request("127.0.0.1:9191", "GET", "/metrics")
 
 
 def is_small() -> str:
@@ -84,12 +104,12 @@ def is_small() -> str:
 
 def holds_only_what_it_needs() -> str:
     """the image has its licences, but no shell and no other binary"""
-    files = contents(IMAGE)
+    files = without_libraries(contents(IMAGE))
     same(sorted(file for file in files if file.startswith("bin/")), ["bin/", "bin/pushgateway", "bin/quorumgate"])
-    licences = {"LICENSE", "THIRD-PARTY-NOTICES", "usr/share/doc/libc6/copyright"}
+    licences = {"LICENSE", "THIRD-PARTY-NOTICES"}
     same(licences - set(files), set())
-    others = {file.split("/")[0] for file in set(files) - licences if not file.endswith("/") and "/share/" not in file}
-    same(others - {"bin", "lib", "lib64", "etc", "pushgateway", ".dockerenv", "dev"}, set())
+    others = {file.split("/")[0] for file in set(files) - licences if not file.endswith("/")}
+    same(others - {"bin", "etc", "pushgateway", ".dockerenv", "dev"}, set())
     return f"{len(files)} files and directories"
 
 
@@ -201,4 +221,5 @@ CHECKS = (
     takes_the_originals_flags,
     keeps_data_beside_the_originals_file,
     builds_without_buildkit,
+    provides_the_client,
 )

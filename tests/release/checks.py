@@ -4,10 +4,12 @@ import json
 import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+from no_libc import check_without_libc
 from replicas import ROOT, Site, await_ready, conda_tool, get, new_site, request, run
 
 DIST = Path(sys.argv[1]).resolve()
@@ -19,8 +21,8 @@ HELM = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
 # The image is named after the GitHub repository, which may have any name.
 IMAGE = "registry.example.com/team/ha-pushgateway"
 LIMIT_MB = 30
-# That of Debian 12, whose libraries the image uses.
-NEWEST_GLIBC = 36
+# The standard library's notice covers its own dependencies, which come from the registry if it was compiled too.
+IN_STANDARD_LIBRARY = re.compile(r"(addr2line|adler2|gimli|hashbrown|libc|memchr|miniz_oxide|object|rustc-demangle)-\d")
 
 
 def check_checksums() -> None:
@@ -36,8 +38,14 @@ def check_contents(unpacked: Path) -> None:
         assert (unpacked / name).stat().st_size > 500, name
 
 
-def check_debug_information(binary: Path, debug: Path) -> None:
+def check_size(arch: str, binary: Path) -> None:
+    if arch == os.environ.get("UNOPTIMISED"):
+        print(f"SKIPPED the size limit for {arch}: UNOPTIMISED is set")
+        return
     assert binary.stat().st_size < LIMIT_MB * 1e6, f"{binary} is larger than {LIMIT_MB} MB"
+
+
+def check_debug_information(binary: Path, debug: Path) -> None:
     sections = run("readelf", "--wide", "--sections", binary)
     assert ".debug_info" not in sections and ".symtab" not in sections, f"{binary} is not stripped"
     assert ".debug_line" in run("readelf", "--wide", "--sections", debug), f"{debug} has no line tables"
@@ -46,35 +54,47 @@ def check_debug_information(binary: Path, debug: Path) -> None:
     assert ids[0] and ids[0] == ids[1], f"{debug} belongs to another binary: {ids}"
 
 
-def check_glibc(binary: Path) -> None:
-    needed = max(map(int, re.findall(r"GLIBC_2\.(\d+)", run("readelf", "--version-info", binary))))
-    assert needed <= NEWEST_GLIBC, f"{binary} needs glibc 2.{needed}: build it on Debian 12 or Ubuntu 22.04"
+def check_static(binary: Path) -> None:
+    headers = run("readelf", "--program-headers", "--dynamic", binary)
+    assert "INTERP" not in headers and "(NEEDED)" not in headers, f"{binary} is linked dynamically"
 
 
 def check_crates(unpacked: Path, debug: Path, sbom: Path) -> None:
     """Each crate with code in the binary, according to its line tables, has a notice and is in the SBOM."""
     tables = run("readelf", "--debug-dump=rawline", debug)
     linked = set(re.findall(r"/registry/src/[^/\s]+/([^/\s]+)", tables))
+    linked = {crate for crate in linked if not IN_STANDARD_LIBRARY.match(crate)}
     assert len(linked) > 100, f"found only {linked}"
     notices = (unpacked / "THIRD-PARTY-NOTICES").read_text("utf-8")
     noticed = {f"{name}-{version}" for name, version in re.findall(r"(?m)^=== (\S+) v(\S+)$", notices)}
     assert linked <= noticed, f"no notice for {linked - noticed}"
     assert "Jason Evans" in notices, "no notice for jemalloc"
+    assert "Rich Felker" in notices, "no notice for musl"
     packages = json.loads(sbom.read_text("utf-8"))["packages"]
     listed = {f"{package['name']}-{package.get('versionInfo')}" for package in packages}
     assert linked <= listed, f"the SBOM lacks {linked - listed}"
 
 
+def launcher(arch: str, binary: Path) -> list[Path]:
+    """The command that runs the binary on this machine."""
+    if CPUS[arch] == platform.machine():
+        return [binary]
+    emulator = shutil.which(f"qemu-{CPUS[arch]}-static")
+    assert emulator, "qemu is missing: apt-get install qemu-user-static"
+    return [Path(emulator), binary]
+
+
 def check_push_and_scrape(site: Site, arch: str, binary: Path) -> None:
-    cpu = CPUS[arch]
-    emulator = [] if cpu == platform.machine() else [f"qemu-{cpu}", "-L", f"/usr/{cpu}-linux-gnu"]
-    version = run(*emulator, binary, "--version")
+    version = run(*launcher(arch, binary), "--version")
     assert f"version {VERSION} " in version and f"linux/{arch}" in version, version
     web = site.address()
-    process = site.replica(arch, web, launcher=[*emulator, binary])
+    process = site.replica(arch, web, launcher=launcher(arch, binary))
     await_ready(web)
     assert request(web, "PUT", "/metrics/job/release", "released 1.5\n")[0] == 200
     assert 'released{instance="",job="release"} 1.5' in get(web, "/metrics")
+    # It returns freed memory. The crate that builds jemalloc does not promise it with musl.
+    threads = run("ps", "-L", "-o", "comm=", str(process.pid))
+    assert "jemalloc_bg_thd" in threads, threads
     process.terminate()
     assert process.wait() == 0
 
@@ -141,10 +161,12 @@ with new_site() as outside:
         run("tar", "-C", outside.folder, "-xf", DIST / f"{stem}.tar.gz")
         program = outside.folder / stem / "quorumgate"
         check_contents(program.parent)
+        check_size(architecture, program)
         check_debug_information(program, DIST / f"{stem}.debug")
-        check_glibc(program)
+        check_static(program)
         check_crates(program.parent, DIST / f"{stem}.debug", DIST / f"{stem}.spdx.json")
         check_push_and_scrape(outside, architecture, program)
+        check_without_libc(launcher(architecture, program))
         if CPUS[architecture] == platform.machine():
             check_drill(outside, program)
         print(f"ok: {stem}", flush=True)
