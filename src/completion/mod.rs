@@ -1,6 +1,7 @@
 //! The subcommands that describe the binary: `completion`, `man`, `help` and `version`. Their output
 //! is generated from the server's flag table and from the clap declarations of the tools.
 
+mod fish;
 mod man;
 
 use std::ffi::{OsStr, OsString};
@@ -114,6 +115,10 @@ fn script(shell: Shell) -> Answer {
     let tools = tools().into_iter().filter(|tool| tool.get_name() != "help");
     let mut root =
         with_short_help(Command::new("quorumgate").args(server_flags).subcommands(tools));
+    if shell == Shell::Fish {
+        root.build();
+        return Answer::ok(fish::rules(&root, &[]));
+    }
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut root, "quorumgate", &mut script);
     Answer::ok(String::from_utf8_lossy(&script).into_owned())

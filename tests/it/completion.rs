@@ -1,27 +1,49 @@
 //! Shell completion: the script of `quorumgate completion`, run in a real shell.
 
+use crate::harness::installed;
 use crate::harness::process::quorumgate_command;
 use crate::support::process::program;
 use crate::support::tools::run;
+
+/// What is typed, and what the shell offers.
+const OFFERS: [(&str, &str); 11] = [
+    ("dr", "drill"),
+    ("ver", "version"),
+    ("help ctl sn", "snapshot"),
+    ("run --exp", "--expect-every"),
+    ("--web.lis", "--web.listen-address"),
+    ("ctl member re", "remove"),
+    ("ctl snapshot restore --fo", "--force"),
+    ("recover --fo", "--force-new-cluster"),
+    ("ctl status --fo", ""),
+    ("ctl status -o j", "json"),
+    ("drill --fault p", "partition power-cut"),
+];
+
+#[test]
+fn fish_completes_subcommands_flags_and_values() {
+    if !installed("fish") {
+        return;
+    }
+    let script = r#"begin
+        $argv[1] completion fish | source
+        complete -C "quorumgate $argv[2]"
+    end 2>&1 | cut -f 1"#;
+    let more = [("completion fi", "fish"), ("run --job drill --roun", "")];
+    let program = program();
+    for (typed, offered) in OFFERS.into_iter().chain(more) {
+        let args = ["--no-config", "-c", script, "--", program.to_str().unwrap(), typed];
+        let output = run("fish", &args).unwrap();
+        assert_eq!(output.trim_end().replace('\n', " "), offered, "{typed}");
+    }
+}
 
 #[test]
 fn bash_completes_subcommands_flags_and_values() {
     let script = r#"source <("$0" completion bash)
         COMP_WORDS=(quorumgate $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
         _quorumgate quorumgate "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
-    for (typed, offered) in [
-        ("dr", "drill"),
-        ("ver", "version"),
-        ("help ctl sn", "snapshot"),
-        ("run --exp", "--expect-every"),
-        ("--web.lis", "--web.listen-address"),
-        ("ctl member re", "remove"),
-        ("ctl snapshot restore --fo", "--force"),
-        ("recover --fo", "--force-new-cluster"),
-        ("ctl status --fo", ""),
-        ("ctl status -o j", "json"),
-        ("drill --fault p", "partition power-cut"),
-    ] {
+    for (typed, offered) in OFFERS {
         let output = run("bash", &["-c", script, program().to_str().unwrap(), typed]).unwrap();
         assert_eq!(output.trim_end(), offered, "{typed}");
     }
