@@ -6,18 +6,21 @@ use std::io::Read;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::HeaderValue;
+use http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_LENGTH, TRANSFER_ENCODING};
+use http::{HeaderMap, HeaderName, HeaderValue};
 
+use super::IDEMPOTENCY_KEY;
 use super::container::ContainerServer;
 use super::credentials::{ClientCredentials, Credentials, Environment, PASSWORD, TOKEN};
 use super::endpoint::{Access, Endpoint, Scheme};
-use super::error::SetupError::{self, Unreadable};
+use super::error::SetupError::{self, InvalidHeader, Unreadable};
+use super::proxy::Proxy;
 use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::decode_text;
 use crate::tls::client::{ClientFlags, ClientTls};
 
-/// Attaches the credentials to `endpoints`. `server` is set if they are the container's server, whose
-/// internal listener needs none.
+/// Attaches the credentials and proxies to `endpoints`. `server` is set if they are the container's
+/// server, whose internal listener needs none.
 pub(crate) fn attach(
     endpoints: &mut [Endpoint],
     flags: &Credentials,
@@ -28,7 +31,11 @@ pub(crate) fn attach(
         return Ok(());
     }
     let merged = flags.client.with_environment(environment)?;
-    let authorization = authorization(&flags.client, &merged, environment)?;
+    let mut headers = extra_headers(&merged.headers)?;
+    if let Some(value) = authorization(&flags.client, &merged, environment)? {
+        headers.entry(AUTHORIZATION).or_insert(value);
+    }
+    let has_login = headers.contains_key(AUTHORIZATION);
     let peer_credentials = match flags.peer_flags(environment)?.validate() {
         // Beside the server, the variables may be only the part that its flags lack.
         Err(_)
@@ -44,15 +51,18 @@ pub(crate) fn attach(
     for endpoint in &mut *endpoints {
         choose_scheme(endpoint, &merged, environment, server)?;
         let is_remote = server.is_none() && !endpoint.is_loopback();
-        if endpoint.scheme == Scheme::Unspecified && authorization.is_some() && is_remote {
+        if endpoint.scheme == Scheme::Unspecified && has_login && is_remote {
             return Err(SetupError::NoScheme(endpoint.authority.clone()));
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
     let tls = needs_tls.then(|| ClientTls::load(&merged.tls(), server_cert)).transpose();
-    let access = Access { tls: tls.map_err(SetupError::tls)?, authorization, peer_credentials };
+    let tls = tls.map_err(SetupError::tls)?;
+    let access = Access { tls, headers, proxy: None, peer_credentials };
     for endpoint in endpoints {
-        endpoint.access = access.clone();
+        let target = endpoint.uri("/").ok().filter(|_| server.is_none());
+        let proxy = target.and_then(|target| Proxy::select(&target, environment));
+        endpoint.access = Access { proxy, ..access.clone() };
     }
     Ok(())
 }
@@ -73,6 +83,29 @@ pub(crate) fn choose_scheme(
         *endpoint = Endpoint::parse(&url).map_err(SetupError::InvalidUrl)?;
     }
     Ok(())
+}
+
+/// Parses the values of `--header`. clap does not, because its errors would quote them.
+fn extra_headers(flags: &[String]) -> Result<HeaderMap, SetupError> {
+    let mut lines = Vec::new();
+    for flag in flags {
+        match flag.strip_prefix('@') {
+            Some(file) => lines.extend(read_text(open(file)?, file)?.lines().map(str::to_owned)),
+            None => lines.push(flag.clone()),
+        }
+    }
+    let mut headers = HeaderMap::new();
+    for line in lines.iter().filter(|line| !line.trim().is_empty()) {
+        let (name, value) = line.split_once(':').ok_or(InvalidHeader)?;
+        let name = HeaderName::try_from(name).or(Err(InvalidHeader))?;
+        if [ACCEPT_ENCODING, CONTENT_LENGTH, IDEMPOTENCY_KEY, TRANSFER_ENCODING].contains(&name) {
+            return Err(SetupError::ReservedHeader(name));
+        }
+        let mut value = HeaderValue::try_from(value.trim_ascii()).or(Err(InvalidHeader))?;
+        value.set_sensitive(true);
+        headers.try_append(name, value).or(Err(InvalidHeader))?;
+    }
+    Ok(headers)
 }
 
 /// Builds the `Authorization` header. If flags select basic or bearer authentication, the
@@ -127,11 +160,20 @@ fn secret(
 }
 
 pub(crate) fn read_line_from_file(file: &str) -> Result<String, SetupError> {
-    read_line(File::open(file).map_err(|err| Unreadable(file.to_owned(), err.into()))?, file)
+    read_line(open(file)?, file)
+}
+
+fn open(file: &str) -> Result<File, SetupError> {
+    File::open(file).map_err(|err| Unreadable(file.to_owned(), err.into()))
 }
 
 /// Reads a single line from a file or pipe, without its byte order mark and line ending.
 pub(crate) fn read_line(source: impl Read, name: &str) -> Result<String, SetupError> {
+    let text = read_text(source, name)?;
+    if text.contains('\n') { Err(SetupError::MultilineSecret(name.to_owned())) } else { Ok(text) }
+}
+
+fn read_text(source: impl Read, name: &str) -> Result<String, SetupError> {
     let mut bytes = Vec::new();
     let mut source = source.take(SECRET_BYTES_MAX + 1);
     source.read_to_end(&mut bytes).map_err(|err| Unreadable(name.to_owned(), err.into()))?;
@@ -141,8 +183,7 @@ pub(crate) fn read_line(source: impl Read, name: &str) -> Result<String, SetupEr
     let text = decode_text(&bytes).map_err(|err| Unreadable(name.to_owned(), err.into()))?;
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(SetupError::EmptySecret(name.to_owned())),
-        lines if lines.contains('\n') => Err(SetupError::MultilineSecret(name.to_owned())),
-        line => Ok(line.to_owned()),
+        text => Ok(text.to_owned()),
     }
 }
 
@@ -169,7 +210,11 @@ mod tests {
         ] {
             let mut endpoints = [Endpoint::parse(url).unwrap()];
             let granted = attach(&mut endpoints, &Credentials::default(), &environment, None);
-            assert_eq!(endpoints[0].access.authorization.is_some(), is_granted, "{url}");
+            assert_eq!(
+                endpoints[0].access.headers.contains_key(AUTHORIZATION),
+                is_granted,
+                "{url}"
+            );
             assert_eq!(granted.is_ok(), is_granted, "{url}");
             assert!(!format!("{endpoints:?}").contains("hunter2"));
         }

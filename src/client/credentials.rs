@@ -16,7 +16,8 @@ pub(super) const TOKEN: &str = "QUORUMGATE_TOKEN";
 /// The section of `--help` that follows the credentials.
 pub(crate) const VARIABLES_HELP: &str = "Environment:
   Each credentials flag has a variable, such as QUORUMGATE_TLS_CA_FILE.
-  QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
+  QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.
+  http_proxy, https_proxy, all_proxy and no_proxy select a proxy.";
 
 /// The environment variables of the process.
 #[derive(Default)]
@@ -40,7 +41,7 @@ impl Environment {
 /// The heading of the TLS and authentication flags in `--help`.
 const HEADING: &str = "Credentials";
 
-/// The TLS and authentication flags for the client port. Holds paths, never secrets.
+/// The TLS and authentication flags for the client port. Only `headers` may hold secrets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct ClientCredentials {
     /// CA certificates for https endpoints. Default: the system's
@@ -64,6 +65,9 @@ pub(crate) struct ClientCredentials {
     /// File that contains a bearer token, instead of a user and password
     #[arg(long, value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
     pub(super) token_file: Option<String>,
+    /// Extra request header as 'NAME: VALUE', or @FILE with one on each line. Repeatable
+    #[arg(short = 'H', long = "header", value_name = "HEADER", help_heading = HEADING)]
+    pub(super) headers: Vec<String>,
 }
 
 impl ClientCredentials {
@@ -92,6 +96,12 @@ impl ClientCredentials {
             user: or_variable(&self.user, "QUORUMGATE_USER")?,
             password_file: or_variable(&self.password_file, "QUORUMGATE_PASSWORD_FILE")?,
             token_file: or_variable(&self.token_file, "QUORUMGATE_TOKEN_FILE")?,
+            headers: match env.get("QUORUMGATE_HEADER")? {
+                Some(lines) if self.headers.is_empty() => {
+                    lines.lines().map(str::to_owned).collect()
+                }
+                _ => self.headers.clone(),
+            },
         })
     }
 }

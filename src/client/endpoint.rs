@@ -1,11 +1,13 @@
 //! Endpoint URLs, and the requests to them.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
-use http::header::{AUTHORIZATION, HOST};
-use http::{HeaderName, HeaderValue, Method, Request, Uri};
+use http::{HeaderMap, HeaderName, Method, Request, Uri};
 
 use super::credentials::Environment;
+use super::proxy::Proxy;
+use super::transport::host_and_port;
 use crate::tls::client::ClientTls;
 use crate::tls::peers::PeerCredentials;
 
@@ -26,12 +28,13 @@ pub(super) enum Scheme {
     Unspecified,
 }
 
-/// The credentials and TLS settings for an endpoint.
+/// The credentials, TLS settings and proxy for an endpoint.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Access {
     pub(super) tls: Option<ClientTls>,
-    /// Marked as sensitive, which keeps it out of `Debug`.
-    pub(super) authorization: Option<HeaderValue>,
+    /// `Authorization` and `--header`. Marked as sensitive, which keeps them out of `Debug`.
+    pub(super) headers: HeaderMap,
+    pub(super) proxy: Option<Arc<Proxy>>,
     /// Credentials for the peer port. Their files are read only when that port is used.
     pub(crate) peer_credentials: Option<PeerCredentials>,
 }
@@ -53,8 +56,8 @@ impl Endpoint {
     /// Parses `https://host:port/prefix`. The scheme, port and prefix are optional.
     pub(crate) fn parse(url: &str) -> Result<Endpoint, String> {
         let (scheme, rest) = match url.split_once("://") {
-            Some(("http", rest)) => (Scheme::Http, rest),
-            Some(("https", rest)) => (Scheme::Https, rest),
+            Some((name, rest)) if name.eq_ignore_ascii_case("http") => (Scheme::Http, rest),
+            Some((name, rest)) if name.eq_ignore_ascii_case("https") => (Scheme::Https, rest),
             Some(_) => return Err("must begin with http:// or https://".to_owned()),
             None => (Scheme::Unspecified, url),
         };
@@ -69,7 +72,7 @@ impl Endpoint {
         let authority = authority.ok_or("must be a URL such as http://host:9091")?;
         Ok(Endpoint {
             url: shown,
-            authority: format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(port)),
+            authority: host_and_port(authority, port).ok_or("the port must be from 1 to 65535")?,
             prefix: parsed.path().trim_end_matches('/').to_owned(),
             scheme,
             access: Access::default(),
@@ -98,10 +101,20 @@ impl Endpoint {
     pub(super) fn is_loopback(&self) -> bool {
         let (host, _) = self.authority.rsplit_once(':').expect("the authority has a port");
         let host = host.trim_matches(['[', ']']);
-        host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        host.eq_ignore_ascii_case("localhost")
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    /// Builds a request, with the route prefix and the `Host` and `Authorization` headers.
+    /// Built from parts, so that a path that a server has reported cannot change the host.
+    pub(super) fn uri(&self, path: &str) -> http::Result<Uri> {
+        Uri::builder()
+            .scheme(if self.scheme == Scheme::Https { "https" } else { "http" })
+            .authority(self.authority.as_str())
+            .path_and_query(format!("{}{path}", self.prefix))
+            .build()
+    }
+
+    /// Builds a request. The user's headers replace `headers`, and the `Host` that the pool adds.
     pub(super) fn request<B>(
         &self,
         method: &Method,
@@ -109,19 +122,11 @@ impl Endpoint {
         headers: &[(HeaderName, &str)],
         body: B,
     ) -> http::Result<Request<B>> {
-        // From parts, so that a path that a server has reported cannot change the host.
-        let uri = Uri::builder()
-            .scheme(if self.scheme == Scheme::Https { "https" } else { "http" })
-            .authority(self.authority.as_str())
-            .path_and_query(format!("{}{path}", self.prefix));
-        let mut request =
-            Request::builder().method(method).uri(uri.build()?).header(HOST, &self.authority);
-        if let Some(value) = &self.access.authorization {
-            request = request.header(AUTHORIZATION, value);
+        let mut request = Request::builder().method(method).uri(self.uri(path)?).body(body)?;
+        for (name, value) in headers {
+            request.headers_mut().append(name, value.parse()?);
         }
-        headers
-            .iter()
-            .fold(request, |request, (name, value)| request.header(name, *value))
-            .body(body)
+        request.headers_mut().extend(self.access.headers.clone());
+        Ok(request)
     }
 }

@@ -1,5 +1,6 @@
 //! The errors of the client. None contains a password or a token.
 
+use http::HeaderName;
 use tower::BoxError;
 
 use crate::limits::SECRET_BYTES_MAX;
@@ -32,6 +33,12 @@ pub(crate) enum SetupError {
     NoPassword,
     #[error("the token has control characters")]
     InvalidToken,
+    #[error(
+        "--header and QUORUMGATE_HEADER need 'NAME: VALUE' without control characters, or @FILE"
+    )]
+    InvalidHeader,
+    #[error("--header cannot set {0}, which this tool controls")]
+    ReservedHeader(HeaderName),
     #[error("{0}: {1}")]
     Unreadable(String, BoxError),
     #[error("{0} is empty")]

@@ -1,13 +1,16 @@
 //! The HTTP client of the tools and of the trace exporter: endpoints, credentials and requests.
 //!
-//! Guarantees: a request is never sent twice, and its error reports whether it may have been applied.
-//! No proxy is used, no redirect is followed, and no body is decompressed.
+//! Guarantees: a change without an idempotency key is never resent once it may have been applied, and
+//! an error reports whether it may have been. No redirect is followed, and no body is decompressed.
 
 pub(crate) mod access;
+mod connections;
 pub(crate) mod container;
 pub(crate) mod credentials;
 pub(crate) mod endpoint;
 mod error;
+mod fallback;
+mod proxy;
 mod request;
 mod response;
 pub(crate) mod selection;

@@ -1,7 +1,7 @@
 //! Reads and interprets responses.
 
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HeaderValue};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
@@ -37,7 +37,7 @@ impl ResponseStream {
         timeout: Timeout,
         guard: Option<DropGuard>,
     ) -> Self {
-        let auth_hint = match from.access.authorization {
+        let auth_hint = match from.access.headers.get(AUTHORIZATION) {
             Some(_) => "the user, password or token is not accepted",
             None => "authentication required: use --user and --password-file, or --token-file",
         };
@@ -117,6 +117,10 @@ impl ResponseStream {
     }
 }
 
+pub(super) fn is_html(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"text/html"))
+}
+
 /// A response with its entire body.
 pub(crate) struct Response {
     /// The endpoint's URL, for messages.
@@ -137,8 +141,7 @@ impl Response {
 
     /// Whether the body is HTML.
     pub(crate) fn is_web_page(&self) -> bool {
-        let is_html = |media: &HeaderValue| media.as_bytes().starts_with(b"text/html");
-        self.headers.get(CONTENT_TYPE).is_some_and(is_html) && !self.body.is_empty()
+        is_html(&self.headers) && !self.body.is_empty()
     }
 
     /// The status code and the first line of the body, for an error message.

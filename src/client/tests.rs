@@ -1,5 +1,6 @@
 //! Tests of what a failed request reports about its outcome.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
@@ -52,6 +53,41 @@ async fn a_request_that_has_timed_out_is_not_completed_later() {
     let (mut stream, _) = listener.accept().await.unwrap();
     let received = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.unwrap();
     assert!(received < BYTES as u64, "{received}");
+}
+
+fn select_proxy(url: &str, variables: &[(&str, &str)]) -> Option<Arc<proxy::Proxy>> {
+    let environment = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
+    proxy::Proxy::select(&url.parse().unwrap(), &environment)
+}
+
+#[test]
+fn loopback_and_the_hosts_in_no_proxy_are_not_proxied() {
+    for (host, exempt, is_proxied) in [
+        ("gate.test", "", true),
+        ("gate.test", "ate.test,", true),
+        ("gate.test", "other, .TEST", false),
+        ("gate.test", "other *.test", false),
+        ("192.0.2.1", "*", false),
+        ("192.0.2.1", "192.0.2.0/24", false),
+        ("192.0.2.1", "192.0.2.10", true),
+        ("LocalHost", "", false),
+        ("127.0.0.2", "other", false),
+        ("0.0.0.0", "", false),
+        ("[::1]", "", false),
+        ("[::ffff:127.0.0.1]", "", false),
+    ] {
+        let variables = [("http_proxy", "proxy.test"), ("NO_PROXY", exempt)];
+        let proxy = select_proxy(&format!("http://{host}"), &variables);
+        assert_eq!(proxy.is_some(), is_proxied, "{host} {exempt}");
+    }
+}
+
+#[test]
+fn a_request_in_a_tunnel_lacks_the_password_of_the_proxy() {
+    for (url, has_password) in [("http://gate.test", true), ("https://gate.test", false)] {
+        let proxy = select_proxy(url, &[("all_proxy", "ops:hunter2@proxy.test")]).unwrap();
+        assert_eq!(proxy.authorization().is_some(), has_password, "{url}");
+    }
 }
 
 #[test]

@@ -6,15 +6,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use http::Uri;
+use http::uri::Authority;
 use http_body_util::Full;
 use hyper_util::client::legacy;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::error::Elapsed;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tower::util::BoxCloneSyncService;
 use tower::{BoxError, ServiceExt as _, service_fn};
@@ -22,14 +28,14 @@ use tower::{BoxError, ServiceExt as _, service_fn};
 use crate::tls::BoxedIo;
 use crate::tls::client::{ClientTls, explain_with_hint};
 
-/// Caps a per-step timeout while connecting, so that the next endpoint is tried soon.
+/// Caps the time for connecting, after the DNS lookup, if there may be another endpoint or route.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-type Connector = BoxCloneSyncService<Uri, TokioIo<BoxedIo>, BoxError>;
+pub(super) type Connector<Io = BoxedIo> = BoxCloneSyncService<Uri, TokioIo<Io>, BoxError>;
 
 /// Sends requests, on an idle connection if there is one. If the server has closed that before a
 /// request is sent, the request takes a new one.
-pub(crate) type Pool = legacy::Client<Connector, Full<Bytes>>;
+pub(crate) type Pool = legacy::Client<Connector<Box<dyn Stream>>, Full<Bytes>>;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) enum Timeout {
@@ -42,6 +48,15 @@ pub(crate) enum Timeout {
 }
 
 impl Timeout {
+    /// The time that the next step may take.
+    pub(super) fn left(self) -> Option<Duration> {
+        match self {
+            Timeout::Unlimited => None,
+            Timeout::PerStep(wait) => Some(wait),
+            Timeout::Deadline(deadline) => Some(deadline.saturating_duration_since(Instant::now())),
+        }
+    }
+
     /// Awaits `step` within the timeout. `what` names the awaited thing in the error.
     pub(super) async fn run<T>(
         self,
@@ -69,9 +84,30 @@ pub(super) enum TransportError {
     Handshake(#[source] io::Error),
 }
 
-impl Connection for BoxedIo {
+/// How a pool opens its next connection.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Route {
+    pub(super) timeout: Timeout,
+    pub(super) has_alternative: bool,
+    pub(super) proxy: Option<Connector>,
+    /// Whether the proxy reads the requests, and so needs their entire URLs.
+    pub(super) is_forwarded: bool,
+}
+
+/// A connection to the endpoint (`Left`), or to a proxy that forwards requests (`Right`).
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {
+    fn is_forwarded(&self) -> bool;
+}
+
+impl Stream for Either<BoxedIo, BoxedIo> {
+    fn is_forwarded(&self) -> bool {
+        matches!(self, Either::Right(_))
+    }
+}
+
+impl Connection for Box<dyn Stream> {
     fn connected(&self) -> Connected {
-        Connected::new()
+        Connected::new().proxy(self.is_forwarded())
     }
 }
 
@@ -85,35 +121,54 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
     }
 }
 
-/// A pool for HTTP/1, or else only for HTTP/2. Each new connection uses the current `timeout` and,
+/// A pool for HTTP/1, or else only for HTTP/2. Each new connection uses the current `route` and,
 /// for `https`, the result of `tls`. Only `close` stops hyper from sending the rest of an abandoned request.
 pub(crate) fn pool(
     is_http2: bool,
     close: CancellationToken,
-    timeout: Arc<Mutex<Timeout>>,
+    route: Arc<Mutex<Route>>,
     tls: impl Fn() -> Result<ClientTls, BoxError> + Clone + Send + Sync + 'static,
 ) -> Pool {
-    let connector = service_fn(move |uri| connect(uri, *timeout.lock(), tls.clone()));
-    let connector = Connector::new(connector.map_response(TokioIo::new));
+    let connector = Connector::new(service_fn(move |uri| {
+        let route = route.lock().clone();
+        let side = if route.is_forwarded { Either::Right } else { Either::Left };
+        connect(uri, route, tls.clone())
+            .map_ok(move |io| TokioIo::new(Box::new(side(io)) as Box<dyn Stream>))
+    }));
     legacy::Client::builder(Executor(close)).http2_only(is_http2).build(connector)
 }
 
-async fn connect(
-    uri: Uri,
-    timeout: Timeout,
-    tls: impl Fn() -> Result<ClientTls, BoxError>,
-) -> Result<BoxedIo, BoxError> {
+/// `host:port`; `None` if the port is invalid, which `http` would treat as missing.
+pub(super) fn host_and_port(authority: &Authority, default_port: u16) -> Option<String> {
+    let port = match authority.as_str().strip_prefix(authority.host())? {
+        "" | ":" => default_port,
+        rest => rest.strip_prefix(':')?.parse().ok().filter(|port| *port != 0)?,
+    };
+    Some(format!("{}:{port}", authority.host()))
+}
+
+/// Opens the connection below TLS. The addresses of a name share the time.
+fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>> {
+    if let Some(proxy) = route.proxy {
+        return proxy.oneshot(uri).map_ok(TokioIo::into_inner).boxed();
+    }
+    let cap = if route.has_alternative { CONNECT_TIMEOUT } else { Duration::MAX };
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
-    let tcp_timeout = match timeout {
-        Timeout::PerStep(wait) => Timeout::Deadline(Instant::now() + wait.min(CONNECT_TIMEOUT)),
-        Timeout::Unlimited | Timeout::Deadline(_) => timeout,
-    };
-    let stream = tcp_timeout.run("connection", tcp.oneshot(uri.clone())).await??.into_inner();
-    let (Some("https"), Some(host)) = (uri.scheme_str(), uri.host()) else {
-        return Ok(Box::new(stream));
-    };
+    tcp.set_connect_timeout(route.timeout.left().map(|left| left.min(cap)));
+    tcp.oneshot(uri).map_ok(|io| Box::new(io.into_inner()) as BoxedIo).err_into().boxed()
+}
+
+pub(super) async fn connect(
+    uri: Uri,
+    route: Route,
+    tls: impl Fn() -> Result<ClientTls, BoxError>,
+) -> Result<BoxedIo, BoxError> {
+    let timeout = route.timeout;
+    let stream = timeout.run("connection", dial(uri.clone(), route)).await;
+    let stream = stream.or(Err(TransportError::Deadline("connection")))??;
+    let (Some("https"), Some(host)) = (uri.scheme_str(), uri.host()) else { return Ok(stream) };
     let ClientTls { config, server_name } = tls()?;
     let name = if server_name.is_empty() { host.trim_matches(['[', ']']) } else { &server_name };
     let name = ServerName::try_from(name.to_owned())
@@ -129,6 +184,13 @@ pub(super) fn describe(err: &(dyn Error + 'static)) -> String {
     let mut causes = std::iter::successors(Some(err), |&cause| cause.source());
     if let Some(text) = causes.find_map(|cause| explain_with_hint(cause.downcast_ref()?)) {
         return text;
+    }
+    if err
+        .downcast_ref()
+        .and_then(io::Error::get_ref)
+        .is_some_and(<dyn Error + Send + Sync>::is::<Elapsed>)
+    {
+        return TransportError::Deadline("connection").to_string();
     }
     match (err.downcast_ref::<hyper::Error>(), err.source()) {
         (Some(err), _) if err.is_parse() => {

@@ -25,6 +25,7 @@ mod cluster;
 mod command_lines;
 mod compat;
 mod completion;
+mod connections;
 mod credentials;
 mod ctl;
 mod diagnostics;
