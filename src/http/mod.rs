@@ -30,7 +30,7 @@ mod serve;
 mod spans;
 mod state;
 
-pub(crate) use access::AccessGuard;
+pub(crate) use access::{AccessGuard, Origins};
 pub(crate) use app::App;
 pub(crate) use connection::listener::Listener;
 pub(crate) use internal::serve_internal;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::access::AccessGuard;
+use super::access::{AccessGuard, Origins};
 use super::jobs::limits::JobLimitRules;
 use super::request::adding::AddRules;
 use super::request::otlp::OtlpRules;
@@ -20,6 +20,8 @@ pub(crate) struct Options {
     pub(crate) settings: Arc<Settings>,
     /// Access control, if `--web.config.file` or `--auth.config.file` is set.
     pub(crate) guard: Option<Arc<AccessGuard>>,
+    /// `--web.cors.origin`, if it is set.
+    pub(crate) origins: Option<Origins>,
     /// The `--add.*` flags.
     pub(crate) add: AddRules,
     /// The `--otlp.*` flags; `None` without `--otlp.enable`.
@@ -47,6 +49,7 @@ impl Options {
         ParseOptions {
             openmetrics: self.settings.openmetrics,
             strip_timestamps: self.settings.strip_timestamps,
+            ..ParseOptions::default()
         }
     }
 

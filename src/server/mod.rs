@@ -152,6 +152,7 @@ impl Server {
     }
 
     async fn assemble(mut settings: Settings) -> Result<Server, Error> {
+        warn_on_quoted_values(&settings);
         for note in &settings.notes {
             tracing::info!(detail = note, "note on the persistence flags");
         }
@@ -382,6 +383,16 @@ fn replica_options(
     }
 }
 
+/// Warns about quotes that no shell has removed, as in Docker's `--env-file` or a pod's `args`.
+fn warn_on_quoted_values(settings: &Settings) {
+    for (flag, value) in &settings.shown {
+        // The route prefix is shown with a leading slash.
+        if value.trim_start_matches('/').starts_with(['"', '\'', '\u{2018}', '\u{201c}']) {
+            tracing::warn!(flag, "the quotes are part of this setting's value; remove them");
+        }
+    }
+}
+
 /// Returns the host name, which is the replica's default name at its first start.
 fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
@@ -391,8 +402,10 @@ fn host_name() -> String {
 fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Options, Error> {
     let web_file = settings.web_config_file.clone();
     let auth_file = settings.auth_config_file.clone();
+    let origins = settings.cors_origin.as_deref().map(http::Origins::new);
     Ok(http::Options {
         guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
+        origins: origins.transpose().map_err(Error::Access)?,
         add: http::AddRules::new(settings),
         ttl: http::TtlRules::open(settings, metrics)
             .map_err(|err| Error::TtlRules(err.to_string()))?,

@@ -114,6 +114,9 @@ settings! {
     "web.config.file" => File(web_config_file: Option<PathBuf> = None);
     /// Authorization file that defines which clients may push, delete, read and administer.
     "auth.config.file" => File(auth_config_file: Option<PathBuf> = None);
+    /// Regular expression for the origins whose pages may push from a browser (CORS). It is fully
+    /// anchored, as in `https://shop\.example\.com`.
+    "web.cors.origin" => Optional(cors_origin: Option<String> = None);
     /// Path to scrape the pushed metrics from.
     "web.telemetry-path" => Text(telemetry_path: String = "/metrics".to_owned());
     /// URL under which clients reach this process. Its path becomes the prefix of all routes, and

@@ -3,7 +3,9 @@
 const assert = require("node:assert/strict");
 const { execFileSync, spawn } = require("node:child_process");
 const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
 const fs = require("node:fs");
+const http = require("node:http");
 const os = require("node:os");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { chromium } = require("playwright-core");
@@ -98,10 +100,24 @@ const leaderOf = (gates) =>
     return gates.find((gate) => gate.name === leader) ?? assert.fail("none of them is the leader");
   });
 
+/** Writes a temporary file, and returns its path. @param {string} text */
+function configFile(text) {
+  const path = `${dir}/${randomUUID()}.yml`;
+  fs.writeFileSync(path, text);
+  return path;
+}
+
+/** Serves a page, and returns its origin. @param {string} html */
+async function site(html) {
+  const server = http.createServer((_, response) => response.end(html));
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  return `http://127.0.0.1:${port}`;
+}
+
 /** Starts a replica, pushes two jobs, then adds a password. @param {string} file web config */
 async function guarded(file) {
-  const path = `${dir}/${randomUUID()}.yml`;
-  fs.writeFileSync(path, "{}");
+  const path = configFile("{}");
   const [gate] = await replicas(1, "", [`--web.config.file=${path}`]);
   for (const job of "ab") await push(gate, { job });
   fs.writeFileSync(path, file);
@@ -118,6 +134,7 @@ const launch = () =>
 module.exports = {
   THEMES,
   TIMEOUT_MS,
+  configFile,
   eventually,
   guarded,
   launch,
@@ -125,4 +142,5 @@ module.exports = {
   push,
   read,
   replicas,
+  site,
 };

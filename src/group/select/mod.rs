@@ -168,6 +168,16 @@ impl Selection {
 }
 
 impl Selector {
+    /// Compiles a regular expression into a predicate that matches as `=~` does.
+    pub(crate) fn compile_regex(
+        text: &str,
+    ) -> Result<impl FnMut(&str) -> bool + use<>, impl std::error::Error + use<>> {
+        Expression::new(text, &mut budget::RegexBudget::default()).map(|expression| {
+            let mut compiled = expression.compile();
+            move |value: &str| compiled.matches(value)
+        })
+    }
+
     #[cfg(test)]
     pub(crate) fn matches(&self, key: &GroupingKey) -> bool {
         self.0.iter().all(|matcher| matcher.compile()(matcher.value_in(key)))

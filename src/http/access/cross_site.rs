@@ -3,9 +3,13 @@
 use http::header::{HOST, ORIGIN};
 use http::request::Parts;
 
+/// A request extension that exempts a push from this check, because of `--web.cors.origin`.
+#[derive(Clone)]
+pub(crate) struct AllowedOrigin;
+
 /// Whether browser headers show a mutating request from another origin. False for other clients.
 pub(super) fn is_cross_site_write(head: &Parts, external_url: Option<&str>) -> bool {
-    if head.method.is_safe() {
+    if head.method.is_safe() || head.extensions.get::<AllowedOrigin>().is_some() {
         return false;
     }
     if let Some(site) = head.headers.get("sec-fetch-site") {

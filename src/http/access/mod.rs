@@ -2,7 +2,7 @@
 //!
 //! Access is decided from the request head alone, before the request takes a concurrency slot or
 //! its body is read; only the jobs of an OTLP export are checked later. Without either configuration
-//! file, none of this code runs.
+//! file, only `origins` is used.
 //!
 //! This module must never store or log a password or token, or trust an unverified certificate name.
 
@@ -13,6 +13,7 @@ mod check;
 mod cross_site;
 mod handshake;
 mod hash;
+mod origins;
 mod passwords;
 mod principal;
 mod rights;
@@ -24,7 +25,9 @@ use std::sync::Arc;
 use self::auth_file::{AuthFile, Credential};
 use self::bucket::{Rate, TokenBucket};
 pub(crate) use self::check::has_certificate;
+pub(crate) use self::cross_site::AllowedOrigin;
 use self::handshake::TlsInfo;
+pub(crate) use self::origins::Origins;
 use self::passwords::PasswordVerifier;
 pub(crate) use self::principal::{Caller, Principal};
 pub(crate) use self::rights::{RequiredAccess, Verb};

@@ -15,7 +15,7 @@ pub(crate) enum Denial {
     Forbidden(String, Challenges),
     #[error(
         "Forbidden: cross-site request rejected; if it came from this gateway's web UI behind a \
-             proxy, set --web.external-url"
+             proxy, set --web.external-url; to let another site push, set --web.cors.origin"
     )]
     CrossSite,
     #[error("timed out waiting to verify the password (--limits.request-timeout); try again")]

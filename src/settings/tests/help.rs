@@ -75,7 +75,7 @@ const VARIABLES: &str = "\
 Each flag can also be set by the variable below its name. A flag, including its `--no-` form, replaces its variable entirely.
 
 - A switch takes `true`, `false`, `1` or `0`. A repeatable flag takes a comma-separated list. An empty variable is ignored, as is trailing whitespace.
-- The log names the variables in use, and warns about those that look misspelled. \
+- The log names the variables in use, and warns about unknown ones, and about values in quotes. \
 The variables that Kubernetes and Docker links set for a service, such as `QUORUMGATE_PORT`, are ignored.
 - [`ctl`](security/tools.md) also reads the variables for the peer secret, certificate, key, CA and allowed names. \
 The server ignores these five if it has no peer port, or if its flags already name a secret or a complete set of certificate files. \

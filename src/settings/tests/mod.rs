@@ -115,6 +115,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("ttl.config.file", "", "ttl.yml", "ttl.yml"),
     ("ttl.default", "never", "1w", "7d"),
     ("web.config.file", "", "web.yml", "web.yml"),
+    ("web.cors.origin", "", "https://.+", "https://.+"),
     ("web.enable-admin-api", "false", "true", "true"),
     ("web.enable-lifecycle", "false", "true", "true"),
     ("web.external-url", "", "http://x.example/", "http://x.example/"),

@@ -3,6 +3,7 @@
 mod certificates;
 mod challenges;
 mod clients;
+mod cors;
 mod limits;
 mod passwords;
 mod permissions;

@@ -22,6 +22,7 @@ fn options() -> Options {
     Options {
         guard: None,
         add: crate::http::AddRules::new(&settings),
+        origins: None,
         otlp: None,
         ttl: crate::http::TtlRules::default(),
         socket: None,
