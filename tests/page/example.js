@@ -5,6 +5,7 @@ const { push, read } = require("./stage.js");
 const VIEWS = {
   groups: "",
   group: "?view=group&l.job=backup&l.instance=db-2&l.region=eu-west",
+  failed: "?view=group&l.job=cert-renewal&l.domain=example.org",
   deadlines: "?view=group&l.job=etl&l.stage=load",
   aggregated: "?view=group&l.job=checkout",
   cleanup: `?view=cleanup&match={job=~"etl|backup|checkout"}`,
@@ -37,7 +38,10 @@ async function fill(gate, pause = () => {}) {
   const pushes = [
     [{ job: "search-index", env: "prod" }, rows(400)],
     [failing, BACKUP],
-    [{ job: "cert-renewal", domain: "example.org" }, "certificates 3\n"],
+    [
+      { job: "cert-renewal", domain: "example.org" },
+      "batch_job_success 0\nbatch_job_exit_code 3\n",
+    ],
     [{ job: "etl", stage: "extract" }, rows(120)],
     [{ job: "etl", stage: "load" }, rows(60)],
     [failing, "# TYPE backup_size_bytes gauge\nbackup_size_bytes 0 1700000000000\n", 400],

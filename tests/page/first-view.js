@@ -13,16 +13,18 @@ const VIEWS = {
   "a search": "?filter=host-7",
   "by size, from the middle": "?sort=size&from=50000",
   "a search inside metrics": "?filter=step=4&deep=1",
+  "only failing": "?failed=1",
   jobs: "?view=jobs",
 };
 
 /** @param {number} groups */
 async function filled(groups) {
   const [gate] = await replicas(1);
-  const body = [0, 1, 2, 3, 4].map((step) => `seconds{step="${step}"} 1\n`).join("");
+  const body = [1, 2, 3, 4].map((step) => `seconds{step="${step}"} 1\n`).join("");
   const client = async (/** @type {number} */ first) => {
     for (let n = first; n < groups; n += 64) {
-      await push(gate, { job: `job-${n % 1000}`, instance: `host-${n}` }, body);
+      const result = `batch_job_success ${Number(n % 10 > 0)}\n`;
+      await push(gate, { job: `job-${n % 1000}`, instance: `host-${n}` }, body + result);
     }
   };
   await Promise.all(Array.from({ length: 64 }, (_, first) => client(first)));

@@ -2,9 +2,7 @@
 // request to any host other than the replicas.
 
 const assert = require("node:assert/strict");
-const { execFileSync } = require("node:child_process");
-const { once } = require("node:events");
-const http = require("node:http");
+const { execFileSync, spawnSync } = require("node:child_process");
 const { after, describe, it } = require("node:test");
 const axe = require("axe-core");
 const { VIEWS, fill } = require("./example.js");
@@ -18,6 +16,7 @@ const {
   push,
   read,
   replicas,
+  site,
 } = require("./stage.js");
 
 /** @typedef {import("playwright-core").Page} Page */
@@ -139,6 +138,51 @@ describe("the web UI", () => {
     await lists(page, "b");
   });
 
+  story("marks and lists failed, overdue and rejected jobs", async ({ page, gate }) => {
+    /** @param {string} job @param {number} code */
+    const run = (job, code, every = "1h") => {
+      const flags = [`--job=${job}`, `--expect-every=${every}`, `--endpoint=${gate.url}`];
+      const args = ["run", ...flags, "--", "sh", "-c", `exit ${code}`];
+      assert.equal(spawnSync(String(process.env.QUORUMGATE_BIN), args).status, code);
+    };
+    const marks = () => page.locator("tbody .pill.bad").allTextContents();
+    run("a", 0);
+    run("b", 3);
+    run("c", 0, "1s");
+    await push(gate, { job: "d" }, "m 1 5\n", 400);
+    const body = `# TYPE batch_job_success gauge
+      batch_job_success{step="1"} 1\nbatch_job_success{step="2"} 0\n`;
+    await read(gate, "add/metrics/job/e", { method: "POST", body });
+    await page.goto(`${gate.url}?sort=failure`);
+    await lists(page, "e d b c a");
+    assert.deepEqual(await marks(), ["failed", "rejected", "failed", "overdue"]);
+    await page.getByLabel("Only failing 4").check();
+    await lists(page, "e d b c");
+    await page.goto(`${gate.url}?view=group&l.job=b`);
+    await sees(page, "Last run failed with exit code 3.");
+    assert.equal(await page.getByText("An earlier push failed").count(), 0);
+    await page.goto(`${gate.url}?view=jobs&sort=job`);
+    await page.getByLabel("Only failing 4").check();
+    await lists(page, "b c d e");
+    assert.deepEqual(await marks(), ["1 failed", "1 overdue", "1 rejected", "1 failed"]);
+    for (const job of "bcd") run(job, 0);
+    await lists(page, "e");
+  });
+
+  story("escapes invisible and bidirectional characters", async ({ page, gate }) => {
+    const [job, shown] = ["é\u202e\u200b", "é\\u202e\\u200b"];
+    await push(gate, { job }, `# HELP m "${job}"\nm 1\n{"${job}"} 1\n`);
+    await push(gate, { job }, `{"${job}",l="${job}"} 1\n`.repeat(2), 400);
+    const cleanups = [`{job="${job}"}`, `{job=${job}}`].map((it) => `view=cleanup&match=${it}`);
+    for (const query of ["", "view=jobs", ...cleanups, `view=group&l.job=${job}`]) {
+      await page.goto(`${gate.url}?${query}`);
+      await sees(page, shown);
+      assert.doesNotMatch(String(await page.textContent("html")), /[\u202e\u200b]/);
+    }
+    assert.ok((await page.title()).includes(shown));
+    assert.equal(await page.locator(".help").first().textContent(), `"${shown}"`);
+  });
+
   story("deletes one, a selection and all, each after confirming", async ({ page, gate }) => {
     for (const job of "bcdef") await push(gate, { job });
     await page.goto(`${gate.url}status`);
@@ -194,7 +238,7 @@ describe("the web UI", () => {
     }
   });
 
-  it("works behind a password, which no other site can use", async (test) => {
+  it("works behind a password, which no other site can use", async () => {
     const gate = await guarded(`
       basic_auth_users: {u: $2b$04$SwaVxCnV122tDXAWDbCOtu.vfZruhT5Tg4DR2lT.cA9Hbr75vNVGW}
       http_server_config: {headers: {Content-Security-Policy: "default-src 'self'"}}`);
@@ -208,11 +252,7 @@ describe("the web UI", () => {
     await lists(page, "");
 
     const form = `<html><form method="post" action="${gate.url}metrics/job/forged"><button>Go`;
-    const other = http.createServer((_, response) => response.end(form)).listen(0, "127.0.0.1");
-    test.after(() => other.close().closeAllConnections());
-    await once(other, "listening");
-    const { port } = /** @type {import("node:net").AddressInfo} */ (other.address());
-    await page.goto(`http://127.0.0.1:${port}/`);
+    await page.goto(await site(form));
     await press(page, "Go");
     await sees(page, "cross-site request rejected");
     await page.goto(gate.url);

@@ -29,6 +29,18 @@ pub(super) fn label(name: &str, value: &str) -> String {
     label_name(name) + "=" + &quote(value.as_bytes())
 }
 
+/// Escapes invisible and bidirectional characters as in a label, but keeps quotes and newlines.
+pub(super) fn visible(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            ' '..='~' | '\n' => shown.push(c),
+            _ => shown += quote(c.encode_utf8(&mut [0; 4]).as_bytes()).trim_matches('"'),
+        }
+    }
+    shown
+}
+
 fn label_name(name: &str) -> String {
     if is_legacy_label_name(name) { name.to_owned() } else { quote(name.as_bytes()) }
 }

@@ -1,6 +1,6 @@
 //! The tables of metric families on a group's page.
 
-use super::display::{Labels, RelativeTime, count};
+use super::display::{Labels, RelativeTime, count, visible};
 use super::page_budget::{PageBudget, shortened};
 use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
 use crate::group::{Group, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, StoredFamily};
@@ -52,9 +52,10 @@ impl FamilyTable {
         now: UnixNanos,
     ) -> Self {
         let kind = family.kind();
-        let help = shortened(family.help()).into_owned();
+        let name = visible(family.name());
+        let help = visible(&shortened(family.help()));
         budget.charge_block();
-        budget.charge_text(family.name());
+        budget.charge_text(&name);
         budget.charge_text(&help);
         let mut rows = Vec::new();
         for metric in MetricsIter::new(&family.metrics()) {
@@ -68,7 +69,7 @@ impl FamilyTable {
             rows.push(row);
         }
         FamilyTable {
-            name: family.name().to_owned(),
+            name,
             help,
             kind: kind.as_str_name(),
             pushed: RelativeTime::new(family.pushed_at(), now),

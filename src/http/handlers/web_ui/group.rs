@@ -1,10 +1,10 @@
 //! One group, as a row in a list and as its detail page.
 
-use super::commands;
 use super::context::{Content, PageContext};
-use super::display::{Labels, RelativeTime, count, job_first, link, size};
+use super::display::{Labels, RelativeTime, count, job_first, link, size, visible};
 use super::family::FamilyTable;
 use super::page_budget::{PageBudget, shortened};
+use super::{commands, problems};
 use crate::group::{Deadlines, Group, GroupingKey};
 use crate::http::response::error::ApiResult;
 use crate::time::clock::UnixNanos;
@@ -21,8 +21,12 @@ pub(super) struct GroupSummary {
     pub(super) created: RelativeTime,
     pub(super) pushed: Option<RelativeTime>,
     pub(super) failure: Option<RelativeTime>,
+    pub(super) problems: Vec<&'static str>,
+    pub(super) run_failed_at: Option<UnixNanos>,
+    pub(super) exit_code: Option<f64>,
+    pub(super) rejected_at: Option<UnixNanos>,
     pub(super) reason: Option<String>,
-    pub(super) failed: bool,
+    pub(super) rejected: bool,
     pub(super) expires: Option<RelativeTime>,
     /// When the next push is due, according to `X-Pushgateway-Expect-Every`.
     pub(super) expected: Option<RelativeTime>,
@@ -53,9 +57,13 @@ impl GroupSummary {
             aggregated: group.is_aggregated(),
             created: RelativeTime::new(group.created_at(), now),
             pushed: group.push_time().map(|at| RelativeTime::new(at, now)),
-            failure: group.push_failure_time().map(|at| RelativeTime::new(at, now)),
-            reason: group.failure_reason().map(str::to_owned),
-            failed: !group.last_push_successful(),
+            failure: problems::last_failure(group).map(|at| RelativeTime::new(at, now)),
+            problems: problems::of(group).collect(),
+            run_failed_at: problems::run_failed_at(group),
+            exit_code: problems::exit_code(group),
+            rejected_at: group.push_failure_time(),
+            reason: group.failure_reason().map(visible),
+            rejected: !group.last_push_successful(),
             expires: expires_at.map(|at| RelativeTime::from_deadline(at, now)),
             expected: expected.map(|push| RelativeTime::from_deadline(push.by, now)),
             overdue: expected.is_some_and(|push| push.overdue),
@@ -104,5 +112,5 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         .then(|| (count(stored.writer_count()), count(stored.baseline_count())));
     let detail =
         Detail { group, writers, families, hidden_families, base: &page.base, path, queries };
-    Ok(Content { title: shortened(key.job()).into_owned(), ..Content::render("Groups", &detail)? })
+    Ok(Content { title: visible(&shortened(key.job())), ..Content::render("Groups", &detail)? })
 }

@@ -1,10 +1,11 @@
 //! The list of groups.
 
 use super::context::{Content, PageContext};
-use super::display::{count, totals};
+use super::display::totals;
 use super::group::GroupSummary;
 use super::listing::Listing;
 use super::page_budget::PageBudget;
+use super::problems::{is_failing, last_failure};
 use super::search::Search;
 use crate::group::Group;
 use crate::http::response::error::ApiResult;
@@ -18,10 +19,10 @@ const ORDERS: &[(&str, Rank)] = &[
     ("age", |group| -i128::from(group.created_at().0)),
     ("series", |group| group.series().into()),
     ("size", |group| group.bytes().into()),
-    // Groups whose last push failed come before those that have recovered.
+    // Failing groups come before those that have recovered.
     ("failure", |group| {
-        let at = group.push_failure_time().unwrap_or_default().0;
-        (i128::from(!group.last_push_successful()) << 64) + i128::from(at)
+        let at = last_failure(group).unwrap_or_default().0;
+        (i128::from(is_failing(group)) << 64) + i128::from(at)
     }),
 ];
 
@@ -30,7 +31,6 @@ const ORDERS: &[(&str, Rank)] = &[
 struct Groups<'a> {
     page: &'a PageContext<'a>,
     totals: String,
-    failing: String,
     /// Whether any stored group is aggregated, including those that are not listed.
     has_aggregated: bool,
     listing: Listing<'a>,
@@ -41,14 +41,10 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let (sort, rank) = page.parameters.choice("sort", ORDERS)?;
     let mut listing = Listing::from_parameters(&page.parameters, sort)?;
     let mut search = Search::parse(listing.filter)?;
-    let (deep, only_failed) = (listing.has("deep"), listing.has("failed"));
+    let deep = listing.has("deep");
     let mut found: Vec<_> =
         page.view.groups().filter(|group| search.matches_group(group, deep)).collect();
-    let fails = |group: &&Group| !group.last_push_successful();
-    let failing = count(found.iter().copied().filter(fails).count() as u64);
-    if only_failed {
-        found.retain(fails);
-    }
+    listing.filter_failing(&mut found, is_failing);
     let mut budget = PageBudget::new();
     let utf8_names = page.options.settings.utf8_names;
     let now = page.now;
@@ -58,5 +54,5 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let rows = listing.rows(found, |group| rank(group), row);
     let totals = totals(page.view);
     let has_aggregated = page.view.groups().any(Group::is_aggregated);
-    Content::render("Groups", &Groups { page, totals, failing, has_aggregated, listing, rows })
+    Content::render("Groups", &Groups { page, totals, has_aggregated, listing, rows })
 }

@@ -1,9 +1,12 @@
-//! The list of jobs with their usage.
+//! The list of jobs with their usage and problems.
+
+use std::collections::BTreeMap;
 
 use super::context::{Content, PageContext};
 use super::display::{Labels, count, label, link, size, totals};
 use super::listing::Listing;
 use super::page_budget::{PageBudget, shortened};
+use super::problems;
 use super::search::Search;
 use crate::group::JobUsage;
 use crate::http::handlers::usage::{JOB_ORDERS, aggregated_groups_by_job};
@@ -22,6 +25,8 @@ struct Row {
     link: String,
     /// Whether any of the job's groups is aggregated.
     aggregated: bool,
+    /// How many of its groups have each problem.
+    problems: BTreeMap<&'static str, u64>,
     figures: [(&'static str, String); 5],
     /// The job's share of all stored bytes.
     percent: u64,
@@ -31,7 +36,14 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let (sort, figure) = page.parameters.choice("sort", JOB_ORDERS)?;
     let mut listing = Listing::from_parameters(&page.parameters, sort)?;
     let mut search = Search::parse(listing.filter)?;
-    let found = page.view.jobs().filter(|job| search.matches_job(job.job())).collect();
+    let mut found = page.view.jobs().filter(|job| search.matches_job(job.job())).collect();
+    let mut failing = BTreeMap::<&str, BTreeMap<&str, u64>>::new();
+    for group in page.view.groups() {
+        for problem in problems::of(group) {
+            *failing.entry(group.key().job()).or_default().entry(problem).or_default() += 1;
+        }
+    }
+    listing.filter_failing(&mut found, |job: &JobUsage| failing.contains_key(job.job()));
     let mut budget = PageBudget::new();
     let aggregated = aggregated_groups_by_job(page.view);
     let row = |job: &JobUsage| {
@@ -39,6 +51,7 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
             name: Labels::new(std::iter::once(("job", job.job())), &mut budget),
             link: groups_link(job.job()),
             aggregated: aggregated.contains_key(job.job()),
+            problems: failing.remove(job.job()).unwrap_or_default(),
             figures: [
                 ("Groups", count(job.groups)),
                 ("Series", count(job.series)),

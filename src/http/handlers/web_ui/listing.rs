@@ -16,6 +16,7 @@ pub(super) struct Listing<'a> {
     /// The number of rows on all pages; `shown` is the number on this page.
     found: usize,
     shown: usize,
+    pub(super) failing: u64,
 }
 
 impl<'a> Listing<'a> {
@@ -30,12 +31,22 @@ impl<'a> Listing<'a> {
         }
         let from = parameters.number("from")?.unwrap_or(0);
         let reverse = parameters.text("reverse").is_some();
-        Ok(Listing { parameters, filter, sort, reverse, from, found: 0, shown: 0 })
+        Ok(Listing { parameters, filter, sort, reverse, from, found: 0, shown: 0, failing: 0 })
     }
 
     /// Whether the query turns on this checkbox, such as `deep` or `failed`.
     pub(super) fn has(&self, switch: &str) -> bool {
         self.parameters.text(switch).is_some()
+    }
+
+    /// Counts the failing items, and removes the others if "Only failing" is on.
+    pub(super) fn filter_failing<T>(&mut self, found: &mut Vec<&T>, fails: impl Fn(&T) -> bool) {
+        let keeps_all = !self.has("failed");
+        found.retain(|item| {
+            let is_failing = fails(item);
+            self.failing += u64::from(is_failing);
+            is_failing || keeps_all
+        });
     }
 
     /// Builds the rows of this page. Stops early when `row` returns `None` (the page is full).

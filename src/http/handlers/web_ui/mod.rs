@@ -33,6 +33,7 @@ mod groups;
 mod jobs;
 mod listing;
 mod page_budget;
+mod problems;
 mod search;
 
 use cluster::ClusterPanel;
