@@ -210,7 +210,7 @@ pub(super) struct Groups {
 #[derive(Debug, Args)]
 pub(super) struct Import {
     /// The data directory of a stopped replica, a file from `ctl snapshot save`, or a Pushgateway
-    /// persistence file. It is not modified
+    /// persistence file; `-` is standard input. It is not modified
     #[arg(value_name = "SOURCE", value_parser = non_empty::<String>)]
     pub(super) source: String,
     /// Replace groups that already exist in the cluster instead of skipping them
@@ -260,11 +260,21 @@ pub(super) struct Save {
 /// `ctl snapshot inspect`.
 #[derive(Debug, Args)]
 pub(super) struct Inspect {
-    /// The snapshot file
+    /// The snapshot file, or `-` for standard input
     #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
     pub(super) file: String,
     #[command(flatten)]
     pub(super) output: Format,
+}
+
+/// `ctl snapshot report`.
+#[derive(Debug, Args)]
+pub(super) struct Report {
+    /// The value of the metric's label `backup`, which distinguishes clusters and schedules
+    #[arg(value_name = "NAME", value_parser = non_empty::<String>)]
+    pub(super) name: String,
+    #[command(flatten)]
+    pub(super) remote: Remote,
 }
 
 /// `ctl snapshot restore`.
@@ -272,7 +282,7 @@ pub(super) struct Inspect {
 #[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
 pub(super) struct Restore {
     /// A snapshot, a Pushgateway persistence file, or a directory, whose newest timestamped
-    /// snapshot is used
+    /// snapshot is used; `-` is standard input
     #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
     pub(super) file: String,
     /// The data directory to restore into

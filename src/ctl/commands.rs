@@ -319,6 +319,12 @@ pub(super) enum Snapshot {
     /// Verify an entire snapshot file and show a summary of its contents
     #[command(after_help = offline(&["ctl snapshot inspect backup.snapshot -o json"], &[]))]
     Inspect(args::Inspect),
+    /// Record that a backup has succeeded, for the backup alerts.
+    ///
+    /// Sets `quorumgate_backup_last_success_timestamp_seconds` to the current time. Run it only
+    /// after the snapshot was verified and uploaded.
+    #[command(after_help = online(&["ctl snapshot report nightly"], &[]))]
+    Report(args::Report),
     /// Restore a snapshot into an empty data directory, as a new one-member cluster.
     ///
     /// Start the replica with the usual flags, then let others join. For disaster recovery, add
@@ -367,9 +373,10 @@ impl Ctl {
             | Ctl::Unfence(args::Unfence { remote, .. })
             | Ctl::Recover(args::RecoverRunning { remote, .. })
             | Ctl::Group(Group::Import(args::Import { remote, .. }))
-            | Ctl::Snapshot(Snapshot::Save(args::Save { remote, storage_path: None, .. })) => {
-                Some(remote)
-            }
+            | Ctl::Snapshot(
+                Snapshot::Save(args::Save { remote, storage_path: None, .. })
+                | Snapshot::Report(args::Report { remote, .. }),
+            ) => Some(remote),
             Ctl::Check(args)
             | Ctl::Digest(args)
             | Ctl::Member(

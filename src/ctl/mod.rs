@@ -33,7 +33,7 @@ use serde_json::Value;
 
 pub use self::backup::target::drop_unfinished;
 pub(crate) use self::backup::target::is_stdout;
-use self::backup::{recover, save, snapshot};
+use self::backup::{recover, report, save, snapshot};
 use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
 use self::groups::{import, job_usage, manage};
 use self::membership::change::Change;
@@ -137,7 +137,11 @@ fn execute(
         // Connections run on a worker thread, because this thread may block on a disk or a pipe.
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        runtime.map_err(Failure::local)?.block_on(dispatch(&ctl, out))
+        let runtime = runtime.map_err(Failure::local)?;
+        let result = runtime.block_on(dispatch(&ctl, out));
+        // Dropping the runtime would wait for abandoned DNS lookups.
+        runtime.shutdown_background();
+        result
     });
     match (result, ctl) {
         (Err(failure), Ctl::Rollout(Rollout::Check(args))) if args.hook_advice.is_some() => {
@@ -176,6 +180,7 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Answer, Failure> {
         Ctl::Group(Group::Import(args)) => import::import(args).await,
         Ctl::Snapshot(Snapshot::Save(args)) => save::save(args, out).await,
         Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
+        Ctl::Snapshot(Snapshot::Report(args)) => report::report(&args.remote, &args.name).await,
         Ctl::Snapshot(Snapshot::Restore(args)) => snapshot::restore(args),
         Ctl::Digest(args) => digest::digest(args).await,
         Ctl::Certs(args) => certs::create(args),

@@ -2,6 +2,7 @@
 
 pub(super) mod overwrite;
 pub(super) mod recover;
+pub(super) mod report;
 pub(super) mod save;
 pub(super) mod snapshot;
 pub(super) mod target;

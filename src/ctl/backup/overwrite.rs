@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{snapshot, timestamped};
 use crate::ctl::args::Save;
 use crate::ctl::{Answer, DRY_RUN, table};
-use crate::raft::offline::{self, InspectedSnapshot, StateSummary};
+use crate::raft::offline::{self, InspectedSnapshot};
 
 /// The existing files that a new snapshot displaces.
 #[derive(Default)]
@@ -35,11 +35,12 @@ impl Overwrite {
 
     /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
     /// data. Fails if the `new` snapshot would replace such a backup, and exempts it from `--keep`.
-    pub(super) fn protect_backups(&mut self, new: &StateSummary) -> io::Result<()> {
+    pub(super) fn protect_backups(&mut self, new: &InspectedSnapshot) -> io::Result<()> {
         let is_protected = |path: &Path| {
-            new.groups == 0
-                && offline::inspect(path)
-                    .is_ok_and(|old| old.summary.groups > 0 && old.summary.cluster != new.cluster)
+            !new.has_client_data
+                && offline::inspect(path).is_ok_and(|old| {
+                    old.has_client_data && old.summary.cluster != new.summary.cluster
+                })
         };
         if self.replace.as_deref().is_some_and(is_protected) {
             return Err(not_replaced(

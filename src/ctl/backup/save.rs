@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::overwrite::Overwrite;
 use super::target::{PartialFile, Target};
-use super::timestamped;
+use super::{report, timestamped};
 use crate::client::{AGENT, ResponseStream};
 use crate::ctl::args::Save;
 use crate::ctl::progress::Progress;
@@ -61,11 +61,16 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     let inspected = offline::inspect(&part.path)?;
     let mut overwrite = plan()?;
     if !args.force {
-        overwrite.protect_backups(&inspected.summary).map_err(path_error)?;
+        overwrite.protect_backups(&inspected).map_err(path_error)?;
     }
     part.publish(&target).map_err(path_error)?;
     overwrite.delete_old().map_err(path_error)?;
-    Ok(overwrite.done(args, &target, &inspected))
+    let mut answer = overwrite.done(args, &target, &inspected);
+    if let Err(err) = report::after_save(args).await {
+        let why = format!("the backup is saved, but its time was not recorded: {err}");
+        answer.err += &Answer::with_notice(String::new(), 0, &why).err;
+    }
+    Ok(answer)
 }
 
 /// Streams the snapshot to stdout, a pipe or a device. Only its trailer is checked; run

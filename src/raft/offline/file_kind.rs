@@ -10,7 +10,7 @@ use crate::storage::is_snapshot_start;
 use super::error::Error;
 
 /// Enough bytes to distinguish all kinds.
-const HEAD_BYTES: u64 = 64;
+pub(super) const HEAD_BYTES: u64 = 64;
 /// The magic bytes of gzip, zstd, xz, bzip2 and zip.
 const COMPRESSED_MAGIC: [&[u8]; 5] =
     [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh", b"PK\x03\x04"];

@@ -9,6 +9,7 @@ mod error;
 mod file_kind;
 mod import_pushgateway;
 mod owner;
+mod pipe;
 mod read_only;
 mod rebuild;
 mod recover;
@@ -23,8 +24,8 @@ pub(crate) use file_kind::is_pushgateway_file;
 pub(crate) use read_only::ReadOnlyDataDir;
 pub(crate) use recover::OfflineReplica;
 pub(crate) use snapshot::{
-    InspectedSnapshot, RestoreOptions, import_persistence_file, inspect, is_used, restore,
-    would_set_aside,
+    BACKUP_JOB, InspectedSnapshot, RestoreOptions, import_persistence_file, inspect, is_used,
+    restore, would_set_aside,
 };
 pub(crate) use stored::StoredGroups;
 pub(crate) use summary::{NewReplica, StateSummary};

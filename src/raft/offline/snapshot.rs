@@ -4,7 +4,6 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::group::Restore;
-use crate::persistence::FileContents;
 use crate::raft::state::last_applied::LastApplied;
 use crate::storage::{self, DataDir, Identity, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared};
 
@@ -12,19 +11,29 @@ use super::error::Error;
 use super::file_kind::FileKind;
 use super::import_pushgateway::{self, initial_state};
 use super::owner::ChownGuard;
+use super::pipe;
 use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
 use super::summary::{NewReplica, StateSummary};
+
+/// The job under which `ctl` records successful backups.
+pub(crate) const BACKUP_JOB: &str = "quorumgate_backup";
 
 /// A snapshot file whose checksums and state have been verified.
 pub(crate) struct InspectedSnapshot {
     pub(crate) summary: StateSummary,
     pub(crate) bytes: u64,
+    /// Whether it holds a group other than those of [`BACKUP_JOB`].
+    pub(crate) has_client_data: bool,
     file: SnapshotFile,
     last_applied: LastApplied,
 }
 
-/// Verifies an entire snapshot file, and rebuilds its state in memory. Blocks.
+/// Verifies an entire snapshot in a file or pipe, and rebuilds its state in memory. Blocks.
 pub(crate) fn inspect(path: &Path) -> Result<InspectedSnapshot, Error> {
+    pipe::as_file(path, inspect_file)
+}
+
+fn inspect_file(path: &Path) -> Result<InspectedSnapshot, Error> {
     FileKind::Snapshot.check(path)?;
     let file = SnapshotFile::verify(path).map_err(Error::Snapshot)?;
     let state = |detail: String| Error::State { path: path.to_path_buf(), detail };
@@ -37,7 +46,8 @@ pub(crate) fn inspect(path: &Path) -> Result<InspectedSnapshot, Error> {
     };
     let store = store.map_err(|err| state(err.to_string()))?;
     let summary = StateSummary::new(&store.view(), &last_applied, cluster);
-    Ok(InspectedSnapshot { summary, bytes: file.bytes, file, last_applied })
+    let has_client_data = store.view().groups().any(|group| group.key().job() != BACKUP_JOB);
+    Ok(InspectedSnapshot { summary, bytes: file.bytes, has_client_data, file, last_applied })
 }
 
 fn read_items(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error> {
@@ -50,25 +60,13 @@ fn read_items(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error>
     Ok(items)
 }
 
-/// A verified file that a replica can be restored from.
-pub(super) enum Source {
-    Snapshot(Box<InspectedSnapshot>),
-    Pushgateway(FileContents),
-}
-
-impl Source {
-    pub(super) fn open(path: &Path) -> Result<Source, Error> {
+/// Verifies a snapshot or a Pushgateway persistence file, and builds a new replica's state from it.
+pub(super) fn read_state(source: &Path, identity: &Identity) -> Result<InitialState, Error> {
+    pipe::as_file(source, |path| {
         if FileKind::detect(path) == Some(FileKind::Pushgateway) {
-            return import_pushgateway::read(path).map(Source::Pushgateway);
+            return Ok(initial_state(import_pushgateway::read(path)?, identity));
         }
-        Ok(Source::Snapshot(Box::new(inspect(path)?)))
-    }
-
-    pub(super) fn into_initial_state(self, identity: &Identity) -> Result<InitialState, Error> {
-        let InspectedSnapshot { summary, file, last_applied, .. } = match self {
-            Source::Snapshot(inspected) => *inspected,
-            Source::Pushgateway(contents) => return Ok(initial_state(contents, identity)),
-        };
+        let InspectedSnapshot { summary, file, last_applied, .. } = inspect_file(path)?;
         let state = |detail: String| Error::State { path: file.path.clone(), detail };
         let Some(applied) = last_applied.log_id else {
             return Err(state("it has no log position; use another snapshot".to_owned()));
@@ -79,7 +77,7 @@ impl Source {
         let sources = Some(summary.cluster.into_iter().collect());
         let term = applied.leader_id.term;
         Ok(InitialState { store, applied, term, sources, replaces_sources: false })
-    }
+    })
 }
 
 /// A data directory's cluster id and the ids that it replaced, but not those that it only copies.
@@ -111,7 +109,8 @@ pub(crate) fn restore(
     name: &str,
     RestoreOptions { force, replace_cluster }: RestoreOptions,
 ) -> Result<NewReplica, Error> {
-    let source = Source::open(file)?;
+    let identity = new_identity(name);
+    let mut start = read_state(file, &identity)?;
     let _owner = ChownGuard::new(path);
     let data_dir = DataDir::lock(path)?;
     let found = data_dir.identity();
@@ -120,8 +119,6 @@ pub(crate) fn restore(
         _ => Vec::new(),
     };
     let old = existing_data(found, path, force)?;
-    let identity = new_identity(name);
-    let mut start = source.into_initial_state(&identity)?;
     // The other members of this directory's former cluster may return as well.
     if !before.is_empty() {
         start.sources.get_or_insert_default().extend(before);

@@ -7,7 +7,7 @@ use crate::group::View;
 use super::error::Error;
 use super::read_only::ReadOnlyDataDir;
 use super::rebuild::new_identity;
-use super::snapshot::Source;
+use super::snapshot::read_state;
 
 /// All groups of a stopped gateway.
 pub(crate) struct StoredGroups {
@@ -21,7 +21,7 @@ impl StoredGroups {
     /// the entire state into memory, changes nothing, and blocks.
     pub(crate) fn read(source: &Path) -> Result<StoredGroups, Error> {
         if !source.is_dir() {
-            let start = Source::open(source)?.into_initial_state(&new_identity(""))?;
+            let start = read_state(source, &new_identity(""))?;
             return Ok(StoredGroups { view: start.store.view(), _data_dir: None });
         }
         let data_dir = ReadOnlyDataDir::open_stopped(source)?;

@@ -4,7 +4,7 @@
 //! A scrape every few seconds avoids sending existing groups, and provides the result of a dry run.
 
 mod missing;
-mod pusher;
+pub(in crate::ctl) mod pusher;
 mod summary;
 #[cfg(test)]
 mod tests;

@@ -21,7 +21,7 @@ use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated
 use crate::time::clock::Clock;
 use crate::time::period;
 
-const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
+pub(in crate::ctl) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 /// The only format that preserves all stored data: the text format has no native histograms.
 const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
