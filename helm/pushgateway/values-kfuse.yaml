@@ -19,5 +19,6 @@ ingress:
       backend: &gateway
         service: {name: kfuse-pushgateway, port: {name: http}}
     - {path: /sum, pathType: Prefix, backend: *gateway}
+    - {path: /late, pathType: Prefix, backend: *gateway}
     - {path: /add/metrics, pathType: Prefix, backend: *gateway}
     - {path: /set/metrics, pathType: Prefix, backend: *gateway}

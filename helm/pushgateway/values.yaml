@@ -114,14 +114,34 @@ otlp:
 backup:
   enabled: false
   schedule: "17 3 * * *"
-  # Older ones are deleted.
+  # Older ones are deleted from the volume.
   keep: 7
   # The claim that they go to. The chart makes none, since `helm --wait` would wait for the first backup.
   existingClaim: ""
   # Any other kind of volume in place of a claim, such as `nfs: {server: ..., path: ...}`.
   volume: {}
+  # Uploads each verified backup to this rclone path, such as ":s3:backups/pushgateway". A volume is then optional.
+  bucket: ""
+  # Older ones are deleted from the bucket, once the volume no longer has them. 0 deletes none.
+  bucketKeep: 0
+  # The alerts fire after this long without a backup. 0 is 25 for a daily schedule, 169 for a weekly one, and so on.
+  maxAgeHours: 0
   # Those of the replicas when empty.
   resources: {}
+
+# The container that writes to backup.bucket and reads from restore.bucket. It uses the replicas' service account.
+bucketClient:
+  # When empty, rclone/rclone:1.73 from global.imageRegistry or Docker Hub.
+  image: ""
+  # A Secret whose keys become environment variables, such as RCLONE_S3_SECRET_ACCESS_KEY.
+  existingSecret: ""
+  env: []
+  volumes: []
+  volumeMounts: []
+  # For another client. They replace files/bucket-upload.sh and bucket-download.sh, and get the same variables:
+  # [aws, s3, sync, $(BACKUP_DIR), $(BUCKET), --exclude, "*.part-*"]
+  uploadCommand: []
+  downloadCommand: []
 
 # Deletes the groups that were not pushed for a while.
 cleanup:
@@ -138,7 +158,9 @@ restore:
   existingClaim: ""
   # As that of `backup`.
   volume: {}
-  # Its place in that volume. When empty, the newest backup.
+  # In place of a volume, as that of `backup`.
+  bucket: ""
+  # Its path in that volume or bucket. When empty, the newest backup.
   file: ""
   # Passes --replace-cluster: the restored cluster replaces the one that the backup came from, and fences its members.
   # Set it to false for a copy, for a Pushgateway's file, and for an image that does not have the flag.

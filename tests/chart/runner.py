@@ -7,6 +7,7 @@ from functools import partial
 
 import access
 import aggregation
+import backups
 import cluster_label
 import community
 import extra_args
@@ -44,6 +45,7 @@ MODULES = (
     aggregation,
     objects,
     tools,
+    backups,
     security,
     network,
     platforms,

@@ -64,6 +64,10 @@ test "$(scraped batch_job_success | grep -c ' 1$')" = 7
 scraped rows_copied_total | grep ' 5$'
 scraped export_size_bytes; scraped report_rows; scraped report_pages
 """
+RCLONE = """
+rclone() { RCLONE_CONFIG_REMOTE_TYPE=local "$("$REPOSITORY/scripts/conda-tool" rclone rclone)" "$@"; }
+"""
+UPLOADED = "test -s piped.snapshot; rclone cat remote:bucket/gate | quorumgate ctl snapshot inspect -"
 
 RUN = {
     "README.md": Page(MAKE, before={"/-/quit": MAKE_CLUSTER}),
@@ -71,7 +75,7 @@ RUN = {
         f"{REPLICA}cat >add.py <<'END'\n{ADD_PY}END", before={"--add.jobs=": "kill $!; wait $!"}, verify=ADDED
     ),
     "docs/api.md": Page(REPLICA),
-    "docs/backup.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
+    "docs/backup.md": Page(RCLONE + EXAMPLE_CLUSTER, verify=f"{UPLOADED}\n{HAS_EXAMPLE_PUSH}"),
     "docs/clients.md": Page(
         f"{REPLICA}cat >push.py <<'END'\n{PUSH_PY}END",
         verify="python push.py; scraped backup_size_bytes; scraped report_rows",
@@ -117,5 +121,5 @@ NOT_RUN = {
     "docs/setups/kube-prometheus.md": (8, SYSTEMS_TEST),
     "docs/setups/profiles.md": (6, SYSTEMS_TEST),
     "docs/systemd.md": (8, SYSTEMD),
-    "helm/pushgateway/README.md": (14, KUBERNETES),
+    "helm/pushgateway/README.md": (15, KUBERNETES),
 }

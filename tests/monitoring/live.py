@@ -55,6 +55,7 @@ class MonitoredCluster:
         site.start("prometheus", DEPS / "prometheus/usr/bin/prometheus", *flags)
         await_ready(self.prometheus)
         eventually(self.push_with_schedule)
+        run(PROGRAM, "ctl", "snapshot", "report", "nightly", "--endpoint", ",".join(self.replicas))
 
     def push_with_schedule(self) -> None:
         request(self.replicas[0], "PUT", "/metrics/job/late", headers={"X-Pushgateway-Expect-Every": "1ms"})
@@ -162,7 +163,7 @@ def one_lost(monitored: MonitoredCluster) -> None:
 def two_lost(monitored: MonitoredCluster) -> None:
     """with two of three replicas killed, the no-leader and gateway-down alerts are active"""
     monitored.site.kill("gate-1")
-    names = "Down", "NoLeader", "ReplicaDown", "PushesRefused", "PushesRedirected", "JobNearLimit"
+    names = "Down", "NoLeader", "ReplicaDown", "PushesRefused", "PushesRedirected", "JobNearLimit", "BackupMissing"
     alerts = {f"Quorumgate{name}" for name in names}
 
     def outage_is_reported() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from replicas import Site, run
 from shipped import ALERTS, PROMTOOL, RULE_FILES, manual, read
 
-CASES = read(Path(__file__).with_name("cases.yml")) | read(Path(__file__).with_name("batch-job-cases.yml"))
+CASES = {name: cases for file in sorted(Path(__file__).parent.glob("*cases.yml")) for name, cases in read(file).items()}
 
 
 def well_formed(_: Site) -> None:

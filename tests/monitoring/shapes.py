@@ -1,6 +1,7 @@
 """Static checks of the configuration, since the tests run neither Grafana nor a collector."""
 
 import json
+import re
 import sys
 from itertools import product
 from pathlib import Path
@@ -68,7 +69,7 @@ def compose_alerts(_: Site) -> None:
     prometheus = services()["prometheus"]
     files = [mounted(prometheus, f"/etc/prometheus/{name}") for name in read(COMPOSE / "prometheus.yml")["rule_files"]]
     loaded = {rule["alert"]: rule for file in files for group in read(file)["groups"] for rule in group["rules"]}
-    wanted = {name: rule for name, rule in ALERTS.items() if name.startswith("Quorumgate") or name == "BatchJobFailure"}
+    wanted = {name: rule for name, rule in ALERTS.items() if re.match("Quorumgate(?!Backup)|BatchJobFailure", name)}
     different = [name for name in loaded | wanted if loaded.get(name) != wanted.get(name)]
     assert not different, f"these differ: {different}"
 

@@ -1,10 +1,12 @@
-{{- /* The volume that `backup` or `restore` names, if it names one. */}}
+{{- /* The volume that `backup` or `restore` names, if it names one. A bucket needs only a temporary one. */}}
 {{- define "pushgateway.filesVolume" -}}
 {{- with . }}
 {{- if .volume }}
 {{- toYaml .volume }}
 {{- else if .existingClaim }}
 {{- dict "persistentVolumeClaim" (dict "claimName" .existingClaim) | toYaml }}
+{{- else if .bucket }}
+{{- dict "emptyDir" dict | toYaml }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -31,4 +33,27 @@ A pod that has one claim as two volumes does not start.
 {{- $source := include "pushgateway.restoreVolume" . | empty | ternary "storage-volume" "restore" }}
 {{- $mounts := list (include "pushgateway.storageMount" . | fromYaml) (dict "name" $source "mountPath" "/restore" "readOnly" true) }}
 {{- include "pushgateway.ctl" (dict "root" . "name" "restore" "args" $args "mounts" $mounts) }}
+{{- end }}
+
+{{- /* The label `backup` of the metric, so that the backups of one release do not count for another. */}}
+{{- define "pushgateway.backupName" -}}
+{{ include "pushgateway.namespace" . }}/{{ include "pushgateway.fullname" . }}
+{{- end }}
+
+{{- /* backup.maxAgeHours, or an hour more than the day, week, month or year in which the schedule repeats. */}}
+{{- define "pushgateway.backupMaxAgeHours" -}}
+{{- $schedule := regexReplaceAll `\s+` (trim .Values.backup.schedule) " " | replace "?" "*" }}
+{{- $days := 366 }}
+{{- if regexMatch `\* \* \*$|@(hourly|daily|midnight|every)` $schedule }}{{ $days = 1 }}
+{{- else if regexMatch `\* \* \S+$|@weekly` $schedule }}{{ $days = 7 }}
+{{- else if regexMatch `\* \S+$|@monthly` $schedule }}{{ $days = 31 }}
+{{- end }}
+{{- .Values.backup.maxAgeHours | default (mul $days 24 | add1) | int }}
+{{- end }}
+
+{{- /* files/backup-alerts.yml, for this release and its schedule. */}}
+{{- define "pushgateway.backupAlerts" -}}
+{{- $hours := include "pushgateway.backupMaxAgeHours" . }}
+{{- $rules := .Files.Get "files/backup-alerts.yml" | replace "> 25 " (printf "> %s " $hours) | replace "for: 25h" (printf "for: %sh" $hours) }}
+{{- replace `backup!=""` (printf "backup=%q" (include "pushgateway.backupName" .)) $rules }}
 {{- end }}

@@ -17,6 +17,7 @@
 {{- include "pushgateway.refuseCommunityUpgrade" . }}
 {{- include "pushgateway.refuseFlags" . }}
 {{- include "pushgateway.refuseSecurity" . }}
+{{- include "pushgateway.refuseBucket" . }}
 {{- if and .Values.persistentVolume.enabled .Values.persistentVolume.existingClaim (gt $count 1) }}
 {{- fail (printf "\n\npersistentVolume.existingClaim: each of the %d replicas needs a volume of its own. Delete the line, and each gets one, or set replicaCount to 1.\n" $count) }}
 {{- end }}
@@ -24,14 +25,14 @@
 {{- fail "\n\nserviceMonitor.bearerTokenFile: a ScrapeConfig cannot name files of Prometheus. Set serviceMonitor.kind to ServiceMonitor, or put the token into a Secret and name that in serviceMonitor.authorization.credentials.\n" }}
 {{- end }}
 {{- if and .Values.backup.enabled (not (include "pushgateway.filesVolume" .Values.backup)) }}
-{{- fail "\n\nbackup: there is no volume for it. Make a claim, as README.md shows, and set backup.existingClaim to its name.\n" }}
+{{- fail "\n\nbackup: there is no volume for it. Make a claim, as README.md shows, and set backup.existingClaim to its name; or set backup.bucket.\n" }}
 {{- end }}
 {{- if include "pushgateway.filesVolume" .Values.restore }}
 {{- if gt $count 1 }}
 {{- fail (printf "\n\nrestore: each of the %d replicas would begin a cluster of its own. Set replicaCount to 1; once that replica is there, delete the block \"restore\" or set restore=null, and others join it.\n" $count) }}
 {{- end }}
 {{- else if (.Values.restore).file }}
-{{- fail "\n\nrestore.file: it is not said where the file is. Set restore.existingClaim to the name of the claim that has it.\n" }}
+{{- fail "\n\nrestore.file: it is not said where the file is. Set restore.existingClaim to the name of the claim that has it, or set restore.bucket.\n" }}
 {{- end }}
 {{- $target := .Values.service.targetPort }}
 {{- $names := list (include "pushgateway.portName" .) "peers" }}

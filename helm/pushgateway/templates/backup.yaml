@@ -18,5 +18,11 @@ spec:
       template:
         {{- $args := list "snapshot" "save" "/backup/" "--keep" (toString $backup.keep) "--endpoint" (include "pushgateway.endpoints" .) }}
         {{- $volume := include "pushgateway.filesVolume" $backup | fromYaml }}
-        {{- include "pushgateway.toolPod" (dict "root" . "args" $args "volume" $volume "resources" $backup.resources) | nindent 8 }}
+        {{- $save := dict "root" . "args" $args "volume" $volume "resources" $backup.resources }}
+        {{- if $backup.bucket }}
+        {{- include "pushgateway.uploadPod" $save | nindent 8 }}
+        {{- else }}
+        {{- $report := dict "name" "QUORUMGATE_BACKUP_NAME" "value" (include "pushgateway.backupName" .) }}
+        {{- include "pushgateway.toolPod" (set $save "env" (list $report)) | nindent 8 }}
+        {{- end }}
 {{- end }}

@@ -9,9 +9,11 @@
 {{- $own := dict }}
 {{- if and $security.login (not (.Values.tools).existingSecret) }}
 {{- $deletes := (.Values.cleanup).enabled | default false | ternary "*" "quorumgate_check" }}
+{{- $pushes := list "quorumgate_check" }}
+{{- if .Values.backup.enabled }}{{ $pushes = append $pushes "quorumgate_backup" }}{{ end }}
 {{- $_ := set $own "tools" (dict "rules" (list
   (dict "verbs" (list "read"))
-  (dict "verbs" (list "push") "jobs" (list "quorumgate_check"))
+  (dict "verbs" (list "push") "jobs" $pushes)
   (dict "verbs" (list "delete") "jobs" (list $deletes))
 )) }}
 {{- end }}

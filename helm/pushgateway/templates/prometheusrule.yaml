@@ -4,7 +4,11 @@
 {{- if ($values.batchJobs).enabled }}
 {{- $groups = concat $groups (.Files.Get "files/batch-job-alerts.yml" | fromYaml).groups }}
 {{- end }}
-{{- include "pushgateway.refuseAlerts" (dict "root" . "groups" $groups) }}
+{{- $backups := (include "pushgateway.backupAlerts" . | fromYaml).groups }}
+{{- include "pushgateway.refuseAlerts" (dict "root" . "groups" (concat $groups $backups)) }}
+{{- if .Values.backup.enabled }}
+{{- $groups = concat $groups $backups }}
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

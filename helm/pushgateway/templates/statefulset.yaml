@@ -55,6 +55,9 @@ spec:
         {{- with .Values.extraInitContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+        {{- if (.Values.restore).bucket }}
+        - {{ include "pushgateway.downloadContainer" . | nindent 10 | trim }}
+        {{- end }}
         {{- if $restores }}
         - {{ include "pushgateway.restoreContainer" . | nindent 10 | trim }}
         {{- end }}
@@ -149,6 +152,9 @@ spec:
         {{- with $old }}
         - name: restore
           {{- toYaml . | nindent 10 }}
+        {{- end }}
+        {{- if (.Values.restore).bucket }}
+        {{- include "pushgateway.bucketVolumes" . | nindent 8 }}
         {{- end }}
         {{- with concat $files.volumes (.Values.extraVolumes | default list) }}
         {{- toYaml . | nindent 8 }}

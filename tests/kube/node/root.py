@@ -14,7 +14,7 @@ def script(container: "Container", program: str, image_path: str) -> str:
     user, group = container.security("runAsUser") or 0, container.security("runAsGroup") or 0
     if container.security("runAsNonRoot") and not user:
         return "echo 'container has runAsNonRoot and would run as root' >&2; exit 1"
-    files = "/usr" if program == "/" else "/usr/lib /usr/lib64"
+    files = "/usr" if program == "/" or image_path.startswith("/opt/") else "/usr/lib /usr/lib64"
     lines = [
         "set -e",
         f"hostname {pod.host}",

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from stories import (
     argo_cd,
+    bucket,
     losses,
     migration,
     names,
@@ -42,6 +43,7 @@ STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
     "upgrade-one-down": upgrades.upgrade_one_down,
     "restart-one-down": upgrades.restart_one_down,
     "emptydirs-lost": losses.emptydirs_lost,
+    "bucket": bucket.bucket,
     "migration": migration.migration,
     "argo-cd": argo_cd.argo_cd,
     "two-namespaces": twins.two_namespaces,

@@ -7,6 +7,7 @@ from stories.gate import BACKUPS, RELEASE, Failed, Gate, create, run, until
 from stories.load import Load, missing
 
 SECOND = "again"
+LAST_BACKUP = "quorumgate_backup_last_success_timestamp_seconds"
 
 
 def helm_test(gate: Gate, load: Load) -> str:
@@ -22,6 +23,8 @@ def backup(gate: Gate, load: Load) -> str:
     files = list(gate.disk(BACKUPS).rglob("*.snapshot"))
     if not files:
         raise Failed("the job left no file")
+    if LAST_BACKUP not in scrape(gate):
+        raise Failed("the backup was not reported")
     if lacks := missing(_restored(gate), expected):
         raise Failed(f"the backup is too old: {'; '.join(lacks[:3])}")
     return f"{max(files).stat().st_size} bytes, all {len(expected)} groups restored"
@@ -29,16 +32,23 @@ def backup(gate: Gate, load: Load) -> str:
 
 def run_once(gate: Gate, cron_job: str) -> None:
     """Runs a CronJob's job immediately, and waits for it to succeed."""
+    name = start_job(gate, cron_job)
+    until(lambda: unfinished(gate, name))
+
+
+def start_job(gate: Gate, cron_job: str) -> str:
+    """Starts a CronJob's job, and returns its name."""
     template = gate.get("cronjob", cron_job)["spec"]["jobTemplate"]
     name = f"{cron_job}-{time.time():.0f}"
-    create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": template["spec"]})
-    until(lambda: _unfinished(gate, name))
+    metadata = {"name": name, "namespace": gate.namespace}
+    create({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": template["spec"]})
+    return name
 
 
-def _unfinished(gate: Gate, name: str) -> str:
+def unfinished(gate: Gate, name: str) -> str:
     status = gate.get("job", name)["status"]
     if status.get("failed"):
-        raise Failed(f"{name} failed: {run('kubectl', 'logs', f'job/{name}')}")
+        raise Failed(f"{name} failed: {gate.kubectl('logs', f'job/{name}')}")
     return "" if status.get("succeeded") else f"{name} has not finished"
 
 
@@ -47,13 +57,18 @@ def _restored(gate: Gate) -> str:
     try:
         settings = ("replicaCount=1", "image.repository=quorumgate", f"restore.existingClaim={BACKUPS}")
         gate.install(*settings, release=SECOND)
-        service = gate.get("service", f"{SECOND}-pushgateway")["spec"]
-        url = f"http://{service['clusterIP']}:{service['ports'][0]['port']}/metrics"
-        until(lambda: _fetch(url)[1])
-        return _fetch(url)[0]
+        return scrape(gate, SECOND)
     finally:
         run("helm", "uninstall", SECOND)
         run("kubectl", "delete", "persistentvolumeclaims", f"--selector=app.kubernetes.io/instance={SECOND}")
+
+
+def scrape(gate: Gate, release: str = RELEASE) -> str:
+    """Scrapes a release through its Service."""
+    service = gate.get("service", f"{release}-pushgateway")["spec"]
+    url = f"http://{service['clusterIP']}:{service['ports'][0]['port']}/metrics"
+    until(lambda: _fetch(url)[1])
+    return _fetch(url)[0]
 
 
 def _fetch(url: str) -> tuple[str, str]:

@@ -106,7 +106,7 @@ def secured(gateway: Gateway, stack: Stack) -> Iterator[str]:
     folder = gateway.get(f"pv {gateway.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
     has(sh(f"quorumgate ctl snapshot inspect {folder}/*.snapshot | tr -s ' '"), "groups 1\n")
     run_now(gateway, "cleanup", week="1s")
-    assert "push_time_seconds" not in gateway.scrape()
+    same(re.findall(r'push_time_seconds{.*job="(.*?)"', gateway.scrape()), ["quorumgate_backup"])
     gateway.access = ""
     yield "the audit log has each push and delete; backup and clean-up can authenticate"
 
