@@ -67,6 +67,11 @@ pub(crate) enum Alteration {
     UntypedTotal,
     #[error("clearmode=\"delete\" deletes all series of the metric, whatever their labels")]
     DeletedAll,
+    #[error(
+        "a name ends before a -, + or dot, so its rest is read as the value, and the value as a \
+         timestamp; use _ in names"
+    )]
+    SplitName,
 }
 
 /// The altered metrics of one push.
@@ -90,6 +95,10 @@ impl Alterations {
         if names.len() <= NAMES_MAX && !names.contains(name) {
             names.insert(name.to_owned());
         }
+    }
+
+    pub(crate) fn has(&self, alteration: Alteration) -> bool {
+        self.names.contains_key(&alteration)
     }
 
     /// Omits the warning about an alteration that the client expects.

@@ -25,6 +25,7 @@ mod rules;
 pub mod text;
 pub mod wire;
 
+pub(crate) use lenient::cause::confusable_name;
 pub(crate) use lenient::normalize::{ends_within_sample, normalize};
 pub(crate) use lenient::parse_push;
 pub(crate) use lenient::protocol::unsupported_protocol;

@@ -113,13 +113,15 @@ impl ParseRules {
     }
 }
 
-/// The flags that change what a pushed body means.
+/// The flags that change what a pushed body means, and its sender.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct ParseOptions {
     /// `--push.openmetrics`.
     pub(crate) openmetrics: bool,
     /// `--push.timestamps=strip`.
     pub(crate) strip_timestamps: bool,
+    /// Whether causes and warnings give advice for PowerShell instead of curl.
+    pub(crate) from_powershell: bool,
 }
 
 /// Why a body is rejected. Except for `NoRoom`, the message is the response body.

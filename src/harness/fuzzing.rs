@@ -55,7 +55,7 @@ pub fn text(data: &[u8]) {
     check_packing(BodyFormat::Text, data, &PARSE_RULES, &PUSH_RULES);
     check_lenient_parsing(data);
     let strict = parse_text(data, &PARSE_RULES).ok();
-    let options = ParseOptions { openmetrics: true, strip_timestamps: true };
+    let options = ParseOptions { openmetrics: true, strip_timestamps: true, from_powershell: true };
     let with_options = parse_push(
         BodyFormat::Text,
         data,

@@ -104,7 +104,7 @@ impl RequestContext {
             let path = self.head.uri.path();
             let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
             warn_about_client!(
-                logged_source, path, "request accepted with a warning",
+                logged_source, path, once: err, "request accepted with a warning",
                 %method, %logged_source, err, path
             );
         }

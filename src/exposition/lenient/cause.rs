@@ -4,7 +4,7 @@ use std::str::from_utf8;
 
 use memchr::memmem;
 
-use super::protocol;
+use super::{protocol, quoting};
 use crate::exposition::media::{PROTOBUF_MESSAGE, PROTOBUF_TYPE};
 use crate::exposition::wire::{Fields, Wire, take_delimited};
 use crate::exposition::{ParseRules, parse_text};
@@ -24,6 +24,11 @@ const COMPRESSIONS: &[(&[u8], &str)] = &[
 ];
 const DECODED: &str = "gzip and snappy are decoded";
 const SEND_TEXT: &str = "send the Prometheus text format as it is: curl --data-binary @FILE";
+pub(super) const POWERSHELL_LINES: &str = "PowerShell joins an array with spaces, and sends each \
+    piped line as a push that can replace the previous one; end every line with a newline: \
+    -Body (($lines -join \"`n\") + \"`n\")";
+const SEVERAL_SAMPLES: &str = "the line has several samples; end each with a newline: in a shell \
+    put the variable in double quotes, and in PowerShell use -join \"`n\"";
 /// Bytes at the start of a body that are inspected to detect its type.
 const HEAD_BYTES: usize = 256;
 /// Longer lines are not reparsed for diagnosis.
@@ -51,7 +56,12 @@ pub(super) fn diagnose_format(body: &[u8]) -> Option<String> {
 }
 
 /// Diagnoses a syntax error in line `number` (from 1) of a normalized text.
-pub(super) fn diagnose_line(text: &[u8], number: usize, rules: &ParseRules) -> Option<String> {
+pub(super) fn diagnose_line(
+    text: &[u8],
+    number: usize,
+    rules: &ParseRules,
+    from_powershell: bool,
+) -> Option<String> {
     let raw = text.split_inclusive(|byte| *byte == b'\n').nth(number.checked_sub(1)?)?;
     let line = raw.strip_suffix(b"\n").unwrap_or(raw);
     let is_unterminated = line.len() == raw.len();
@@ -62,13 +72,15 @@ pub(super) fn diagnose_line(text: &[u8], number: usize, rules: &ParseRules) -> O
             return Some("line ends are CR; save with LF".to_owned());
         }
         if is_comment && is_unterminated {
-            return Some(missing_newline(number));
+            return Some(missing_newline(number, from_powershell));
         }
+        let short = Some(line).filter(|line| line.len() <= REPARSE_BYTES_MAX);
         confusable_character(line, number)
+            .or_else(|| quoting::diagnose_line(short?).map(str::to_owned))
             .or_else(|| protocol::diagnose_line(line))
-            .or_else(|| utf8_name(line, rules))
+            .or_else(|| utf8_name(short?, rules))
             .or_else(|| common_mistake(line).filter(|_| !is_comment).map(str::to_owned))
-            .or_else(|| is_unterminated.then(|| missing_newline(number)))
+            .or_else(|| is_unterminated.then(|| missing_newline(number, from_powershell)))
     })
 }
 
@@ -149,25 +161,30 @@ fn unquoted(line: &str) -> impl Iterator<Item = (usize, char)> {
 /// Describes the first character outside quotes that is invisible or looks like another.
 fn confusable_character(line: &str, number: usize) -> Option<String> {
     unquoted(line).find_map(|(column, character)| {
-        let name = match character {
-            ' ' | '\t' => return None,
-            '\0' => "NUL",
-            '\x1a' => "Ctrl-Z",
-            '\x1b' => "the escape of a colour code",
-            '\u{a0}' | '\u{202f}' => "a no-break space",
-            '\u{200b}' => "a zero-width space",
-            '\u{feff}' => "a byte-order mark",
-            '\u{ad}' | '\u{200c}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' => {
-                "an invisible character"
-            }
-            '\u{2018}'..='\u{201f}' => "a typographic quote",
-            '\u{2010}'..='\u{2015}' | '\u{2212}' => "a typographic dash",
-            _ if character.is_control() => "a control character",
-            _ if character.is_whitespace() => "a typographic space",
-            _ => return None,
-        };
+        let name = confusable_name(character)?;
         let code = u32::from(character);
         Some(format!("line {number} has {name} (U+{code:04X}) in column {column}"))
+    })
+}
+
+/// Names a character that is invisible or looks like another.
+pub(crate) fn confusable_name(character: char) -> Option<&'static str> {
+    Some(match character {
+        ' ' | '\t' => return None,
+        '\0' => "NUL",
+        '\x1a' => "Ctrl-Z",
+        '\x1b' => "the escape of a colour code",
+        '\u{a0}' | '\u{202f}' => "a no-break space",
+        '\u{200b}' => "a zero-width space",
+        '\u{feff}' => "a byte-order mark",
+        '\u{ad}' | '\u{200c}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}' => {
+            "an invisible character"
+        }
+        '\u{2018}'..='\u{201f}' => "a typographic quote",
+        '\u{2010}'..='\u{2015}' | '\u{2212}' => "a typographic dash",
+        _ if character.is_control() => "a control character",
+        _ if character.is_whitespace() => "a typographic space",
+        _ => return None,
     })
 }
 
@@ -176,9 +193,6 @@ fn utf8_name(line: &str, rules: &ParseRules) -> Option<String> {
     const FLAG: &str = "--push.enable-utf8-names allows it";
     const NOT_LEGACY: &str = "a name has characters other than a-z, A-Z, 0-9 and _";
     const QUOTES: &str = "in quotes: {\"my.metric\",\"my.label\"=\"value\"} 1";
-    if line.len() > REPARSE_BYTES_MAX {
-        return None;
-    }
     let terminated = format!("{line}\n");
     let parses = |utf8_names| {
         parse_text(terminated.as_bytes(), &ParseRules { utf8_names, ..rules.clone() }).is_ok()
@@ -195,14 +209,14 @@ fn utf8_name(line: &str, rules: &ParseRules) -> Option<String> {
         None => bare.split_once('}').or_else(|| bare.trim_start().split_once([' ', '\t']))?.0,
     };
     let needs_quotes = |c: char| matches!(c, '.' | '-') || !c.is_ascii();
-    let mut names = names.split(['{', ',']).filter_map(|pair| pair.split('=').next());
+    let mut names = names.split(['{', ',']).filter_map(|pair| pair.trim().split(['=', ' ']).next());
     names.any(|name| name.contains(needs_quotes)).then(|| match rules {
         ParseRules { utf8_names: true, .. } => format!("{NOT_LEGACY}; put it {QUOTES}"),
         _ => format!("{NOT_LEGACY}; {FLAG}, {QUOTES}"),
     })
 }
 
-/// Diagnoses a sample line with a literal `\n` or a decimal comma.
+/// Diagnoses a sample line with a literal `\n`, a decimal comma, or further samples.
 fn common_mistake(line: &str) -> Option<&'static str> {
     let value = line.rsplit([' ', '\t']).next()?;
     let is_number = |c: char| c.is_ascii_digit() || matches!(c, ',' | '.' | '-');
@@ -211,11 +225,32 @@ fn common_mistake(line: &str) -> Option<&'static str> {
     } else if value.contains(',') && value.chars().all(is_number) {
         Some("the value has a comma; write it with a decimal point, and without separators")
     } else {
-        None
+        has_second_sample(line).then_some(SEVERAL_SAMPLES)
     }
 }
 
-fn missing_newline(number: usize) -> String {
+/// Whether a number is followed by a name and more.
+fn has_second_sample(line: &str) -> bool {
+    let bare: String = unquoted(line).take(REPARSE_BYTES_MAX).map(|(_, it)| it).collect();
+    let words: Vec<_> = bare.split_whitespace().collect();
+    let is_number = |word: &str| word.parse::<f64>().is_ok();
+    words
+        .array_windows()
+        .any(|[value, name, _]| is_number(value) && name.starts_with(char::is_alphabetic))
+}
+
+/// The names that the parser ends at a sign or a dot: `errors-404 3` is a valid sample of `errors`.
+pub(super) fn split_names(text: &[u8]) -> impl Iterator<Item = &str> {
+    text.split(|byte| *byte == b'\n').filter_map(|line| {
+        let word = from_utf8(line).ok()?.trim_start().split([' ', '\t', '{', '#', '"']).next()?;
+        word.contains(['-', '+', '.']).then_some(word)
+    })
+}
+
+fn missing_newline(number: usize, from_powershell: bool) -> String {
+    if from_powershell {
+        return format!("the last line has no newline; {POWERSHELL_LINES}");
+    }
     let what = if number == 1 {
         "the body has no newline, and curl -d joins all lines into one"
     } else {

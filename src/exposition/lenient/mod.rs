@@ -3,15 +3,17 @@
 //! The parsers are as strict as the Pushgateway's. A body is normalized or diagnosed only after
 //! strict parsing has failed or left a CR in a help text, so a valid body pays nothing for this.
 
-mod cause;
+pub(super) mod cause;
 pub(super) mod normalize;
 pub(super) mod protocol;
+mod quoting;
 
 use std::borrow::Cow;
 
 use memchr::{memchr, memmem};
 
-use crate::exposition::flat::{Copies, Family, FlatBody};
+use crate::exposition::alterations::Alteration;
+use crate::exposition::flat::{Copies, Family, FlatBody, Series};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::meter::{Meter, ReserveMemory};
 use crate::exposition::protobuf::parse_protobuf_metered;
@@ -91,7 +93,7 @@ fn parse_any_text<'a>(
 ) -> Result<FlatBody<'a>, ParseError> {
     let first = match parse_text_metered(body, &copies.texts, rules, options, reserve) {
         Ok(parsed) if !parsed.families.iter().any(has_cr_after_help) => {
-            return Ok(with_warning(parsed, body, false));
+            return Ok(with_warning(parsed, body, false, options));
         }
         Ok(_) => None,
         Err(failure) if matches!(failure.error, ParseError::Syntax(_)) => Some(failure),
@@ -126,14 +128,16 @@ fn parse_any_text<'a>(
             let second = match parse_text_metered(text, &copies.texts, rules, options, reserve) {
                 Ok(mut parsed) => {
                     parsed.memory += copy;
-                    return Ok(with_warning(parsed, text, is_unterminated));
+                    return Ok(with_warning(parsed, text, is_unterminated, options));
                 }
                 Err(failure) => failure,
             };
             first.filter(|_| matches!(second.error, ParseError::Syntax(_))).unwrap_or(second)
         }
     };
-    Err(failure.error.with_cause(|| cause::diagnose_line(text.get(..len)?, failure.line, rules)))
+    Err(failure.error.with_cause(|| {
+        cause::diagnose_line(text.get(..len)?, failure.line, rules, options.from_powershell)
+    }))
 }
 
 /// Detects CRLF in a HELP line, the only line where the strict parser accepts the CR as content.
@@ -153,12 +157,24 @@ fn has_no_break_space(text: &[u8]) -> bool {
     memchr(0xa0, text).is_some() && WITH_NO_BREAK.into_iter().any(has)
 }
 
-/// Adds a warning about the entire `text`, if one applies.
-fn with_warning<'a>(mut parsed: FlatBody<'a>, text: &[u8], was_unterminated: bool) -> FlatBody<'a> {
+/// Adds the warnings about a `text` that is valid, but probably not what was intended.
+fn with_warning<'a>(
+    mut parsed: FlatBody<'a>,
+    text: &[u8],
+    was_unterminated: bool,
+    options: ParseOptions,
+) -> FlatBody<'a> {
     let has = |part: &str| memmem::find(text, part.as_bytes()).is_some();
     let is_joined = parsed.families.is_empty()
         && (has(" # TYPE ") || has("\r# TYPE ") || has_wrong_line_ends(text));
+    if parsed.families.iter().flat_map(|family| &family.series).any(Series::has_timestamp) {
+        for name in cause::split_names(text) {
+            parsed.alterations.add(Alteration::SplitName, name);
+        }
+    }
+    let may_be_piped = was_unterminated && !text.trim_ascii_end().contains(&b'\n');
     let warnings = [
+        (options.from_powershell && (is_joined || may_be_piped), cause::POWERSHELL_LINES),
         (is_joined, ALL_COMMENT),
         (was_unterminated, MAY_BE_TRUNCATED),
         (has_no_break_space(text), NO_BREAK),

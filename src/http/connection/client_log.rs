@@ -2,9 +2,12 @@
 //!
 //! Each message has a quota per interval, with smaller quotas for one address and for one job at
 //! that address. So a noisy client hides neither other addresses, nor other jobs behind its proxy.
+//! A client has no reason to change a request that is accepted, so its warning is not repeated.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -15,10 +18,15 @@ use crate::limits::{
     CLIENT_WARNINGS_PER_JOB,
 };
 
+/// How long, and how many, logged texts are remembered.
+const TEXTS_RETENTION: Duration = Duration::from_hours(24);
+const TEXTS_MAX: usize = 100_000;
+
 /// Logs a warning about a client. Beyond the quota, the line has level debug.
+/// With `once: TEXT`, so has a line whose text was already logged for the job.
 macro_rules! warn_about_client {
-    ($peer:expr, $path:expr, $message:literal, $($fields:tt)+) => {
-        if $crate::http::connection::client_log::admit($message, $peer, $path) {
+    ($peer:expr, $path:expr, $(once: $text:expr,)? $message:literal, $($fields:tt)+) => {
+        if $crate::http::connection::client_log::admit($message, $peer, $path, None$(.or(Some($text)))?) {
             tracing::warn!($($fields)+, $message);
         } else {
             tracing::debug!($($fields)+, $message);
@@ -30,10 +38,21 @@ pub(in crate::http) use warn_about_client;
 static QUOTAS: Mutex<Quotas> = Mutex::new(Quotas::new());
 
 /// Whether a warning is within its quotas. If not, it is counted, and the count is logged later.
-pub(in crate::http) fn admit(message: &'static str, peer: Peer, raw_path: &str) -> bool {
+pub(in crate::http) fn admit(
+    message: &'static str,
+    peer: Peer,
+    raw_path: &str,
+    once: Option<&str>,
+) -> bool {
     let warning = Warning::new(message, peer, raw_path);
+    let text_hash = once.map(|text| warning.text_hash(text));
     let mut quotas = QUOTAS.lock();
-    let is_admitted = quotas.admit(warning, Instant::now());
+    let now = Instant::now();
+    if text_hash.is_some_and(|hash| quotas.is_repeated(hash, now)) {
+        return false;
+    }
+    let is_admitted = quotas.admit(warning, now);
+    quotas.texts.extend(text_hash.filter(|_| is_admitted));
     if !is_admitted && quotas.suppressed == 1 {
         drop(tokio::spawn(async {
             tokio::time::sleep(CLIENT_WARNING_INTERVAL).await;
@@ -67,6 +86,12 @@ impl Warning {
         let job_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(job);
         Warning { message, address: peer.address().map(|address| address.ip()), job_hash }
     }
+
+    /// Identifies a text of this job. Counts are left out, because they vary between pushes.
+    fn text_hash(&self, text: &str) -> u64 {
+        let words: Vec<_> = text.split(' ').filter(|word| word.parse::<u64>().is_err()).collect();
+        BuildHasherDefault::<DefaultHasher>::default().hash_one((self.job_hash, words))
+    }
 }
 
 struct Quotas {
@@ -74,11 +99,29 @@ struct Quotas {
     /// The warnings that were logged in this interval.
     logged: Vec<Warning>,
     suppressed: u64,
+    /// The hashes of the texts that are not logged again before `texts_expiry`.
+    texts: BTreeSet<u64>,
+    texts_expiry: Option<Instant>,
 }
 
 impl Quotas {
     const fn new() -> Quotas {
-        Quotas { interval_end: None, logged: Vec::new(), suppressed: 0 }
+        Quotas {
+            interval_end: None,
+            logged: Vec::new(),
+            suppressed: 0,
+            texts: BTreeSet::new(),
+            texts_expiry: None,
+        }
+    }
+
+    fn is_repeated(&mut self, text_hash: u64, now: Instant) -> bool {
+        let is_full = self.texts.len() >= TEXTS_MAX;
+        if is_full || self.texts_expiry.is_none_or(|expiry| expiry <= now) {
+            self.texts_expiry = Some(now + TEXTS_RETENTION);
+            self.texts.clear();
+        }
+        self.texts.contains(&text_hash)
     }
 
     fn admit(&mut self, warning: Warning, now: Instant) -> bool {
@@ -104,6 +147,17 @@ impl Quotas {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn texts_are_remembered_for_a_limited_time_and_number() {
+        let (mut quotas, start) = (Quotas::new(), Instant::now());
+        assert!(!quotas.is_repeated(1, start));
+        quotas.texts.insert(1);
+        assert!(quotas.is_repeated(1, start + TEXTS_RETENTION / 2));
+        assert!(!quotas.is_repeated(1, start + TEXTS_RETENTION));
+        quotas.texts.extend((0_u64..).take(TEXTS_MAX));
+        assert!(!quotas.is_repeated(1, start + TEXTS_RETENTION));
+    }
 
     #[test]
     fn a_noisy_client_exhausts_only_its_own_quota() {

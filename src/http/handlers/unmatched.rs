@@ -14,6 +14,9 @@ use crate::http::routing::{self, GroupPath, Miss, PathKind};
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 
+const READ_ONLY_API: &str =
+    "the API only reads, except for DELETE /api/v1/groups and the routes below /api/v1/admin";
+
 pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestContext) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
     let with_allow = |mut reply: Reply, methods: &str| {
@@ -23,7 +26,9 @@ pub(in crate::http) async fn unmatched(State(state): SharedState, ctx: RequestCo
         reply
     };
     let no_route = |status, text: &str| match no_route_cause(&state, &ctx) {
-        Some(cause) => ApiError::NoRoute(status, format!("{text}\ncause: {cause}")).into_response(),
+        Some(cause) => {
+            ApiError::NoRoute(status, protocol::with_cause(text, &cause, &ctx.head)).into_response()
+        }
         None => reply::text_line(status, text),
     };
     match state.paths.miss(method, uri) {
@@ -113,9 +118,12 @@ fn no_route_cause(state: &AppState, ctx: &RequestContext) -> Option<String> {
     if let Some(cause) = protocol::otlp_cause(&ctx.head, state.options.otlp.is_some()) {
         return Some(cause.to_owned());
     }
-    let expected = group_path_hint(&state.settings().route_prefix, path);
+    let prefix = &state.settings().route_prefix;
+    let route = path.strip_prefix(prefix).unwrap_or(path);
+    let expected = group_path_hint(prefix, path);
     Some(match protocol::unsupported(&ctx.head) {
         Some(protocol) => format!("{protocol}; {expected}"),
+        None if route.starts_with("/api/") && !route.contains("/job") => READ_ONLY_API.to_owned(),
         None => expected,
     })
 }

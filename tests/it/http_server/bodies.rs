@@ -199,6 +199,82 @@ fn decimal_commas_and_escaped_newlines_are_explained() {
 }
 
 #[test]
+fn wrong_quotes_and_backslashes_are_explained() {
+    let escape = r#"escape a backslash as \\ and a quote as \""#;
+    let cases = [
+        (r#"a{path="D:\Data"} 5"#, escape),
+        (r#"a{b="\\\"",path="\\host\share"} 5"#, escape),
+        (r#"a{drive="D:\"} 5"#, escape),
+        (r#"a{drive="D:\",site="eu-west.1"} 5"#, escape),
+        (r#"a{disk="old 3.5" drive"} 5"#, escape),
+        (r#"a{error="no file "a-b.txt""} 5"#, escape),
+        (r"# HELP a Space in D:\Data.", escape),
+        (r#""a 3.14""#, "cmd.exe"),
+        (r#""a{b="c"} 1""#, "cmd.exe"),
+        ("'a 1'", "cmd.exe"),
+        ("a{b=c} 1", "plain double quotes"),
+        (r#"a{b=\"c\"} 1"#, "plain double quotes"),
+        (r#"a 1.5 b{c="d"} 2"#, "several samples"),
+    ];
+    let cases = cases.map(|(line, cause)| (format!("{line}\n"), cause));
+    assert_rejected(&cases.each_ref().map(|(body, cause)| (body.as_bytes(), *cause)));
+
+    let server = Server::start(&[]);
+    for line in [r#"a{b="\\",c="\"x\"\n"} x"#, r#"a{b="c" d="e"} 1"#, r#"a{b="1 c 2"} "1""#] {
+        let response = push(&server, &[], format!("{line}\n"));
+        assert!(response.status == 400 && !response.text().contains("cause"), "{line}");
+    }
+}
+
+#[test]
+fn a_name_whose_end_is_read_as_the_value_is_explained() {
+    let server = Server::start(&[]);
+    for body in ["errors-404 3\n", "a 1\r\nload.15 3\r\n"] {
+        assert_response(&push(&server, &[], body), 400, "timestamps\ncause: a name ends before");
+    }
+    let timestamp = push(&server, &[], "#a-1\na{b=\"c-1\"} -404 3\n").text();
+    assert!(timestamp.ends_with("must not have timestamps\n"), "{timestamp}");
+    let server = Server::start(&["--push.timestamps=strip"]);
+    assert_response(&push(&server, &[], "errors-404 3\n"), 200, "\"errors-404\": a name ends");
+}
+
+#[test]
+fn powershell_is_advised_to_join_its_lines() {
+    let server = Server::start(&[]);
+    for agent in ["Mozilla/5.0 PowerShell/7.6.6", "Mozilla/5.0 WindowsPowerShell/5.1.19041.1"] {
+        let send = |body| push(&server, &[("User-Agent", agent)], body);
+        for (body, status) in [
+            ("a{b=\"c\"} 1", 200),
+            ("# TYPE a gauge", 400),
+            ("a{b=\"c\"} 1 a{b=\"d\"} 2", 400),
+            ("# HELP a b # TYPE a gauge a 1\n", 200),
+        ] {
+            let response = send(body);
+            assert_response(&response, status, "-join");
+            assert!(!response.text().contains("curl"), "{body}");
+        }
+        assert_response(&send("a 1\nb 2"), 200, "may be truncated");
+        assert_eq!(send("a 1\n").text(), "");
+    }
+}
+
+#[test]
+fn a_repeated_warning_is_in_every_response_but_logged_once_for_each_job() {
+    let mut server = Server::start(&["--push.timestamps=strip"]);
+    for n in 1..=30 {
+        let stamped: String = (0..n).map(|n| format!("a{n} 1 1\n")).collect();
+        let body = format!("# TYPE s summary\ns_count 1\n{stamped}");
+        let path = format!("/metrics/job/j{}/instance/{n}", n % 2);
+        assert_response(&server.send("PUT", &path, &body), 200, "is incomplete");
+    }
+    server.signal("TERM");
+    assert!(server.wait().success());
+    let log = server.stderr();
+    let counts = ["is incomplete", "stripped the", "suppressed"].map(|it| log.matches(it).count());
+    assert_eq!(counts, [2, 2, 0], "{log}");
+}
+
+#[test]
 fn a_path_with_an_odd_number_of_components_is_explained() {
     let server = Server::start(&[]);
     for (path, cause) in [

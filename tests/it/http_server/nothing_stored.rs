@@ -125,6 +125,33 @@ fn other_protocols_are_named() {
 }
 
 #[test]
+fn remote_write_is_named_in_the_first_line() {
+    let server = Server::start(&[]);
+    for (encoding, version) in [
+        ("snappy", "X-Prometheus-Remote-Write-Version"),
+        ("zstd", "X-VictoriaMetrics-Remote-Write-Version"),
+    ] {
+        for (path, status) in [("/metrics/job/j", 400), ("/api/v1/write", 404), ("/metrics", 405)] {
+            let headers = [("Content-Encoding", encoding), (version, "1")];
+            let request = http::request("POST", path, &headers, b"\x02\x04\x0a\x00");
+            let response = http::exchange(server.addr(), &request).unwrap();
+            assert_response(&response, status, "(remote write is not supported)\ncause: ");
+        }
+    }
+}
+
+#[test]
+fn a_change_that_the_api_lacks_is_not_explained_as_a_push() {
+    let server = Server::start(&[]);
+    for (method, route, status) in
+        [("DELETE", "metrics", 405), ("PUT", "status", 405), ("POST", "unknown", 404)]
+    {
+        let response = server.send(method, &format!("/api/v1/{route}"), "");
+        assert_response(&response, status, "\ncause: the API only reads");
+    }
+}
+
+#[test]
 fn an_unchecked_push_that_is_dropped_says_so() {
     let server = Server::start(&["--push.disable-consistency-check"]);
     assert_response(&push(&server, &[], "a 1\na 2\n"), 202, "warning: nothing was stored: ");

@@ -179,7 +179,10 @@ fn log_warnings(ctx: &RequestContext, warnings: Vec<(RemarkKind, String)>) -> Ve
     for (kind, err) in warnings {
         // Each kind has a quota of its own, so that a frequent one hides no other.
         let quota = kind.as_str_name();
-        warn_about_client!(logged_source, quota, "OTLP export accepted with a warning", %logged_source, err);
+        warn_about_client!(
+            logged_source, quota, once: err.as_str(), "OTLP export accepted with a warning",
+            %logged_source, err
+        );
         // A process that has merely restarted overwrites too.
         texts.extend((kind != RemarkKind::Overwritten).then_some(err));
     }

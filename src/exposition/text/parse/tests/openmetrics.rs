@@ -5,8 +5,9 @@ use prost_types::Timestamp;
 use super::*;
 use crate::exposition::testing::label;
 
-const WITH_FLAG: ParseOptions = ParseOptions { openmetrics: true, strip_timestamps: false };
-const NO_FLAG: ParseOptions = ParseOptions { openmetrics: false, strip_timestamps: false };
+const WITH_FLAG: ParseOptions = ParseOptions { openmetrics: true, ..NO_FLAG };
+const NO_FLAG: ParseOptions =
+    ParseOptions { openmetrics: false, strip_timestamps: false, from_powershell: false };
 
 struct ParsedText {
     families: Vec<MetricFamily>,
