@@ -143,3 +143,12 @@ fn yaml_errors_name_the_line_but_no_value() {
         assert!(error.starts_with("line 2, at `b`: ") && !error.contains("hunter2"), "{error}");
     }
 }
+
+#[test]
+fn yaml_may_have_40000_rules_but_limited_nesting() {
+    let rules = "- {job: 1, groups: 1, series: 1}\n".repeat(40_000);
+    assert_eq!(yaml::parse::<Vec<BTreeMap<String, u8>>>(&rules).unwrap().len(), 40_000);
+    let nested = "[".repeat(65) + &"]".repeat(65);
+    let error = yaml::parse::<serde::de::IgnoredAny>(&nested).unwrap_err();
+    assert!(error.contains("more than 64 levels"), "{error}");
+}

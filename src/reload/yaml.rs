@@ -4,6 +4,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_saphyr::Error;
 
+use crate::limits::CONFIG_FILE_BYTES_MAX;
+
+const DEPTH_MAX: usize = 64;
 /// Longer keys are omitted from errors, because they are more likely misplaced secrets.
 const KEY_BYTES_SHOWN: usize = 30;
 const UNQUOTED: &str = "a value that starts with `*` or `&` must be quoted, as in ['*']";
@@ -12,7 +15,17 @@ pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if let Some(line) = second_document_line(text) {
         return Err(format!("line {line}: more than one YAML document; remove the `---` above it"));
     }
-    let document = serde_saphyr::from_str::<Option<T>>(first_document(text));
+    // The default budget rejects files that are well within the size limit.
+    let budget = serde_saphyr::budget! {
+        max_depth: DEPTH_MAX,
+        max_events: 2 * CONFIG_FILE_BYTES_MAX,
+        max_nodes: CONFIG_FILE_BYTES_MAX,
+        max_aliases: CONFIG_FILE_BYTES_MAX,
+        max_merge_keys: CONFIG_FILE_BYTES_MAX,
+        enforce_alias_anchor_ratio: false,
+    };
+    let options = serde_saphyr::options! { budget: budget };
+    let document = serde_saphyr::from_str_with_options::<Option<T>>(first_document(text), options);
     let value = document.and_then(|value| value.map_or_else(|| serde_saphyr::from_str("{}"), Ok));
     value.map_err(|error| {
         let description = describe(&error);
@@ -138,7 +151,9 @@ fn describe(error: &Error) -> String {
         }
         Error::NullIntoString { .. } => "a value is missing".to_owned(),
         Error::UnknownAnchor { .. } => UNQUOTED.to_owned(),
-        Error::Budget { .. } => "too large, or nested too deeply".to_owned(),
+        Error::Budget { .. } | Error::AliasReplayLimitExceeded { .. } => {
+            format!("more than {DEPTH_MAX} levels of nesting, or too many anchors and aliases")
+        }
         _ => "invalid YAML or unexpected structure".to_owned(),
     }
 }

@@ -20,8 +20,12 @@ const PEER_CREDENTIALS: [&str; 5] = [
     "cluster.tls.allowed-name",
 ];
 
-/// Variables of the chart and the tools that resemble those of flags, without [`PREFIX`].
-const LOOKALIKES: [&str; 4] = ["JOIN", "TLS_CA_FILE", "TLS_CERT_FILE", "TLS_KEY_FILE"];
+/// The variables of the tools, the chart, the build and the tests, without [`PREFIX`].
+/// One that ends with `_` stands for all that start with it.
+const NOT_FOR_FLAGS: &str = "BACKUP_NAME BIN BRANCH BUG BUILD_ DISK_FAULT DRILL_ ENDPOINT EXPECT \
+    HEADER IMAGE JOIN METRICS_FILE MIGRATION_ NAMESPACE OTHER PASSWORD PASSWORD_FILE PLACE POD \
+    REVISION ROLLOUT_HOOK RUSTC SHUTDOWN_QUORUM_WAIT SUM_ADDRESS TEST_ TLS_CA_FILE TLS_CERT_FILE \
+    TLS_KEY_FILE TLS_SERVER_NAME TOKEN TOKEN_FILE TRIAL USER VIP_SECONDS";
 
 /// How the `QUORUMGATE_*` variables were treated, for the log. It holds no values.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -31,7 +35,7 @@ pub struct VariableReport {
     pub applied: Vec<String>,
     /// Peer credentials that the server does not use: it has no peer port, or flags name its own.
     pub tools_only: Vec<String>,
-    /// Variables that look misspelled, each with the closest valid name, if one is close.
+    /// Variables that nothing reads, each with the closest valid name, if one is close.
     pub unknown: Vec<(String, Option<String>)>,
 }
 
@@ -93,18 +97,15 @@ impl Variables {
         Ok(report)
     }
 
-    /// The variables that set no flag, but resemble one or begin like a section of flags. Others
-    /// belong to the tools, or to the user.
+    /// The variables that neither set a flag nor have another use.
     fn unknown(&self) -> Vec<(String, Option<String>)> {
         let is_valid = |name: &str| FLAGS.iter().any(|flag| name_for(flag.name) == name);
         let misspelled = self.0.keys().filter(|name| !is_valid(name)).filter_map(|name| {
-            let rest = name.get(PREFIX.len()..).filter(|rest| !LOOKALIKES.contains(rest))?;
+            let rest = name.get(PREFIX.len()..).filter(|rest| !has_other_use(rest))?;
             let rest = underscored(rest).to_ascii_lowercase();
             let closest = suggest::closest(&rest, underscored)
                 .map(|flag| name_for(flag.trim_start_matches("no-")));
-            let section = rest.split('_').next();
-            let has_section = FLAGS.iter().any(|flag| flag.name.split('.').next() == section);
-            (closest.is_some() || has_section).then(|| (name.clone(), closest))
+            Some((name.clone(), closest))
         });
         misspelled.collect()
     }
@@ -128,12 +129,19 @@ impl VariableReport {
     }
 }
 
+fn has_other_use(name: &str) -> bool {
+    NOT_FOR_FLAGS.split(' ').any(|it| name == it || it.ends_with('_') && name.starts_with(it))
+}
+
 /// Whether Kubernetes or a Docker link has set the variable, for a service such as `quorumgate-web`.
 fn is_service_link(name: &str, value: &OsStr) -> bool {
+    let scheme = value.as_bytes().split(|byte| *byte == b':').next();
     // Docker sets ALIAS_NAME to `/container/alias`, which could pass for --cluster.name.
     let alias = value.to_str().and_then(|path| path.strip_prefix('/')?.rsplit_once('/'));
     alias.is_some_and(|(_, alias)| name.eq_ignore_ascii_case(&(underscored(alias) + "_NAME")))
-        || name.split('_').any(|word| ["SERVICE", "PORT", "ENV"].contains(&word))
+        || ["_SERVICE_HOST", "_SERVICE_PORT", "_ENV_"].iter().any(|part| name.contains(part))
+        || name.split_once("_PORT_").is_some_and(|(_, rest)| rest.starts_with(char::is_numeric))
+        || name.ends_with("_PORT") && matches!(scheme, Some(b"tcp" | b"udp" | b"sctp"))
 }
 
 /// Whether variables may supply peer credentials: those of the flags are incomplete, or the peer

@@ -56,12 +56,10 @@ impl Grant {
                  move admin to a rule without jobs in --auth.config.file"
             );
         }
-        for pattern in self.jobs.iter().filter(|pattern| pattern.looks_like_regex()) {
+        for (pattern, err) in self.jobs.iter().filter_map(|it| Some((it, it.mistake()?))) {
             tracing::warn!(
-                rule,
-                %pattern,
-                "a job pattern looks like a regular expression, but only * is special; write ci-* \
-                 instead of ci-.* in --auth.config.file"
+                rule, %pattern, %err,
+                "a job pattern in --auth.config.file may not work as intended"
             );
         }
     }

@@ -57,6 +57,11 @@ impl JobRule for Rule {
         &self.job
     }
 
+    fn keys(&self) -> Vec<&'static str> {
+        let is_set = |resource: &Resource| resource.pick(self.groups, self.series).is_some();
+        Resource::ALL.into_iter().filter(is_set).map(Resource::name).collect()
+    }
+
     fn error(&self) -> Option<&'static str> {
         self.groups.or(self.series).is_none().then_some("sets no limit; add `series` or `groups`")
     }
@@ -132,7 +137,7 @@ impl CurrentLimits {
     fn resolve(&self, job: &str, resource: Resource) -> (u64, Option<&JobPattern>) {
         let mut matching = self.rules.iter().flat_map(|rules| rules.matching(job));
         matching
-            .find_map(|rule| Some((resource.pick(rule.groups, rule.series)?, Some(&rule.job))))
+            .find_map(|(rule, _)| Some((resource.pick(rule.groups, rule.series)?, Some(&rule.job))))
             .unwrap_or_else(|| (resource.pick(self.groups, self.series), None))
     }
 }

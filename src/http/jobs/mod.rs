@@ -1,5 +1,6 @@
 //! Configuration by job name: patterns, files of rules, and the limits per job.
 
+mod index;
 pub(super) mod limits;
 pub(super) mod pattern;
 pub(super) mod rules;

@@ -1,5 +1,20 @@
 //! Job name patterns in configuration files and flags.
 
+use crate::exposition::confusable_name;
+
+/// Why a pattern probably does not match the jobs that it is meant for.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Mistake {
+    #[error("looks like a regular expression, but only * is special; write ci-* instead of ci-.*")]
+    Regex,
+    #[error("looks like a list, but matches as one name; give each job its own pattern")]
+    List,
+    #[error("contains {0}, which a job's name would need too; retype it")]
+    Character(&'static str),
+    #[error("is empty; write * for all jobs")]
+    Empty,
+}
+
 /// A pattern that must match the entire job name. `*` matches any text, including none.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
 #[serde(transparent)]
@@ -11,9 +26,27 @@ impl JobPattern {
         !self.0.is_empty() && self.0.bytes().all(|byte| byte == b'*')
     }
 
+    pub(super) fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// A job may have any name, so a mistake is only worth a warning.
+    pub(crate) fn mistake(&self) -> Option<Mistake> {
+        let text = self.as_str();
+        let confusable = text.chars().find_map(confusable_name).map(Mistake::Character);
+        let others = [
+            (text.is_empty(), Mistake::Empty),
+            (text.trim() != text, Mistake::Character("a leading or trailing space")),
+            (text.trim_matches(['"', '\'', '`', '«', '»']) != text, Mistake::Character("a quote")),
+            (self.looks_like_regex(), Mistake::Regex),
+            (text.contains([',', ';', '{']) || text.contains("* "), Mistake::List),
+        ];
+        confusable.or_else(|| others.into_iter().find_map(|(applies, it)| applies.then_some(it)))
+    }
+
     /// Whether the author probably meant a regular expression. In a dotted name such as
     /// `com.example.*`, the last dot is probably meant literally.
-    pub(crate) fn looks_like_regex(&self) -> bool {
+    fn looks_like_regex(&self) -> bool {
         let after_first_dot = self.0.split_once('.').map_or("", |(_, rest)| rest);
         after_first_dot.starts_with(['*', '+']) || self.0.contains(['^', '$', '|', '[', '\\', '?'])
     }

@@ -23,11 +23,10 @@ pub(crate) struct AddRules {
 impl AddRules {
     pub(crate) fn new(settings: &Settings) -> AddRules {
         let jobs: Vec<_> = list_items(&settings.add_jobs).map(JobPattern::from).collect();
-        for pattern in jobs.iter().filter(|pattern| pattern.looks_like_regex()) {
+        for (pattern, err) in jobs.iter().filter_map(|it| Some((it, it.mistake()?))) {
             tracing::warn!(
-                %pattern,
-                "a job pattern looks like a regular expression, but only * is special; write ci-* \
-                 instead of ci-.* in --add.jobs"
+                %pattern, %err,
+                "a job pattern in --add.jobs or QUORUMGATE_ADD_JOBS may not work as intended"
             );
         }
         AddRules {
@@ -50,7 +49,7 @@ impl AddRules {
             PathKind::Add | PathKind::Sum | PathKind::DefaultJob => Some(AddMode::Add),
             PathKind::Set => Some(AddMode::Set),
             PathKind::Ordinary if self.jobs.is_empty() || headers.contains_key(IMPORT) => None,
-            PathKind::Ordinary => {
+            PathKind::Ordinary | PathKind::Late => {
                 let job = String::from_utf8(decoded_job(path).ok()?).ok()?;
                 self.jobs.iter().any(|pattern| pattern.matches(&job)).then_some(AddMode::Add)
             }

@@ -25,6 +25,9 @@ impl OtlpRules {
         let names = list_items(&settings.otlp_group_by);
         let group_by = GroupBy::new(&names.map(str::to_owned).collect::<Vec<_>>())
             .map_err(|why| format!("invalid value for --otlp.group-by: {why}"))?;
+        if !settings.otlp_enable && !settings.otlp_group_by.is_empty() {
+            tracing::warn!("--otlp.group-by has no effect without --otlp.enable");
+        }
         Ok(settings.otlp_enable.then_some(OtlpRules { group_by }))
     }
 }

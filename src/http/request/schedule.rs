@@ -54,6 +54,10 @@ impl JobRule for Rule {
     fn job(&self) -> &JobPattern {
         &self.job
     }
+
+    fn keys(&self) -> Vec<&'static str> {
+        vec!["ttl"]
+    }
 }
 
 fn ttl<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
@@ -79,6 +83,6 @@ impl TtlRules {
     }
 
     fn by_rule(&self, job: &str) -> Option<Duration> {
-        self.file.as_ref()?.current().matching(job).next().map(|rule| rule.ttl)
+        self.file.as_ref()?.current().matching(job).next().map(|(rule, _)| rule.ttl)
     }
 }

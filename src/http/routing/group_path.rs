@@ -13,6 +13,8 @@ pub(in crate::http) enum PathKind {
     Set,
     /// `/sum/START-ID/metrics/job/...`.
     Sum,
+    /// `/late/metrics/job/...`.
+    Late,
     /// With `--add.default-job`: `/metrics`, followed by labels of which `job` is not the first.
     DefaultJob,
 }
@@ -24,16 +26,18 @@ impl PathKind {
             Some(b"/add/") => PathKind::Add,
             Some(b"/set/") => PathKind::Set,
             Some(b"/sum/") => PathKind::Sum,
+            _ if path.starts_with(b"/late/") => PathKind::Late,
             _ => PathKind::Ordinary,
         }
     }
 
-    /// The part of the path between the route prefix and `/metrics`, with a placeholder for a writer.
+    /// The part of the path between the route prefix and `/metrics`. `START-ID` stands for a writer.
     pub(in crate::http) fn prefix(self) -> &'static str {
         match self {
             PathKind::Ordinary | PathKind::DefaultJob => "",
             PathKind::Add => "/add",
             PathKind::Set => "/set",
+            PathKind::Late => "/late",
             PathKind::Sum => "/sum/START-ID",
         }
     }
@@ -60,7 +64,7 @@ pub(in crate::http) struct GroupPath {
 }
 
 impl GroupPath {
-    /// Splits `PREFIX[/add|/set|/sum/WRITER]/metrics/job/JOB/LABELS`, or the same with `job@base64`.
+    /// Splits `PREFIX[/add|/set|/late|/sum/WRITER]/metrics/job/JOB/LABELS`, or the same with `job@base64`.
     /// With a default job, also `PREFIX/metrics/LABELS`.
     pub(in crate::http) fn split(
         route_prefix: &str,

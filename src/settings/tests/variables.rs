@@ -112,11 +112,12 @@ fn misspelled_variables_are_reported() {
 
 #[test]
 fn variables_of_services_and_tools_have_no_effect() {
-    let links = "SERVICE_HOST SERVICE_PORT SERVICE_PORT_HTTP PORT PORT_9091_TCP PORT_9091_TCP_ADDR \
+    let links = "SERVICE_HOST SERVICE_PORT SERVICE_PORT_HTTP PORT_9091_TCP PORT_9091_TCP_ADDR \
         PORT_9091_TCP_PORT PORT_9091_TCP_PROTO PORT_53_UDP ENV_QUORUMGATE_LOG_LEVEL";
     for service in ["", "-cluster", "-web", "-headless", "-storage", "-0"] {
         let prefix = format!("{service}_").to_uppercase().split_off(1);
         let mut line: Vec<_> = links.split(' ').map(|name| format!("{prefix}{name}=x")).collect();
+        line.push(format!("{prefix}PORT=tcp://10.0.0.1:9091"));
         line.push(format!("{prefix}NAME=/app/quorumgate{service}"));
         assert_eq!(assert_same(&line.join(" "), ""), VariableReport::default());
     }
@@ -124,7 +125,7 @@ fn variables_of_services_and_tools_have_no_effect() {
         DRILL_LEADER_ENDPOINT DRILL_ROUND DRILL_RUN ENDPOINT EXPECT IMAGE JOIN METRICS_FILE \
         NAMESPACE OTHER PASSWORD PASSWORD_FILE PLACE POD REVISION ROLLOUT_HOOK RUSTC \
         SHUTDOWN_QUORUM_WAIT SUM_ADDRESS TEST_LOG TEST_PANIC TLS_CA_FILE TLS_CERT_FILE TLS_KEY_FILE \
-        TLS_SERVER_NAME TOKEN TOKEN_FILE TRIAL USER VIP_SECONDS ";
+        TLS_SERVER_NAME TOKEN TOKEN_FILE TRIAL USER VIP_SECONDS BACKUP_NAME HEADER ";
     assert_eq!(assert_same(&tools.replace(' ', "=x "), ""), VariableReport::default());
 }
 

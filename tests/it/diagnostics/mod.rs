@@ -4,6 +4,7 @@ mod commands;
 mod files;
 mod joining;
 mod leadership;
+mod settings;
 mod startup;
 mod wrong_port;
 
