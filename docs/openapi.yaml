@@ -226,6 +226,58 @@ paths:
       parameters: *idempotent
       responses: *delete-responses
 
+  /late/metrics/job/{job}:
+    description: Labels and base64 work as on the other paths.
+    parameters: *job-path
+    put:
+      operationId: putLateJob
+      summary: Deliver the spooled result of a successful run
+      parameters: &late-parameters
+        - name: X-Quorumgate-Run
+          in: header
+          required: true
+          description: When the run ended and when the request was sent, in Unix nanoseconds.
+          schema: {type: string, pattern: "^[0-9]+-[0-9]+$"}
+          example: 1700000000000000000-1700000060000000000
+        - $ref: "#/components/parameters/Idempotency-Key"
+        - $ref: "#/components/parameters/X-Pushgateway-TTL"
+        - $ref: "#/components/parameters/X-Pushgateway-Expect-Every"
+        - $ref: "#/components/parameters/Content-Encoding"
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    post:
+      operationId: postLateJob
+      summary: Deliver the spooled result of a failed run
+      parameters: *late-parameters
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    delete:
+      operationId: deleteLateJob
+      summary: Delete a group
+      parameters: *idempotent
+      responses: *delete-responses
+
+  /late/metrics/job@base64/{job}:
+    description: Any number of `/{label}/{value}` pairs may follow.
+    parameters: *base64-path
+    put:
+      operationId: putLateBase64Job
+      summary: Deliver a spooled result to a group whose job is in base64
+      parameters: *late-parameters
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    post:
+      operationId: postLateBase64Job
+      summary: Deliver a spooled result to a group whose job is in base64
+      parameters: *late-parameters
+      requestBody: {$ref: "#/components/requestBodies/Metrics"}
+      responses: *add-responses
+    delete:
+      operationId: deleteLateBase64Job
+      summary: Delete a group whose job is in base64
+      parameters: *idempotent
+      responses: *delete-responses
+
   /set/metrics/job/{job}:
     parameters: *job-path
     put:
@@ -714,7 +766,7 @@ paths:
         - {name: from, in: query, description: How many rows to skip., schema: {type: integer, minimum: 0}}
         - {name: reverse, in: query, description: Any value reverses the order., schema: {type: string}}
         - {name: deep, in: query, description: Any value also searches inside metrics., schema: {type: string}}
-        - {name: failed, in: query, description: Any value shows only failed groups., schema: {type: string}}
+        - {name: failed, in: query, description: Any value shows only what is failed or overdue or rejected., schema: {type: string}}
         - {name: bare, in: query, description: Any value omits the style and script., schema: {type: string}}
         - {name: match, in: query, description: The selector of the clean-up view., schema: {type: string}}
         - $ref: "#/components/parameters/older_than"

@@ -60,7 +60,7 @@ pub use sanitize::{
     AddOptions, PackedBody, PushRules, drop_repeated_bounds, is_valid_key, pack_body,
     packed_addition, prepare_addition, prepare_push,
 };
-pub(crate) use sanitize::{ParsedPush, find_alterations};
+pub(crate) use sanitize::{ParsedPush, find_alterations, is_run_result};
 pub use select::{Selection, Selector};
 pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
 pub(crate) use state::{EntryReport, Removal, RemovalCause};

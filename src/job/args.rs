@@ -6,13 +6,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
+use serde::{Deserialize, Serialize};
 
 use super::error::PushError;
 use crate::client::credentials::{ClientCredentials, VARIABLES_HELP};
 use crate::ctl::Answer;
 use crate::ctl::usage::{self, non_empty};
 use crate::settings;
+use crate::time::clock::UnixNanos;
 use crate::time::period;
+
+/// The flags of `run` without which the result still reaches the right group.
+const DISPENSABLE: [&str; 5] =
+    ["--ttl", "--expect-every", "--timeout", "--success-exit-codes", "--spool"];
+const NOT_FOR_FLUSH: [&str; 7] = ["job", "labels", "ttl", "expect_every", "files", "add", "set"];
 
 const PUSH_HELP: &str = "\
 Examples:
@@ -20,6 +27,7 @@ Examples:
   quorumgate push --job backup --label db=orders --method post *.prom
   printf '# TYPE sent_total counter\\nsent_total 3\\n' |
     quorumgate push --job mailer --add
+  quorumgate push --spool /var/spool/quorumgate --flush
 
 Exit codes:
   0  the gateway accepted the push
@@ -55,7 +63,10 @@ Exit codes:
 /// Warnings go to standard error.
 #[derive(Debug, Parser)]
 #[command(name = "push", after_help = format!("{VARIABLES_HELP}\n\n{PUSH_HELP}"))]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(super) struct PushArgs {
+    #[command(flatten)]
+    pub(super) group: Option<GroupArgs>,
     #[command(flatten)]
     pub(super) gateway: GatewayArgs,
     /// Files to push; `-` is standard input, which is the default
@@ -74,6 +85,12 @@ pub(super) struct PushArgs {
     /// Push even if the input has no samples; with `put`, this empties the group
     #[arg(long)]
     pub(super) allow_empty: bool,
+    /// Instead of any input, deliver the results that `run` has kept in --spool
+    #[arg(long, requires = "spool", conflicts_with_all = NOT_FOR_FLUSH)]
+    flush: bool,
+    /// The directory for --flush
+    #[arg(long, value_name = "DIR", requires = "flush", conflicts_with_all = NOT_FOR_FLUSH)]
+    pub(super) spool: Option<PathBuf>,
 }
 
 impl PushArgs {
@@ -92,6 +109,8 @@ pub(super) enum Mode {
     Ordinary,
     /// The ordinary path, for the result of a run.
     Run,
+    /// For the spooled result of a run that ended at this time. Older gateways lack the path.
+    Late(UnixNanos),
     Add,
     Set,
 }
@@ -115,35 +134,49 @@ pub(super) enum PushMethod {
 )]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    gateway: GatewayArgs,
+    pub(super) group: GroupArgs,
+    #[command(flatten)]
+    pub(super) gateway: GatewayArgs,
     /// The program and its arguments; no shell interprets them
     #[arg(required = true, trailing_var_arg = true, value_hint = ValueHint::CommandWithArguments)]
     command: Vec<OsString>,
     /// Exit with 125 if the command succeeded, but not all its metrics were pushed
     #[arg(long)]
     fail_on_push_error: bool,
+    /// All exit codes that count as a success, such as 0,24. The exit status still passes through
+    #[arg(long, value_name = "CODES", value_delimiter = ',', default_value = "0")]
+    pub(super) success_exit_codes: Vec<u8>,
+    /// Keep a result that cannot be pushed in this directory, and deliver those of earlier runs.
+    /// Needs quorumgate
+    #[arg(long, value_name = "DIR", value_parser = parse_directory)]
+    pub(super) spool: Option<PathBuf>,
 }
 
 /// The command line of `run`, which may be good enough to run the command but not to push.
 pub(super) struct Job {
     pub(super) command: Vec<OsString>,
     pub(super) fail_on_push_error: bool,
-    pub(super) gateway: Result<GatewayArgs, PushError>,
+    pub(super) args: Result<RunArgs, PushError>,
+    /// The errors of the flags that `args` omits.
+    pub(super) ignored: Vec<PushError>,
 }
 
 impl Job {
     /// Parses `line`, which starts with `run`. The error is the help or a usage error.
     pub(super) fn parse(line: &[OsString]) -> Result<Job, Answer> {
-        let job = usage::parse(line.iter().cloned()).and_then(|args: RunArgs| {
-            let RunArgs { command, fail_on_push_error, gateway } = args;
-            gateway.check("run")?;
-            Ok(Job { command, fail_on_push_error, gateway: Ok(gateway) })
-        });
-        job.or_else(|answer| Job::without_gateway(line, &answer).ok_or(answer))
+        match parse_run(line) {
+            Ok(args) => Ok(Job {
+                command: args.command.clone(),
+                fail_on_push_error: args.fail_on_push_error,
+                args: Ok(args),
+                ignored: Vec::new(),
+            }),
+            Err(answer) => Job::with_invalid_values(line).ok_or(answer),
+        }
     }
 
     /// Accepts any value for a flag: values concern only the push, and often come from variables.
-    fn without_gateway(line: &[OsString], error: &Answer) -> Option<Job> {
+    fn with_invalid_values(line: &[OsString]) -> Option<Job> {
         let lenient = usage::with_conventions(RunArgs::command()).mut_args(|arg| {
             let takes_value = arg.get_action().takes_values();
             if takes_value { arg.value_parser(value_parser!(OsString)) } else { arg }
@@ -152,15 +185,48 @@ impl Job {
         let command: Vec<_> = matches.get_many::<OsString>("command")?.cloned().collect();
         // Without `--`, a missing value may have shifted the start of the command.
         line.iter().rev().nth(command.len()).filter(|before| *before == "--")?;
-        let why = error.err.trim_start_matches("quorumgate: error: ").trim_end().to_owned();
+        let (flags, rest) = line.split_at(line.len() - command.len() - 1);
+        let (flags, ignored) = without_invalid(flags);
+        let args = parse_run(&[&flags, rest].concat()).map_err(|it| PushError::Usage(message(&it)));
         let fail_on_push_error = matches.get_flag("fail_on_push_error");
-        Some(Job { command, fail_on_push_error, gateway: Err(PushError::Usage(why)) })
+        Some(Job { command, fail_on_push_error, args, ignored })
     }
 }
 
-// Which group to push, and where. Not a doc comment, which clap would show as the description.
-#[derive(Debug, Args)]
-pub(super) struct GatewayArgs {
+fn parse_run(line: &[OsString]) -> Result<RunArgs, Answer> {
+    let args: RunArgs = usage::parse(line.iter().cloned())?;
+    args.group.check("run").map(|()| args)
+}
+
+/// Removes the dispensable flags whose value is invalid or missing, and returns their errors.
+fn without_invalid(flags: &[OsString]) -> (Vec<OsString>, Vec<PushError>) {
+    let (mut kept, mut errors) = (Vec::new(), Vec::new());
+    let mut words = flags.iter().cloned().peekable();
+    while let Some(word) = words.next() {
+        let text = word.to_string_lossy().into_owned();
+        let mut flag = vec![word];
+        if let Some(name) = DISPENSABLE.into_iter().find(|it| text.split('=').next() == Some(it)) {
+            flag.extend(
+                words.next_if(|it| text == name && !it.as_encoded_bytes().starts_with(b"--")),
+            );
+            let [before, after] = [["run", "--job=j"], ["--", "true"]].map(|it| it.map(Into::into));
+            if let Err(answer) = parse_run(&[&before[..], &flag[..], &after[..]].concat()) {
+                errors.push(PushError::IgnoredFlag(name, message(&answer)));
+                continue;
+            }
+        }
+        kept.append(&mut flag);
+    }
+    (kept, errors)
+}
+
+fn message(error: &Answer) -> String {
+    error.err.trim_start_matches("quorumgate: error: ").trim_end().to_owned()
+}
+
+// Which group to push. Not a doc comment, which clap would show as the description.
+#[derive(Debug, Clone, Args, Serialize, Deserialize)]
+pub(super) struct GroupArgs {
     /// The group's job name
     #[arg(long, value_name = "NAME", value_parser = parse_job)]
     pub(super) job: String,
@@ -173,6 +239,11 @@ pub(super) struct GatewayArgs {
     /// Mark the group as overdue after this long without a push, such as 25h, or `never`
     #[arg(long, value_name = "DURATION", value_parser = period::parse_or_never)]
     pub(super) expect_every: Option<Duration>,
+}
+
+// Where to push.
+#[derive(Debug, Args)]
+pub(super) struct GatewayArgs {
     /// URL of the gateway, with its route prefix if it has one. Repeat the flag or separate URLs with
     /// commas to fail over. Default: `QUORUMGATE_ENDPOINT`, else the server's address in a container,
     /// else localhost:9091
@@ -186,7 +257,7 @@ pub(super) struct GatewayArgs {
     pub(super) credentials: ClientCredentials,
 }
 
-impl GatewayArgs {
+impl GroupArgs {
     /// Checks what clap cannot: a gateway would silently use one of a label's two values.
     pub(super) fn check(&self, tool: &str) -> Result<(), Answer> {
         let mut seen = BTreeSet::new();
@@ -202,6 +273,10 @@ impl GatewayArgs {
 fn parse_job(text: &str) -> Result<String, &'static str> {
     // An empty shell variable in `--job $NAME -- command`.
     if text == "--" { Err("the name is missing") } else { non_empty(text) }
+}
+
+fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
+    if text.starts_with("--") { Err("the directory is missing") } else { non_empty(text) }
 }
 
 fn parse_label(text: &str) -> Result<(String, String), &'static str> {

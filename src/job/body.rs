@@ -6,21 +6,23 @@
 use std::collections::BTreeSet;
 use std::io::{self, Read};
 
-use bytes::Bytes;
-
 use super::error::PushError;
-use crate::exposition::{ends_within_sample, normalize};
+use crate::ctl::one_line;
+use crate::exposition::media::BodyFormat;
+use crate::exposition::{ParseRules, ends_within_sample, normalize, parse_lenient};
 use crate::limits::JOB_INPUT_BYTES_MAX;
 
 /// A body under construction.
 #[derive(Default)]
 pub(super) struct Body {
-    text: Vec<u8>,
+    pub(super) text: Vec<u8>,
     /// The name and the number of lines of each input.
     inputs: Vec<(String, usize)>,
     /// The HELP and TYPE lines so far; the Pushgateway rejects a repeated one.
     headers: BTreeSet<Vec<u8>>,
     pub(super) has_samples: bool,
+    /// Why inputs have no samples although they were meant to.
+    pub(super) mistakes: Vec<PushError>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -39,6 +41,7 @@ impl Body {
             self.warnings
                 .push(format!("{name}: no newline after the last sample; it may be truncated"));
         }
+        let had_samples = std::mem::take(&mut self.has_samples);
         let mut lines = 0;
         let mut dropped = BTreeSet::new();
         for line in text.split_inclusive(|byte| *byte == b'\n') {
@@ -49,6 +52,13 @@ impl Body {
             self.text.push(b'\n');
             lines += 1;
         }
+        if !self.has_samples
+            && dropped.is_empty()
+            && let Some(cause) = diagnose(&text)
+        {
+            self.mistakes.push(PushError::Input(name.to_owned(), io::Error::other(cause)));
+        }
+        self.has_samples |= had_samples;
         let warn = |metric| format!("{name}: {metric} is ignored, because `run` sets it");
         self.warnings.extend(dropped.into_iter().map(warn));
         self.inputs.push((name.to_owned(), lines));
@@ -83,11 +93,6 @@ impl Body {
         header.is_none_or(|header| self.headers.insert(header))
     }
 
-    /// Takes the text out.
-    pub(super) fn take_text(&mut self) -> Bytes {
-        std::mem::take(&mut self.text).into()
-    }
-
     /// Adds the input and its line to a gateway's error about a line of the body.
     pub(super) fn locate(&self, error: PushError) -> PushError {
         let text = error.to_string();
@@ -101,6 +106,14 @@ impl Body {
             }
         }
         error
+    }
+}
+
+/// The gateway's error or warning for a text without samples, which is not sent to it.
+fn diagnose(text: &[u8]) -> Option<String> {
+    match parse_lenient(BodyFormat::Text, text, &ParseRules::UNLIMITED, &mut |_| true) {
+        Ok(parsed) => parsed.warning.map(str::to_owned),
+        Err(err) => Some(one_line(&err.to_string())),
     }
 }
 
@@ -140,12 +153,12 @@ fn split_word(text: &[u8]) -> (&[u8], &[u8]) {
 mod tests {
     use super::*;
 
-    fn joined(inputs: &[&str], reserved: &[&str]) -> Bytes {
+    fn joined(inputs: &[&str], reserved: &[&str]) -> String {
         let mut body = Body::default();
         for input in inputs {
             body.append("file", input.as_bytes(), reserved).unwrap();
         }
-        body.take_text()
+        String::from_utf8(body.text).unwrap()
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The errors of `push` and `run`.
 
 use std::io;
+use std::path::PathBuf;
 
 use crate::client::SetupError;
 use crate::limits::ADDITION_RETRY_MAX;
@@ -11,6 +12,8 @@ pub(super) enum PushError {
     /// A flag of `run` has an invalid value.
     #[error("{0}")]
     Usage(String),
+    #[error("{0} is ignored: {1}")]
+    IgnoredFlag(&'static str, String),
     #[error(transparent)]
     Setup(#[from] SetupError),
     /// The input of this name is unusable.
@@ -26,7 +29,7 @@ pub(super) enum PushError {
     Abandoned(&'static str),
     /// The gateway rejected the metrics; it may accept others. `text` is the entire response.
     #[error("{summary}")]
-    Content { summary: String, text: String },
+    Content { summary: String, text: String, is_invalid: bool },
     /// The gateway rejected the request for another reason.
     #[error("{0}")]
     Rejected(String),
@@ -43,4 +46,28 @@ pub(super) enum PushError {
     NoResult(Box<PushError>),
     #[error("pushed the job's result without the command's metrics: {0}")]
     OnlyResult(Box<PushError>),
+    #[error("pushed the job's result without some of the command's metrics")]
+    Skipped,
+    #[error("cannot use the spool: {0}: {1}")]
+    Spool(PathBuf, io::Error),
+    #[error("the file is corrupt: {0}")]
+    Corrupt(serde_json::Error),
+    #[error("they exceeded the spool's limit of {0} MiB")]
+    NotSpooled(u64),
+    #[error("the result is for another gateway; flush it with --endpoint {0}, or delete it")]
+    OtherGateway(String),
+    #[error("{0} of the spooled results could not be delivered in full")]
+    Undelivered(usize),
+}
+
+impl PushError {
+    /// Whether the result of a run is not stored, and a later attempt may store it.
+    pub(super) fn is_worth_retrying(&self) -> bool {
+        match self {
+            PushError::NoResult(cause) => cause.is_worth_retrying(),
+            PushError::Content { is_invalid, .. } => !is_invalid,
+            PushError::OnlyResult(_) | PushError::Skipped | PushError::Corrupt(_) => false,
+            _ => true,
+        }
+    }
 }

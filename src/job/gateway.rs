@@ -11,18 +11,18 @@ use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::Instant;
 
-use super::args::{GatewayArgs, Mode};
+use super::args::{GatewayArgs, GroupArgs, Mode};
+use super::context::Context;
 use super::error::PushError;
 use super::retry;
-use crate::client::access::{attach, choose_scheme};
-use crate::client::container::ContainerServer;
+use crate::client::access::attach;
 use crate::client::selection::Selection;
 use crate::client::{
     AGENT, Client, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, RequestError, Response, SetupError, TTL,
 };
-use crate::ctl::{Environment, one_line};
+use crate::ctl::one_line;
 use crate::exposition::name::path_label_name;
-use crate::time::clock::{Clock, timestamp};
+use crate::time::clock::Clock;
 use crate::time::period;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -32,82 +32,66 @@ const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";
 const MAY_BE_STORED: &str =
     "the push was rejected, but another attempt has an unknown outcome and may have stored it";
+/// The phrases of the warnings about samples that the gateway has not stored.
+const SKIPPED: [&str; 3] =
+    ["was not stored, because", "is skipped, because", "a sample is dropped"];
 /// How much of an error response is shown.
 const ERROR_CHARS_MAX: usize = 1000;
 const ESCAPED_IN_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
-/// The sources of endpoints and credentials, besides the flags.
-pub(super) struct Context {
-    pub(super) pid1_cmdline: Vec<u8>,
-    pub(super) environment: Environment,
-}
-
-impl Context {
-    /// An error does not show the URL, which may contain a password.
-    pub(super) fn select_endpoints(&self, args: &GatewayArgs) -> Result<Selection, SetupError> {
-        let endpoints = Endpoint::parse_list(&args.endpoints.join(",")).map_err(|why| {
-            SetupError::InvalidUrl(format!("invalid value for --endpoint: {why}"))
-        })?;
-        if !args.endpoints.is_empty() && endpoints.is_empty() {
-            return Err(SetupError::NoUrl);
-        }
-        let server = || ContainerServer::from_cmdline(&self.pid1_cmdline, &self.environment);
-        Selection::or_default(endpoints, server, &self.environment)
-    }
-
-    /// The URL of a new cumulative writer at the first endpoint. The push reports any error later.
-    pub(super) fn sum_address(&self, args: &GatewayArgs) -> Option<String> {
-        let Selection { mut endpoints, server } = self.select_endpoints(args).ok()?;
-        let first = endpoints.first_mut()?;
-        choose_scheme(first, &args.credentials, &self.environment, server.as_ref()).ok()?;
-        let (start, id) = (timestamp(Clock::System.now()).as_second(), rand::random::<u64>());
-        Some(format!("{}/sum/{start}-{id:016x}", first.url.trim_end_matches('/')))
-    }
-}
-
 /// A client for one group.
-pub(super) struct Gateway {
+pub(super) struct Gateway<'a> {
     endpoints: Vec<Endpoint>,
     mode: Mode,
     path: String,
     /// The flag, header and value of `--ttl` and `--expect-every`, if they are set.
     schedule: Vec<(&'static str, HeaderName, Duration)>,
-    pub(super) warnings: Vec<String>,
+    context: &'a Context,
+    /// Whether an accepted push was stored only in part.
+    pub(super) has_skipped: bool,
 }
 
-impl Gateway {
+impl<'a> Gateway<'a> {
     /// Loads the credentials.
     pub(super) fn new(
         args: &GatewayArgs,
+        group: &GroupArgs,
         mode: Mode,
-        Selection { mut endpoints, server }: Selection,
-        context: &Context,
-    ) -> Result<Gateway, SetupError> {
+        context: &'a Context,
+    ) -> Result<Self, SetupError> {
+        let Selection { mut endpoints, server } = context.select_endpoints(args)?;
         let credentials = args.credentials.clone().into();
         attach(&mut endpoints, &credentials, &context.environment, server.as_ref())?;
         let schedule =
-            [("--ttl", TTL, args.ttl), ("--expect-every", EXPECT_EVERY, args.expect_every)];
+            [("--ttl", TTL, group.ttl), ("--expect-every", EXPECT_EVERY, group.expect_every)];
         let schedule =
             schedule.into_iter().filter_map(|(flag, header, value)| Some((flag, header, value?)));
-        let mut warnings = Vec::new();
-        if args
+        if group
             .ttl
-            .zip(args.expect_every)
+            .zip(group.expect_every)
             .is_some_and(|(ttl, every)| !ttl.is_zero() && ttl <= every)
         {
-            warnings.push(
-                "the group expires before it can be overdue; make --ttl longer than --expect-every"
-                    .to_owned(),
+            context.warn(
+                "the group expires before it can be overdue; make --ttl longer than --expect-every",
             );
         }
-        let labels = args.labels.iter().map(|(name, value)| path_segments(name, value));
+        let labels = group.labels.iter().map(|(name, value)| path_segments(name, value));
         let prefix = match mode {
             Mode::Ordinary | Mode::Run => "/metrics",
+            Mode::Late(_) => "/late/metrics",
             Mode::Add => "/add/metrics",
             Mode::Set => "/set/metrics",
         };
-        let path = [prefix, &path_segments("job", &args.job), &labels.collect::<String>()].concat();
-        Ok(Gateway { endpoints, mode, path, schedule: schedule.collect(), warnings })
+        let path =
+            [prefix, &path_segments("job", &group.job), &labels.collect::<String>()].concat();
+        Ok(Gateway {
+            endpoints,
+            mode,
+            path,
+            schedule: schedule.collect(),
+            context,
+            has_skipped: false,
+        })
     }
 
     /// Pushes a text body, with retries until the deadline.
@@ -148,14 +132,18 @@ impl Gateway {
         // Each push has a new key, so only its own retry repeats one.
         let warnings =
             warnings.filter(|it| !it.starts_with("an earlier request had this Idempotency-Key"));
-        self.warnings.extend(warnings.map(str::to_owned));
+        for warning in warnings {
+            self.has_skipped |= SKIPPED.iter().any(|phrase| warning.contains(phrase));
+            self.context.warn(warning);
+        }
         Ok(())
     }
 
-    /// The error if the gateway cannot add or set. An ordinary push instead would overwrite totals.
+    /// The error if the gateway lacks the mode. An ordinary push would overwrite totals or newer results.
     fn unsupported(&self, response: &Response) -> Option<String> {
         let flag = match self.mode {
             Mode::Ordinary | Mode::Run => return None,
+            Mode::Late(_) => "--spool",
             Mode::Add => "--add",
             Mode::Set => "--set",
         };
@@ -184,10 +172,15 @@ impl Gateway {
         let mut headers = vec![(CONTENT_TYPE, TEXT_FORMAT), (USER_AGENT, AGENT)];
         headers.extend(schedule.iter().map(|(name, value)| ((*name).clone(), value.as_str())));
         headers.push((IDEMPOTENCY_KEY, &key));
-        headers.extend((self.mode == Mode::Run).then_some((RUN_RESULT, "true")));
         // The attempts that may still take effect, including those that are abandoned.
         let undecided = Cell::new(0_u32);
         let attempt = async |mut client: Client, until| {
+            let run = match self.mode {
+                Mode::Late(ended) => Some(format!("{}-{}", ended.0, Clock::System.now().0)),
+                mode => (mode == Mode::Run).then(|| "true".to_owned()),
+            };
+            let mut headers = headers.clone();
+            headers.extend(run.as_deref().map(|value| (RUN_RESULT, value)));
             undecided.update(|count| count + 1);
             let result =
                 client.exchange(method.clone(), &self.path, &headers, body.clone(), until).await;
@@ -196,7 +189,7 @@ impl Gateway {
         };
         let response = retry::send(&self.endpoints, &attempt, deadline).await?;
         if !response.status.is_success() && undecided.get() > 0 {
-            self.warnings.push(MAY_BE_STORED.to_owned());
+            self.context.warn(MAY_BE_STORED);
         }
         Ok(response)
     }
@@ -206,7 +199,7 @@ impl Gateway {
         let set = self.schedule.drain(..).filter(|(_, _, value)| !value.is_zero());
         let flags: Vec<_> = set.map(|(flag, ..)| flag).collect();
         if !flags.is_empty() {
-            self.warnings.push(format!("{} had no effect: {why}", flags.join(" and ")));
+            self.context.warn(format!("{} had no effect: {why}", flags.join(" and ")));
         }
     }
 }
@@ -229,8 +222,10 @@ fn is_upgrade_pending(response: &Response) -> bool {
     header(response, "x-quorumgate-error").starts_with("upgrade_pending")
 }
 
+/// Shortens an error and its cause separately, because the cause comes last.
 fn shorten(text: &str) -> String {
-    one_line(text).chars().take(ERROR_CHARS_MAX).collect()
+    let cut = |part: &str| one_line(part).chars().take(ERROR_CHARS_MAX).collect::<String>();
+    text.splitn(2, "\ncause: ").map(cut).collect::<Vec<_>>().join(" cause: ")
 }
 
 fn rejection(response: &Response, text: String) -> PushError {
@@ -238,6 +233,9 @@ fn rejection(response: &Response, text: String) -> PushError {
     let title = response.is_web_page().then(|| response.first_line());
     let shown = shorten(title.as_ref().unwrap_or(&text));
     let summary = format!("{} returned {}: {shown}", response.endpoint, status.as_u16());
+    // A proxy's 400 says nothing about the metrics.
+    let is_invalid = status.is_success()
+        || status == StatusCode::BAD_REQUEST && !header(response, "x-quorumgate-error").is_empty();
     match status {
         _ if status.is_redirection() => PushError::Rejected(format!(
             "{} redirects to {}; correct --endpoint, because redirects are not followed",
@@ -248,7 +246,7 @@ fn rejection(response: &Response, text: String) -> PushError {
             PushError::Rejected(format!("{summary}; check --endpoint and its route prefix"))
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => PushError::Rejected(summary),
-        _ => PushError::Content { summary, text },
+        _ => PushError::Content { summary, text, is_invalid },
     }
 }
 
@@ -272,9 +270,4 @@ pub(super) fn block_on(work: impl Future<Output = Result<(), PushError>>) -> Res
     let result = runtime.block_on(work);
     runtime.shutdown_background();
     result
-}
-
-/// Formats warnings for standard error.
-pub(super) fn warning_lines(warnings: &[String]) -> String {
-    warnings.iter().flat_map(|warning| ["quorumgate: warning: ", warning, "\n"]).collect()
 }

@@ -51,6 +51,6 @@ impl MetricsFile {
             }
             _ => body.append(VARIABLE, File::open(&path).map_err(failed)?, reserved)?,
         }
-        Ok(body)
+        body.mistakes.pop().map_or(Ok(body), Err)
     }
 }

@@ -1,11 +1,13 @@
 //! The client for batch jobs: `quorumgate push` sends metrics from files, and `quorumgate run` runs a
-//! command and pushes its result. Both also work against a Pushgateway, except for `--add` and `--set`.
+//! command and pushes its result. Both also work against a Pushgateway, except for `--add`, `--set`
+//! and `--spool`.
 //!
 //! Guarantees: every retry of a request has the same `Idempotency-Key`. `run` starts its command
 //! before it resolves an endpoint or reads a credential, and writes nothing to standard output.
 
 mod args;
 mod body;
+mod context;
 mod error;
 mod gateway;
 mod metrics_file;
@@ -14,10 +16,13 @@ mod push;
 mod report;
 mod retry;
 mod run;
+mod spool;
 
 use std::ffi::{OsStr, OsString};
+use std::sync::Arc;
 
 use clap::CommandFactory as _;
+use parking_lot::Mutex;
 
 use self::args::{Job, PushArgs, RunArgs};
 pub use self::process::exit_by_signal;
@@ -43,13 +48,15 @@ pub fn run(
     environment: Environment,
 ) -> Exit {
     let mut args = args.peekable();
-    let context = gateway::Context { pid1_cmdline, environment };
+    let context =
+        Arc::new(context::Context { pid1_cmdline, environment, warnings: Mutex::default() });
     let exit = if args.peek().is_some_and(|first| first == "run") {
-        Job::parse(&args.collect::<Vec<_>>()).and_then(|job| run::run(job, context))
+        Job::parse(&args.collect::<Vec<_>>()).and_then(|job| run::run(job, &context))
     } else {
         usage::parse(args).and_then(|args| push::push(&args, &context)).map(Exit::from)
     };
     let mut exit = exit.unwrap_or_else(Exit::from);
+    exit.answer.err.insert_str(0, &context.warnings.lock().concat());
     // Messages quote the gateway, which quotes pushed names.
     exit.answer.err = escape::lines(&exit.answer.err).into_owned();
     exit

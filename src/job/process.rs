@@ -40,6 +40,8 @@ pub(super) struct Supervisor {
     signals: SignalDelivery<UnixStream, WithRawSiginfo>,
     waker: UnixStream,
     ignored: Ignored,
+    /// When the first terminating signal came after the command had exited.
+    interrupted: Option<Instant>,
 }
 
 impl Supervisor {
@@ -52,7 +54,7 @@ impl Supervisor {
         // Always SIGCHLD: while it is ignored, the kernel discards exit statuses.
         let handled = handled.chain([SIGCHLD]);
         let signals = SignalDelivery::with_pipe(read, waker.try_clone()?, WithRawSiginfo, handled)?;
-        Ok(Supervisor { signals, waker, ignored })
+        Ok(Supervisor { signals, waker, ignored, interrupted: None })
     }
 
     /// Runs `command` with more environment variables, and forwards signals until it exits.
@@ -91,7 +93,7 @@ impl Supervisor {
     pub(super) fn finish<T: Send + 'static>(
         &mut self,
         limit: Duration,
-        work: impl FnOnce() -> T + Send + 'static,
+        work: impl FnOnce() -> Result<T, PushError> + Send + 'static,
     ) -> Result<T, PushError> {
         let (sender, receiver) = mpsc::sync_channel(1);
         let mut waker = self.waker.try_clone().map_err(PushError::Start)?;
@@ -106,10 +108,13 @@ impl Supervisor {
         loop {
             let ends = |signal| TERMINATING.contains(&signal) && !self.ignored.contains(signal);
             if self.signals.pending().any(|info| ends(info.si_signo)) {
-                (deadline, why) = (deadline.min(Instant::now() + GRACE), "interrupted by a signal");
+                self.interrupted.get_or_insert_with(Instant::now);
+            }
+            if let Some(at) = self.interrupted {
+                (deadline, why) = (deadline.min(at + GRACE), "interrupted by a signal");
             }
             match receiver.try_recv() {
-                Ok(result) => return Ok(result),
+                Ok(result) => return result,
                 Err(TryRecvError::Disconnected) => {
                     return Err(PushError::Abandoned("internal error"));
                 }

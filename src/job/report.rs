@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Method;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::args::GroupArgs;
 use super::body::Body;
-use super::error::PushError::{self, NoResult, OnlyResult};
+use super::error::PushError::{self, OnlyResult};
 use super::gateway::Gateway;
 use crate::time::clock::UnixNanos;
 
@@ -23,49 +25,48 @@ const LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
 pub(super) const NAMES: [&str; 4] = [SUCCESS, EXIT_CODE, DURATION, LAST_SUCCESS];
 
 /// The result of a run.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Report {
-    code: u8,
-    duration: Duration,
-    ended: UnixNanos,
+    pub(super) group: GroupArgs,
+    pub(super) code: u8,
+    pub(super) is_success: bool,
+    pub(super) duration: Duration,
+    pub(super) ended_nanos: i64,
     /// The metrics that other groups store without a type, as most shell scripts push them.
-    untyped: BTreeSet<&'static str>,
+    #[serde(skip)]
+    pub(super) untyped: BTreeSet<&'static str>,
 }
 
 impl Report {
-    pub(super) fn new(code: u8, duration: Duration, ended: UnixNanos) -> Report {
-        Report { code, duration, ended, untyped: BTreeSet::new() }
-    }
-
     /// Pushes the result and `custom` atomically, or else the result alone, which is still an error.
     pub(super) async fn push(
         &mut self,
-        gateway: &mut Gateway,
-        mut custom: Body,
+        gateway: &mut Gateway<'_>,
+        custom: &Body,
         timeout: Duration,
     ) -> Result<(), PushError> {
         let start = Instant::now();
-        let text = custom.take_text();
         let mut result = Ok(());
         if custom.has_samples {
             // Leave time for the result alone, in case the size of the body is the problem.
-            match self.push_with(gateway, &text, start + timeout * 3 / 4).await {
+            match self.push_with(gateway, &custom.text, start + timeout * 3 / 4).await {
+                Ok(()) if gateway.has_skipped => return Err(PushError::Skipped),
                 Ok(()) => return Ok(()),
-                Err(err @ PushError::Rejected(_)) => return Err(NoResult(err.into())),
+                Err(err @ PushError::Rejected(_)) => return Err(err),
                 Err(err) => result = Err(OnlyResult(custom.locate(err).into())),
             }
         }
-        let alone = self.push_with(gateway, &[], start + timeout).await;
-        alone.map_err(|err| NoResult(err.into())).and(result)
+        self.push_with(gateway, &[], start + timeout).await.and(result)
     }
 
     /// Pushes the result after `custom`. A metric has one type in all groups, so this follows theirs.
     async fn push_with(
         &mut self,
-        gateway: &mut Gateway,
+        gateway: &mut Gateway<'_>,
         custom: &[u8],
         deadline: Instant,
     ) -> Result<(), PushError> {
-        let method = if self.code == 0 { Method::PUT } else { Method::POST };
+        let method = if self.is_success { Method::PUT } else { Method::POST };
         loop {
             let body = Bytes::from([custom, self.render().as_bytes()].concat());
             let result = gateway.push(&method, &body, deadline).await;
@@ -79,7 +80,7 @@ impl Report {
     }
 
     fn render(&self) -> String {
-        let is_success = self.code == 0;
+        let is_success = self.is_success;
         let metrics = [
             (SUCCESS, "Whether the last run succeeded.", Some(f64::from(u8::from(is_success)))),
             (
@@ -91,7 +92,7 @@ impl Report {
             (
                 LAST_SUCCESS,
                 "Unix time at which the last successful run ended.",
-                is_success.then(|| self.ended.as_seconds()),
+                is_success.then(|| UnixNanos(self.ended_nanos).as_seconds()),
             ),
         ];
         let render = |(name, help, value): (&str, &str, Option<f64>)| {

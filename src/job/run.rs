@@ -1,23 +1,29 @@
 //! `quorumgate run`.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::ExitStatus;
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use super::args::{GatewayArgs, Job, Mode};
+use super::args::{Job, Mode, RunArgs};
 use super::body::Body;
+use super::context::Context;
 use super::error::PushError::{self, NoResult, OnlyResult};
-use super::gateway::{Context, Gateway, block_on, warning_lines};
+use super::gateway::{Gateway, block_on};
 use super::metrics_file::{MetricsFile, VARIABLE};
 use super::process::Supervisor;
 use super::report::{self, Report};
+use super::spool::{self, Foreign, Spool};
 use crate::ctl::Answer;
 use crate::time::clock::Clock;
 
 /// The environment variable with the URL of the command's cumulative writer.
 const SUM_ADDRESS: &str = "QUORUMGATE_SUM_ADDRESS";
+/// How long a slow disk may delay the push.
+const SPOOL_TIMEOUT: Duration = Duration::from_secs(10);
 const PUSH_FAILED: u8 = 125;
 const CANNOT_RUN: u8 = 126;
 const NOT_FOUND: u8 = 127;
@@ -39,8 +45,8 @@ impl From<Answer> for Exit {
 }
 
 /// Runs the command and pushes its result. An error before that is returned as `Err`.
-pub(super) fn run(job: Job, context: Context) -> Result<Exit, Answer> {
-    let Job { command, fail_on_push_error, gateway } = job;
+pub(super) fn run(job: Job, context: &Arc<Context>) -> Result<Exit, Answer> {
+    let Job { command, fail_on_push_error, args, ignored: mut errors } = job;
     let mut supervisor = Supervisor::new().map_err(|err| {
         Answer::error(CANNOT_RUN, &format!("cannot install signal handlers: {err}"))
     })?;
@@ -49,40 +55,44 @@ pub(super) fn run(job: Job, context: Context) -> Result<Exit, Answer> {
     let path = file.as_ref().map_or_else(|_| PathBuf::from("/dev/null"), MetricsFile::path);
     // Empty without a valid endpoint, so that the command never inherits the writer of an outer run.
     let address =
-        gateway.as_ref().ok().and_then(|args| context.sum_address(args)).unwrap_or_default();
+        args.as_ref().ok().and_then(|args| context.sum_address(&args.gateway)).unwrap_or_default();
 
     let start = Instant::now();
     let status =
         supervisor.run(&command, [(VARIABLE, path.as_os_str()), (SUM_ADDRESS, address.as_ref())]);
+    let (duration, ended_nanos) = (start.elapsed(), Clock::System.now().0);
+    let success_codes = args.as_ref().map_or(&[0][..], |args| &args.success_exit_codes);
+    let exited_with = status.as_ref().ok().and_then(ExitStatus::code);
+    let is_success = success_codes.iter().any(|code| exited_with == Some(i32::from(*code)));
     let mut exit = to_exit(status, &command.first().cloned().unwrap_or_default().to_string_lossy());
-    let report = Report::new(exit.answer.code, start.elapsed(), Clock::System.now());
 
-    let mut warnings = Vec::new();
-    let mut custom = file.map_or_else(
+    let custom = file.map_or_else(
         |err| {
-            warnings.push(format!(
+            context.warn(format!(
                 "{VARIABLE} was /dev/null; set TMPDIR to a writable directory: {err}"
             ));
             Ok(Body::default())
         },
         |file| file.into_body(&report::NAMES),
     );
-    if let Ok(custom) = &mut custom {
-        warnings.append(&mut custom.warnings);
-    }
-    let pushed = gateway.and_then(|gateway| {
-        supervisor.finish(gateway.timeout, move || push(&gateway, &context, report, custom))
+    let (custom, unread) = match custom {
+        Ok(body) => (body, None),
+        Err(err) => (Body::default(), Some(err)),
+    };
+    custom.warnings.iter().for_each(|warning| context.warn(warning));
+    let pushed = args.map_err(|err| NoResult(err.into())).and_then(|args| {
+        let (group, code, untyped) = (args.group.clone(), exit.answer.code, BTreeSet::new());
+        let report = Report { group, code, is_success, duration, ended_nanos, untyped };
+        deliver(&mut supervisor, Delivery { args, context: Arc::clone(context), report, custom })
     });
-    let (result, more) = pushed.unwrap_or_else(|err| (Err(NoResult(err.into())), Vec::new()));
-    warnings.extend(more);
-    let error = result.err().map(|err| err.to_string());
-    let fatal = error.as_ref().filter(|_| fail_on_push_error && exit.answer.code == 0);
-    if let Some(why) = fatal {
-        exit.answer = Answer::error(PUSH_FAILED, why);
-    } else {
-        warnings.extend(error);
+    errors.extend(unread.map(|err| if pushed.is_ok() { OnlyResult(err.into()) } else { err }));
+    errors.extend(pushed.err());
+    if let Some(err) = errors.pop_if(|_| fail_on_push_error && is_success) {
+        exit.answer = Answer::error(PUSH_FAILED, &err.to_string());
     }
-    exit.answer.err.insert_str(0, &warning_lines(&warnings));
+    for err in errors {
+        context.warn(err);
+    }
     Ok(exit)
 }
 
@@ -101,24 +111,57 @@ fn to_exit(status: io::Result<ExitStatus>, program: &str) -> Exit {
     }
 }
 
-/// Returns the result of the push, and the gateway's warnings. Credentials are read only now,
-/// because a token may be rotated during a long job.
-fn push(
-    args: &GatewayArgs,
-    context: &Context,
-    mut report: Report,
-    custom: Result<Body, PushError>,
-) -> (Result<(), PushError>, Vec<String>) {
-    let selection = context.select_endpoints(args);
-    let connect = |selection| Gateway::new(args, Mode::Run, selection, context);
-    let mut gateway = match selection.and_then(connect) {
-        Ok(gateway) => gateway,
-        Err(err) => return (Err(NoResult(Box::new(err.into()))), Vec::new()),
-    };
-    let (custom, was_read) = match custom {
-        Ok(body) => (body, Ok(())),
-        Err(err) => (Body::default(), Err(OnlyResult(err.into()))),
-    };
-    let result = block_on(report.push(&mut gateway, custom, args.timeout));
-    (result.and(was_read), gateway.warnings)
+/// What the threads of [`deliver`] share.
+struct Delivery {
+    args: RunArgs,
+    context: Arc<Context>,
+    report: Report,
+    custom: Body,
+}
+
+impl Delivery {
+    /// Credentials are read only now, because a token may be rotated during a long job.
+    fn push(&self) -> Result<(), PushError> {
+        let RunArgs { gateway: args, group, .. } = &self.args;
+        let mut gateway = Gateway::new(args, group, Mode::Run, &self.context)?;
+        block_on(self.report.clone().push(&mut gateway, &self.custom, args.timeout))
+    }
+
+    fn spool(&self, dir: PathBuf) -> Result<Spool<'_>, PushError> {
+        Spool::new(dir, &self.args.gateway, &self.context)
+    }
+}
+
+/// Spools the result, pushes it, and then flushes the spool. Only the push can fail the run.
+fn deliver(supervisor: &mut Supervisor, delivery: Delivery) -> Result<(), PushError> {
+    let delivery = Arc::new(delivery);
+    let Delivery { args, context, .. } = &*delivery;
+    let saved = args.spool.clone().and_then(|dir| {
+        let it = Arc::clone(&delivery);
+        let save = move || it.spool(dir)?.save(&it.report, &it.custom.text);
+        let saved = supervisor.finish(SPOOL_TIMEOUT, save);
+        saved.inspect_err(|err| context.warn(format!("the result is not spooled: {err}"))).ok()
+    });
+    let (start, it) = (Instant::now(), Arc::clone(&delivery));
+    let result =
+        supervisor.finish(args.gateway.timeout, move || it.push()).map_err(|err| match err {
+            OnlyResult(_) | PushError::Skipped => err,
+            _ => NoResult(err.into()),
+        });
+    let Some((entry, dir)) = saved.zip(args.spool.clone()) else { return result };
+    if result.as_ref().is_err_and(PushError::is_worth_retrying) {
+        let path = entry.path.display();
+        context.warn(format!("the result is spooled in {path} for the next run or `push --flush`"));
+    } else {
+        let (left, it) =
+            (args.gateway.timeout.saturating_sub(start.elapsed()), Arc::clone(&delivery));
+        let flush = move || {
+            spool::remove(&entry.path)?;
+            drop(entry);
+            it.spool(dir)?.flush(left, Foreign::Skip)
+        };
+        let flushed = supervisor.finish(left, flush);
+        flushed.unwrap_or_else(|err| context.warn(format!("flushing the spool: {err}")));
+    }
+    result
 }

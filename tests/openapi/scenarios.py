@@ -108,6 +108,11 @@ def additions(scene: Scene) -> None:
         call(web, f"put{kind}", 400, "a 1\na 1\n", **PATH_VALUES)
         call(web, f"put{kind}", 507, 'a{b="c"} 1\n', **PATH_VALUES)
         call(web, f"delete{kind}", 202, **PATH_VALUES)
+    for kind in "LateJob", "LateBase64Job":
+        for method in "put", "post":
+            call(web, f"{method}{kind}", 200, "a 1\n", headers={"X-Quorumgate-Run": "1-2"}, **PATH_VALUES)
+            call(web, f"{method}{kind}", 400, "a 1\n", **PATH_VALUES)
+        call(web, f"delete{kind}", 202, **PATH_VALUES)
 
 
 def exports(scene: Scene) -> None:

@@ -6,6 +6,7 @@ mod delete;
 mod expire;
 mod import;
 mod job_limits;
+mod late;
 pub(super) mod load;
 mod overdue;
 mod push;

@@ -32,6 +32,9 @@ impl GroupStore {
     ) -> Outcome {
         let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
+            Change::SharedPush { delay: Some(_), .. } => {
+                self.push_late(header, change, remarks).unwrap_or_else(malformed)
+            }
             Change::Push { key, mode, .. }
             | Change::PackedPush { key, mode, .. }
             | Change::SharedPush { key, mode, .. } => {
@@ -117,22 +120,35 @@ impl GroupStore {
         is_aggregated: bool,
     ) -> Outcome {
         let key = plan.key;
+        let Err(outcome) = self.check_plan(header, &mut plan, deadlines) else {
+            self.store_push(plan, header.at, deadlines, is_aggregated);
+            return Outcome::Applied;
+        };
+        drop(plan);
+        match outcome {
+            Outcome::Rejected(reason) => self.record_failure(header, key, schedule, reason),
+            Outcome::OverLimit(text) => self.record_over_limit(header, key, schedule, text),
+            Outcome::Applied => outcome,
+        }
+    }
+
+    /// Fits a plan's `push_overdue` to the new `deadlines`, and checks its consistency and the limits.
+    pub(super) fn check_plan(
+        &self,
+        header: BatchHeader,
+        plan: &mut Plan<'_>,
+        deadlines: Deadlines,
+    ) -> Result<(), Outcome> {
         if plan.deadlines().expected.is_some() {
             plan.remove_unless_pushed(PUSH_OVERDUE);
         }
         if deadlines.expected.is_none() {
-            self.drop_conflicting_overdue(header.format, &mut plan);
+            self.drop_conflicting_overdue(header.format, plan);
         }
-        if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
-            drop(plan);
-            return self.record_failure(header, key, schedule, reason);
+        if let Some(reason) = self.checker(header.format).check(plan, header.at) {
+            return Err(Outcome::Rejected(reason));
         }
-        if let Some(text) = self.exceeded_limit(header, &plan.growth()) {
-            drop(plan);
-            return self.record_over_limit(header, key, schedule, text);
-        }
-        self.store_push(plan, header.at, deadlines, is_aggregated);
-        Outcome::Applied
+        self.exceeded_limit(header, &plan.growth()).map(Outcome::OverLimit).map_or(Ok(()), Err)
     }
 
     /// Plans a push at the time `at`; `None` if it is malformed.

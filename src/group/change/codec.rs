@@ -151,10 +151,12 @@ fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
             }
         }
         Change::PackedPush { key, mode, families, schedule }
-        | Change::SharedPush { key, mode, families, schedule } => {
+        | Change::SharedPush { key, mode, families, schedule, .. } => {
             let shared = matches!(mutation.change, Change::SharedPush { .. });
             let schedule = schedule.as_deref().copied().unwrap_or_default();
-            let push = encode_packed(key, families, &schedule);
+            let mut push = encode_packed(key, families, &schedule);
+            push.ended_at_nanos = mutation.change.delay().map(|it| it.start.0);
+            push.sent_at_nanos = mutation.change.delay().map(|it| it.end.0);
             Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), shared, ..push })
         }
         Change::Addition(addition) => Encoded::Addition(encode_addition(addition)),
@@ -200,6 +202,8 @@ fn encode_packed(
         key: canonical.into(),
         mode: 0,
         shared: false,
+        ended_at_nanos: None,
+        sent_at_nanos: None,
         shapes: families.shapes.clone(),
         shapes_of: None,
         values: families.values.clone(),
@@ -304,10 +308,12 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         Encoded::PackedPush(push) => {
             let mode = decode_mode(push.mode)?;
             let is_shared = push.shared;
+            let delay = push.ended_at_nanos.zip(push.sent_at_nanos);
             let (key, families, schedule) = decode_packed(push)?;
             Change::PackedPush { key, mode, families, schedule: None }
                 .scheduled(schedule)
                 .shared(is_shared)
+                .delayed(delay.map(|(ended, sent)| UnixNanos(ended)..UnixNanos(sent)))
         }
         Encoded::Addition(addition) => Change::Addition(Box::new(decode_addition(addition)?)),
         Encoded::FailedPush(push) => {

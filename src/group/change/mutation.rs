@@ -1,6 +1,7 @@
 //! The changes that clients request, and the batches that carry them through the log.
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -133,6 +134,8 @@ pub enum Change {
         mode: PushMode,
         families: PackedFamilies,
         schedule: Option<Box<Schedule>>,
+        /// For a late result: from the end of its run until it was sent, by the client's clock.
+        delay: Option<Box<Range<UnixNanos>>>,
     },
 }
 
@@ -245,13 +248,26 @@ impl Change {
     pub(crate) fn shared(self, is_shared: bool) -> Change {
         match self {
             Change::PackedPush { key, mode, families, schedule } if is_shared => {
-                Change::SharedPush { key, mode, families, schedule }
+                Change::SharedPush { key, mode, families, schedule, delay: None }
             }
-            Change::SharedPush { key, mode, families, schedule } if !is_shared => {
+            Change::SharedPush { key, mode, families, schedule, delay: None } if !is_shared => {
                 Change::PackedPush { key, mode, families, schedule }
             }
             other => other,
         }
+    }
+
+    /// Sets the delay of a [`Change::SharedPush`]. With one, it has no equivalent in older formats.
+    pub(crate) fn delayed(mut self, by: Option<Range<UnixNanos>>) -> Change {
+        if let Change::SharedPush { delay, .. } = &mut self {
+            *delay = by.map(Box::new);
+        }
+        self
+    }
+
+    pub(crate) fn delay(&self) -> Option<&Range<UnixNanos>> {
+        let Change::SharedPush { delay, .. } = self else { return None };
+        delay.as_deref()
     }
 
     /// Whether the change matches selectors against all groups.

@@ -14,6 +14,7 @@ mod pack;
 mod push;
 mod rules;
 
+pub(crate) use addition::is_run_result;
 pub use addition::{AddOptions, packed_addition};
 pub(crate) use altered::find_alterations;
 pub use bounds::drop_repeated_bounds;

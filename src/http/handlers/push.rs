@@ -1,9 +1,11 @@
 //! PUT and POST of a group: choose the mode, prepare the change, commit, respond.
 
+use std::ops::Range;
+
 use axum::Extension;
 use axum::extract::State;
 use axum::response::IntoResponse as _;
-use http::{Method, StatusCode};
+use http::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 
 use super::parse_body::parse_body;
@@ -20,10 +22,13 @@ use crate::http::state::{AppState, LogPosition, RequestContext, SharedState};
 use crate::limits::ADDITION_RETRY_MAX;
 use crate::raft::Applied;
 use crate::telemetry::trace::Span;
+use crate::time::clock::UnixNanos;
 
 const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body is ignored and this \
                         is the earlier result; use a new key for every push that is not a retry";
 
+const INVALID_DELAY: &str = "a late result cannot be an import, and needs the header X-Quorumgate-Run: \
+                             ENDED-SENT, two ascending Unix times in nanoseconds; check the client's clock";
 const HAS_KEY: &str = "every push has a grouping key";
 
 /// Handles a push, and responds once it is committed.
@@ -47,7 +52,9 @@ pub(crate) async fn push(
     let add_mode = options.add.mode(&route, &ctx.head.headers);
     let mode_name = add_mode.map(|mode| adding::mode_name(mode, route.kind));
     let import = ImportMode::from_headers(&ctx.head.headers, mode, add_mode)?;
+    let delay = (route.kind == PathKind::Late).then(|| delay(&ctx.head.headers)).transpose()?;
     let action = match add_mode.zip(mode_name) {
+        Some(_) if delay.is_some() => Action::ResultOnly,
         Some((mode, name)) => {
             Span::current().set_text("quorumgate.mode", name);
             let rejects_other_job = route.kind == PathKind::DefaultJob;
@@ -68,6 +75,9 @@ pub(crate) async fn push(
     let ((mut change, mut notes), _lease) = Box::pin(parse_body(&state, pushed, encoded, deadline))
         .await
         .map_err(|error| protocol::explain(error, &ctx.head))?;
+    if let (Some(_), Change::FailedPush { reason, .. }) = (&delay, &change) {
+        return Err(ApiError::Rejected(reason.clone()));
+    }
     notes.warnings.extend(escaped_name);
     schedule.ttl_by_rule = options.ttl.ttl_for(change.key().expect(HAS_KEY).job());
     change.set_schedule(schedule);
@@ -84,12 +94,22 @@ pub(crate) async fn push(
 
     let key = change.key().expect(HAS_KEY);
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, key, mode_name);
-    let change = change.shared(ctx.head.headers.contains_key(RUN_RESULT));
+    let change = change.shared(ctx.head.headers.contains_key(RUN_RESULT)).delayed(delay);
     let applied = state.replica.propose(id, change, deadline).await?;
     let position = LogPosition::from_write(&applied);
     let mut reply = respond(&state, &ctx, action, applied, notes);
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(state.with_position(reply, position))
+}
+
+/// Parses the times of a push below `/late`.
+fn delay(headers: &HeaderMap) -> ApiResult<Range<UnixNanos>> {
+    let parse = || {
+        let (ended, sent) = headers.get(RUN_RESULT)?.to_str().ok()?.split_once('-')?;
+        Some(UnixNanos(ended.parse().ok()?)..UnixNanos(sent.parse().ok()?))
+    };
+    let delay = parse().filter(|it| it.start <= it.end && !headers.contains_key(IMPORT));
+    delay.ok_or_else(|| ApiError::Query(INVALID_DELAY.to_owned()))
 }
 
 /// The response to a push that is committed.

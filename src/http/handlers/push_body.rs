@@ -12,11 +12,11 @@ use crate::exposition::media::{BodyFormat, body_format};
 use crate::exposition::{ParseOptions, ParseRules, ReserveMemory, parse_push};
 use crate::group::{
     AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules, WriterId,
-    WriterLimits, find_alterations, is_valid_key, shorten,
+    WriterLimits, find_alterations, is_run_result, is_valid_key, shorten,
 };
 use crate::http::options::Options;
 use crate::http::request::path::NotUtf8;
-use crate::http::request::warnings;
+use crate::http::request::{protocol, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
 use crate::limits::{BODY_BYTES_SMALL, BODY_BYTES_SMALL_VALID, ENTRY_BYTES_MAX, Limits};
@@ -29,6 +29,8 @@ pub(super) const RESERVED_FAMILIES: &[(&str, MetricType)] =
     &[("pushgateway_build_info", MetricType::Gauge)];
 /// Marks the result of `quorumgate run`, which keeps what additions have stored in its group.
 pub(super) const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
+const NEVER_ADDS: &str =
+    "the job matches --add.jobs, and a late addition might count twice; send only the result";
 const PLAIN_KEY_LABELS_MAX: usize = 8;
 /// Longer job names are truncated in an error.
 const JOB_BYTES_SHOWN: usize = 64;
@@ -38,6 +40,8 @@ const JOB_BYTES_SHOWN: usize = 64;
 pub(super) enum Action {
     Push(PushMode),
     Import,
+    /// A late result of a job that adds. An earlier attempt may have added its other metrics.
+    ResultOnly,
     /// Adds or sets single series. With `rejects_other_job`, the key may not overwrite a pushed job.
     Add {
         options: AddOptions,
@@ -56,6 +60,7 @@ impl Action {
     ) -> Change {
         let (options, writer, rejects_other_job) = match self {
             Action::Push(mode) => return push.into_change(mode, rules),
+            Action::ResultOnly => return push.into_change(PushMode::Merge, rules),
             Action::Import => return push.into_change(PushMode::Replace, rules),
             Action::Add { options, writer, rejects_other_job } => {
                 (options, writer, rejects_other_job)
@@ -126,6 +131,11 @@ impl BodyParser for PendingPush {
         let copies = Copies::default();
         let mut body =
             parse_push(self.format, &bytes, &self.rules, self.options, reserve, &copies)?;
+        if matches!(self.action, Action::ResultOnly)
+            && !body.families.iter().all(|family| is_run_result(family.name.as_bytes()))
+        {
+            return Err(ApiError::Rejected(NEVER_ADDS.to_owned()));
+        }
         // An error about the grouping key names a family. Every push has `push_time_seconds`.
         let first_family = body.families.first().map_or(PUSH_TIME, |family| family.name);
         let key = self.key.map_err(|error| ApiError::Rejected(error.reason(first_family)))?;
@@ -160,6 +170,11 @@ impl BodyParser for PendingPush {
                 Err(ApiError::OutOfBodyMemory)
             }
             mut change => {
+                if let Change::FailedPush { reason, .. } = &mut change
+                    && alterations.has(Alteration::SplitName)
+                {
+                    *reason = format!("{reason}\ncause: {}", Alteration::SplitName);
+                }
                 check_entry_size(&change)?;
                 if matches!(self.action, Action::Import) {
                     change.unpack();
@@ -189,7 +204,10 @@ impl PendingPush {
             action,
             format: body_format(headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok())),
             rules: ParseRules::new(&options.settings.limits, options.settings.utf8_names),
-            options: options.parse_options(),
+            options: ParseOptions {
+                from_powershell: protocol::is_powershell(headers),
+                ..options.parse_options()
+            },
             limits: options.settings.limits.clone(),
             inline_self_metrics: options.settings.inline_self_metrics,
             is_run: headers.contains_key(RUN_RESULT),

@@ -59,7 +59,7 @@ fn metrics_routes(prefix: &str, telemetry_path: &str, default_job: bool) -> Rout
     let mut routes = vec![Route::new(GET, scrape_path, scrape::scrape, scrapes)];
     // The handlers reject the paths below `/sum/` that lack a writer or a group.
     let mut groups = vec![Group(format!("{prefix}/sum/"))];
-    for mode in ["", "/add", "/set"] {
+    for mode in ["", "/add", "/set", "/late"] {
         for root in ["/metrics/job/", "/metrics/job@base64/"] {
             groups.push(Group(format!("{prefix}{mode}{root}")));
         }

@@ -51,7 +51,9 @@ impl Replica {
         {
             match Box::pin(self.format_at_least(BatchFormat::V5, deadline)).await {
                 Ok(_) => {}
-                Err(Unavailable::NotUpgraded(_)) if matches!(change, Change::SharedPush { .. }) => {
+                Err(Unavailable::NotUpgraded(_))
+                    if matches!(change, Change::SharedPush { delay: None, .. }) =>
+                {
                     change = change.shared(false);
                 }
                 Err(err) => return Err(err),

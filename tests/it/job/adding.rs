@@ -96,6 +96,9 @@ fn a_run_shares_its_group_with_additions_and_otlp() {
     assert_eq!(values(), [0.0, 1.0, 7.0, 2.0, 5.0].map(Some));
     assert!(value(&server, "batch_job_last_success_timestamp_seconds", "j").is_some());
     run("echo sent 1 > $QUORUMGATE_METRICS_FILE").assert(0, "would overwrite added totals");
+    let strict = "--job j --fail-on-push-error";
+    finish(&mut script(&url(&server), strict, "echo sent 1 > $QUORUMGATE_METRICS_FILE"), "")
+        .assert(125, "would overwrite added totals");
     assert_eq!(values(), [Some(1.0), None, Some(7.0), Some(2.0), Some(5.0)]);
     assert_eq!(server.send("PUT", "/metrics/job/j", "sent 1\n").status, 400);
 }

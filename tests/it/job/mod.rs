@@ -5,6 +5,7 @@ mod push;
 mod retries;
 mod run;
 mod signals;
+mod spool;
 
 use std::fs::File;
 use std::io::{Seek as _, Write as _};

@@ -119,11 +119,10 @@ fn tls_and_credentials_work_as_in_ctl() {
 }
 
 #[test]
-fn an_invalid_value_prevents_the_push_but_not_the_command() {
+fn an_invalid_value_does_not_prevent_the_command() {
     for (flags, error) in [
         ("--job=", "must not be empty"),
         ("--job j --token-file=", "must not be empty"),
-        ("--job j --timeout 0", "must be above"),
         ("--job j --ttl 7", "with its unit"),
         ("--job j --expect-every daily", "with its unit"),
         ("--job j --label db", "NAME=VALUE"),
@@ -132,8 +131,10 @@ fn an_invalid_value_prevents_the_push_but_not_the_command() {
         ("--job j --label a=1 --label a=2", "more than once"),
     ] {
         for (strict, code) in [("", 0), ("--fail-on-push-error", 125)] {
-            let run =
-                finish(&mut script(&down(), &format!("{flags} {strict}"), "echo started"), "");
+            let run = finish(
+                &mut script(&down(), &format!("--timeout 1s {flags} {strict}"), "echo started"),
+                "",
+            );
             run.assert(code, error);
             assert_eq!(run.out, "started\n");
         }

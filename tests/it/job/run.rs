@@ -145,3 +145,68 @@ fn gateway_problems_change_the_exit_code_only_on_request() {
         }
     }
 }
+
+#[test]
+fn a_mistyped_value_does_not_hide_a_failure() {
+    let server = Server::start(&[]);
+    let run = |flags: &str, code: i32| {
+        finish(&mut script(&url(&server), &format!("--job j {flags}"), &format!("exit {code}")), "")
+    };
+    let mistakes = [
+        "--expect-every 1day",
+        "--ttl=7",
+        "--timeout 0",
+        "--ttl",
+        "--spool",
+        "--spool=",
+        "--success-exit-codes 0,256",
+        "--timeout 1min --ttl 7 --expect-every 1h",
+    ];
+    for (code, flags) in (1..).zip(mistakes) {
+        run(flags, code)
+            .assert(code, &format!("{} is ignored", flags.split([' ', '=']).next().unwrap()));
+        assert_eq!(value(&server, EXIT_CODE, "j"), Some(code.into()), "{flags}");
+    }
+    assert_eq!(value(&server, "push_overdue", "j"), Some(0.0));
+    // Neither success belongs to this group.
+    run("--label db", 0).assert(0, "cannot push");
+    run("--fail-on-push-error --ttl --label=db=a", 0).assert(125, "--ttl is ignored");
+    assert_eq!(value(&server, SUCCESS, "j"), Some(0.0));
+}
+
+#[test]
+fn other_exit_codes_can_count_as_a_success() {
+    let server = Server::start(&[]);
+    for (text, code, success) in [("exit 23", 23, 0.0), ("kill $$", 143, 0.0), ("exit 24", 24, 1.0)]
+    {
+        let run =
+            finish(&mut script(&url(&server), "--job j --success-exit-codes=0,24,143", text), "");
+        assert_eq!(run.status.code().unwrap_or(143), code);
+        assert_eq!(
+            [SUCCESS, EXIT_CODE].map(|it| value(&server, it, "j")),
+            [success, code.into()].map(Some)
+        );
+        assert_eq!(value(&server, LAST_SUCCESS, "j").is_some(), code == 24);
+    }
+}
+
+#[test]
+fn both_commands_give_the_cause_that_the_gateway_would_give() {
+    let server = Server::start(&[]);
+    let long = format!("rows 1,{}\n", "5".repeat(2000));
+    for text in [
+        "# TYPE rows gauge rows 7\n",
+        "# HELP rows Rows. # TYPE rows gauge rows 7\n",
+        "# HELP rows Rows.\\nrows 7\n",
+        "rows 1,5\n",
+        &long,
+    ] {
+        let response = server.send("PUT", "/metrics/job/direct", text);
+        let response = String::from_utf8_lossy(&response.body);
+        let cause = response.lines().last().unwrap().trim_start_matches("warning: ");
+        finish(&mut tool(&url(&server), "push --job j"), text).assert(1, cause);
+        let mut run =
+            script(&url(&server), "--job j --fail-on-push-error", "cat > $QUORUMGATE_METRICS_FILE");
+        finish(&mut run, text).assert(125, cause);
+    }
+}

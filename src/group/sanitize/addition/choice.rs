@@ -63,7 +63,7 @@ impl Chooser<'_> {
 
 /// Whether the metric describes the last run of a job. `quorumgate run` cannot know that `--add.jobs`
 /// matches its job, and a sum of these would break the batch job alerts.
-fn is_run_result(name: &[u8]) -> bool {
+pub(crate) fn is_run_result(name: &[u8]) -> bool {
     matches!(
         name.strip_prefix(b"batch_job_"),
         Some(

@@ -5,6 +5,7 @@
 
 mod choice;
 
+pub(crate) use self::choice::is_run_result;
 use self::choice::{Chooser, asked_rule, has_created_times};
 use super::rules::SeriesError;
 use super::{ParsedPush, PushRules};

@@ -1,0 +1,86 @@
+//! Applies a run's result that is delivered late, as if it had arrived when the run ended.
+//!
+//! It changes nothing that was pushed since then, so results may arrive repeatedly and in any order.
+//! A rejection is not recorded on the group.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::group::apply::overdue;
+use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added};
+use crate::group::change::{BatchHeader, Change};
+use crate::group::model::{
+    Deadlines, Group, Outcome, PUSH_OVERDUE, Remarks, Schedule, StoredFamily,
+};
+use crate::group::state::GroupStore;
+use crate::time::clock::UnixNanos;
+
+/// If a request seems to have taken longer, the client's clock is behind.
+const TRANSIT_MAX: Duration = Duration::from_secs(30);
+
+impl GroupStore {
+    /// Applies a shared push that has a delay; `None` if it is malformed.
+    pub(super) fn push_late(
+        &mut self,
+        header: BatchHeader,
+        change: &Change,
+        remarks: &mut Remarks,
+    ) -> Option<Outcome> {
+        let Change::SharedPush { key, mode, families, .. } = change else { return None };
+        let ended = end_of_run(change.delay()?, header.at);
+        let group = self.groups.get(key).map(|group| &**group);
+        let is_newer = |it: &StoredFamily| it.pushed_at() > ended && it.name() != PUSH_OVERDUE;
+        let has_newer = |name: &[u8]| group.and_then(|it| it.family(name)).is_some_and(is_newer);
+        let mut families = families.list()?;
+        families.retain(|family| !has_newer(family.shape.name));
+        // Newer failures leave the last success to be stored.
+        let is_last_success =
+            families.iter().any(|it| it.shape.name == RUN_LAST_SUCCESS.as_bytes());
+        if has_newer(RUN_SUCCESS.as_bytes()) && !is_last_success {
+            return Some(Outcome::Applied);
+        }
+        let schedule = change.schedule().copied().unwrap_or_default();
+        let deadlines = deadlines(group, &schedule, ended, header);
+        let gauge = deadlines.expected.map(|it| overdue::gauge(it.overdue));
+        let mut plan =
+            self.plan(key, *mode, overdue::add_to_push(families, gauge.as_ref()), ended)?;
+        plan.removed.retain(|at| !group.and_then(|it| it.families.get(*at)).is_some_and(is_newer));
+        keep_added(&mut plan, remarks);
+        if let Err(outcome) = self.check_plan(header, &mut plan, deadlines) {
+            return Some(outcome);
+        }
+        self.write(plan, header.at, |group| {
+            group.times.succeeded = group.times.succeeded.max(Some(ended));
+            group.deadlines = deadlines.into_stored();
+        });
+        Some(Outcome::Applied)
+    }
+}
+
+/// When the run ended by the gateway's clock. If the client's is wrong, only the delay counts.
+fn end_of_run(delay: &Range<UnixNanos>, now: UnixNanos) -> UnixNanos {
+    let latest = now.minus(delay.end.since(delay.start));
+    if latest.since(delay.start) > TRANSIT_MAX { latest } else { latest.min(delay.start) }
+}
+
+/// The deadlines from the end of the run, except for those that later pushes have set.
+fn deadlines(
+    group: Option<&Group>,
+    schedule: &Schedule,
+    ended: UnixNanos,
+    header: BatchHeader,
+) -> Deadlines {
+    let now = header.agreed_at.unwrap_or(header.at);
+    let before = group.map(Group::deadlines).unwrap_or_default();
+    let mut after = before.after_success(schedule, now.minus(header.at.since(ended)));
+    if group.is_some_and(|it| it.times.succeeded.max(it.times.failed) > Some(ended)) {
+        let expected = after.expected.into_iter().chain(before.expected).max_by_key(|it| it.by);
+        let result = group.and_then(|it| it.family(RUN_SUCCESS.as_bytes()));
+        let has_run_since = result.is_some_and(|it| it.pushed_at() > ended);
+        after = if has_run_since { before } else { Deadlines { expected, ..before } };
+    }
+    if let Some(expected) = &mut after.expected {
+        expected.overdue |= expected.by <= now;
+    }
+    after
+}
