@@ -39,6 +39,7 @@ struct Inner {
     without_probes: BTreeSet<(String, String)>,
     /// Links on which each append response waits for a permit.
     held: BTreeMap<(String, String), Arc<Semaphore>>,
+    loses_next_proposal_response: bool,
     /// The number of dropped messages, by link and lane.
     stopped: BTreeMap<(String, String, Lane), usize>,
     /// The number of calls to addresses where nothing listens.
@@ -89,6 +90,15 @@ impl Net {
     /// Makes probes in one direction time out.
     pub(super) fn lose_probes(&self, from: &str, to: &str) {
         self.inner.lock().without_probes.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Drops the response to the next forwarded batch, on any link.
+    pub(super) fn lose_next_proposal_response(&self) {
+        self.inner.lock().loses_next_proposal_response = true;
+    }
+
+    pub(super) fn loses_next_proposal_response(&self) -> bool {
+        self.inner.lock().loses_next_proposal_response
     }
 
     /// Holds back append responses. They count as in flight, so cutting the link does not drop them.
@@ -185,8 +195,10 @@ impl Link {
         self.net.check_link(&self.from, &self.to, self.lane)
     }
 
+    /// The request has arrived, so the error must not say that it was never sent.
     fn check_inbound(&self) -> Result<(), CallError> {
-        self.net.check_link(&self.to, &self.from, self.lane)
+        let checked = self.net.check_link(&self.to, &self.from, self.lane);
+        checked.map_err(|_| CallError::Lost("the link is cut".to_owned()))
     }
 
     /// Carries an append response back to the caller, waiting while it is held.
@@ -331,8 +343,10 @@ impl Peer for Link {
     }
 
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> ResponseFuture<v1::ProposeReply> {
-        self.unary(call, &request, |service, route, request| async move {
-            service.propose(route, request).await
+        let is_lost = std::mem::take(&mut self.net.inner.lock().loses_next_proposal_response);
+        self.unary(call, &request, move |service, route, request| async move {
+            let response = service.propose(route, request).await;
+            if is_lost { Err(CallError::Lost("dropped".to_owned())) } else { response }
         })
     }
 

@@ -69,28 +69,18 @@ async fn a_push_whose_response_is_lost_takes_effect_once() {
 /// The first attempt could still arrive, and then find room.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_limit_after_an_unanswered_attempt_is_an_unknown_outcome() {
-    for _ in 0..10 {
-        let cluster = Cluster::configured(THREE, 20_000, |it| it.limits.groups = 1).await;
-        cluster.push(THREE[0], 1, "occupant", 1.0).await;
-        let leader = cluster.leader_among(THREE).await;
-        let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
-        let applied = || cluster.replica(leader).view().applied_index();
-        let before = cluster.read(leader).await.view.applied_index();
-        cluster.net.cut(&address(leader), &address(follower));
-        let replica = cluster.replica(follower).clone();
-        let late =
-            tokio::spawn(async move { replica.propose(id(2), push("late", 1.0), soon()).await });
-        let first =
-            eventually("the first attempt", || Some(applied()).filter(|it| *it > before)).await;
-        cluster.net.isolate(&address(leader));
-        match late.await.unwrap() {
-            // Leadership had moved, so the first attempt got its response.
-            Ok(only) if only.index == first => {}
-            Err(Unavailable::Timeout(why)) if why.contains("limit") => return,
-            other => panic!("{other:?}"),
+    let cluster = Cluster::configured(THREE, 20_000, |it| it.limits.groups = 1).await;
+    cluster.push(THREE[0], 1, "occupant", 1.0).await;
+    cluster.net.lose_next_proposal_response();
+    // The leader does not forward, and leadership may move.
+    for (request, name) in (2..).zip(THREE.repeat(3)) {
+        let late = cluster.replica(name).propose(id(request), push("late", 1.0), soon()).await;
+        if !cluster.net.loses_next_proposal_response() {
+            let is_unknown = matches!(&late, Err(Unavailable::Timeout(it)) if it.contains("limit"));
+            return assert!(is_unknown, "{late:?}");
         }
     }
-    panic!("no response was lost");
+    panic!("no push was forwarded");
 }
 
 /// The pushed value in the exposition of the one group.
