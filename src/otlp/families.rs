@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Options;
 use super::budget::Budget;
 use super::rejection::{Rejections, shown};
-use super::series::{Folder, Row, part};
+use super::series::{PointMerger, Row, part};
 use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
@@ -91,7 +91,7 @@ impl<'a> Families<'a> {
         let mut sources =
             Sources { is_export: true, limits: options.writer_limits, ..Sources::default() };
         let mut writers = BTreeMap::new();
-        let mut folder = Folder::new(&bytes, options);
+        let mut merger = PointMerger::new(&bytes, options);
         let mut packer = Packer::default();
         let mut rules = Vec::new();
         let [mut labels, mut values] = [const { Vec::new() }; 2];
@@ -108,9 +108,9 @@ impl<'a> Families<'a> {
             };
             for rows in rows.chunk_by(|a, b| own(a) == own(b) && rank(a) == rank(b) && !is_apart(a))
             {
-                let (kept, points) = folder.fold((&name, kind), rows, rejections, budget)?;
+                let (kept, points) = merger.merge((&name, kind), rows, rejections, budget)?;
                 put_delimited(&mut labels, own(kept));
-                put_delimited(&mut values, &folder.value);
+                put_delimited(&mut values, &merger.value);
                 rules.push(kept.rule);
                 let mut source = Source { writer: 0, stream: kept.stream, points };
                 if kept.rule == Rule::Cumulative {

@@ -3,7 +3,7 @@
 //! `decode` reads both encodings within the limits. `grouping` finds the group of each resource, and
 //! `bundle` collects those of one group. `resource` then walks the points: `names` and `labels` follow
 //! Prometheus's default translation, `values` converts them, and `origin` identifies their writers.
-//! `series` folds them, and `families` packs them. An invalid point is rejected alone; only the limits on
+//! `series` merges them, and `families` packs them. An invalid point is rejected alone; only the limits on
 //! the size of a request fail all of it.
 //!
 //! Memory and time are bounded by the body size and the limits. No error text has a sample value.
@@ -98,9 +98,14 @@ pub(crate) fn translate(
     reserve: ReserveMemory<'_>,
 ) -> Result<Vec<Resource>, ParseError> {
     let mut budget = Budget::new(&options.rules, options.decoded_bytes_max, reserve);
-    let resources = decode::request(body, encoding, &mut budget)?;
+    let (resources, warning) = decode::request(body, encoding, &mut budget)?;
     let bundles = bundle::bundles(&resources, options, &mut budget)?;
-    bundles.into_iter().map(|it| resource::translate(it, options, &mut budget)).collect()
+    let translate = |bundle| {
+        let mut resource = resource::translate(bundle, options, &mut budget)?;
+        resource.warnings.extend(warning.map(str::to_owned));
+        Ok(resource)
+    };
+    bundles.into_iter().map(translate).collect()
 }
 
 #[cfg(test)]

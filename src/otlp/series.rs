@@ -1,4 +1,4 @@
-//! Folds the points that have become one series.
+//! Merges the points that have become one series.
 
 use std::ops::Range;
 
@@ -63,31 +63,31 @@ impl Row<'_> {
     }
 }
 
-/// Folds rows into one value. Its buffers are reused.
-pub(super) struct Folder<'a> {
+/// Merges rows into one value. Its buffers are reused.
+pub(super) struct PointMerger<'a> {
     bytes: &'a [u8],
     context: CombineContext,
-    /// The result of [`Folder::fold`].
+    /// The result of [`PointMerger::merge`].
     pub(super) value: Vec<u8>,
     sum: Vec<u8>,
 }
 
-impl<'a> Folder<'a> {
+impl<'a> PointMerger<'a> {
     pub(super) fn new(bytes: &'a [u8], options: &Options) -> Self {
         let buckets_max = options.limits.buckets;
         let context = CombineContext { at: UnixNanos(0), mode: AddMode::Add, buckets_max };
-        Folder { bytes, context, value: Vec::new(), sum: Vec::new() }
+        PointMerger { bytes, context, value: Vec::new(), sum: Vec::new() }
     }
 
     /// Adds deltas, and otherwise keeps the latest row. Returns that, and the number of accepted points.
-    pub(super) fn fold<'r>(
+    pub(super) fn merge<'r>(
         &mut self,
         (name, kind): (&str, MetricType),
         rows: &'r [Row<'r>],
         rejections: &mut Rejections,
         budget: &mut Budget<'_>,
     ) -> Result<(&'r Row<'r>, u32), ParseError> {
-        let Folder { bytes, context, value, sum } = self;
+        let PointMerger { bytes, context, value, sum } = self;
         let mut kept = rows.first().expect("a series has a row");
         let mut points = 1;
         part(bytes, &kept.value).clone_into(value);

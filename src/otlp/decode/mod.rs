@@ -6,6 +6,7 @@
 mod json;
 mod protobuf;
 mod schema;
+mod utf8;
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::ResourceMetrics;
@@ -16,19 +17,36 @@ use super::budget::Budget;
 use crate::exposition::ParseError;
 pub(super) use json::point_error;
 
-/// Decodes the resources of a request.
+const NOT_UTF8: &str = "the export has text that is not UTF-8, and each invalid byte became \"?\"; \
+                        convert names and attributes to UTF-8";
+
+/// Decodes the resources of a request. Also returns a warning if it had to change them.
 pub(super) fn request(
     body: &[u8],
     encoding: Encoding,
     budget: &mut Budget<'_>,
-) -> Result<Vec<ResourceMetrics>, ParseError> {
-    let decoded = match encoding {
+) -> Result<(Vec<ResourceMetrics>, Option<&'static str>), ParseError> {
+    match encoding {
         Encoding::Protobuf => {
             protobuf::count(body, budget)?;
-            ExportMetricsServiceRequest::decode(body)
+            if let Ok(resources) = decode(body) {
+                return Ok((resources, None));
+            }
+            budget.reserve(body.len())?;
+            Ok((decode(&utf8::repaired(body, encoding))?, Some(NOT_UTF8)))
         }
-        Encoding::Json => ExportMetricsServiceRequest::decode(&*json::to_protobuf(body, budget)?),
-    };
-    let request = decoded.map_err(|error| ParseError::Syntax(error.to_string()))?;
-    Ok(request.resource_metrics)
+        Encoding::Json if str::from_utf8(body).is_ok() => {
+            Ok((decode(&json::to_protobuf(body, budget)?)?, None))
+        }
+        Encoding::Json => {
+            budget.reserve(body.len())?;
+            let rewritten = json::to_protobuf(&utf8::repaired(body, encoding), budget)?;
+            Ok((decode(&rewritten)?, Some(NOT_UTF8)))
+        }
+    }
+}
+
+fn decode(body: &[u8]) -> Result<Vec<ResourceMetrics>, ParseError> {
+    let request = ExportMetricsServiceRequest::decode(body);
+    Ok(request.map_err(|error| ParseError::Syntax(error.to_string()))?.resource_metrics)
 }

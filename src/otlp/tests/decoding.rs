@@ -87,6 +87,25 @@ fn half_a_surrogate_pair_in_json_becomes_the_replacement_character() {
 }
 
 #[test]
+fn a_byte_that_is_not_utf8_is_replaced_with_a_warning() {
+    // The bytes of this number are not UTF-8 either, and must stay.
+    let value = Some(otlp::number_data_point::Value::AsInt(-1));
+    let data_points = vec![otlp::NumberDataPoint { value, ..otlp::NumberDataPoint::default() }];
+    for (body, encoding) in [
+        (protobuf_with(Data::Gauge(otlp::Gauge { data_points })), Encoding::Protobuf),
+        (request(&[gauge("m", &[point(&[], -1)])]).to_string().into(), Encoding::Json),
+    ] {
+        let with_job = |job| {
+            let body: Vec<u8> = body.iter().map(|it| if *it == b'j' { job } else { *it }).collect();
+            translate_body(body, encoding).unwrap().remove(0)
+        };
+        let mut repaired = with_job(0xe9);
+        assert!(repaired.warnings.pop().unwrap().contains("not UTF-8"));
+        assert_eq!((repaired.accepted, repaired), (1, with_job(b'?')));
+    }
+}
+
+#[test]
 fn an_empty_request_has_no_resources() {
     assert_eq!(translate_body("", Encoding::Protobuf), Ok(vec![]));
     for body in ["", "{}", r#"{"resourceMetrics":null}"#, r#" {"resourceMetrics":[],"a":1} "#] {
@@ -159,10 +178,8 @@ fn malformed_json_is_an_error_that_quotes_no_value() {
 #[test]
 fn malformed_protobuf_is_an_error() {
     let body = protobuf_with(Data::Gauge(otlp::Gauge::default()));
-    let not_utf8: Vec<u8> =
-        body.iter().map(|byte| if *byte == b'j' { 0xff } else { *byte }).collect();
     let truncated = (1..body.len()).map(|len| &body[..len]);
-    for body in truncated.chain([&*not_utf8, b"{}", b"\x08\x01"]) {
+    for body in truncated.chain([&b"{}"[..], b"\x08\x01"]) {
         let result = translate_body(body, Encoding::Protobuf);
         assert!(matches!(result, Err(ParseError::Syntax(_))), "{body:?}: {result:?}");
     }
