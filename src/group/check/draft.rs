@@ -1,6 +1,6 @@
 //! Assembles the packed bytes of a family from stored and new series.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::exposition::wire::put_delimited;
 use crate::group::model::labels::Labels;
@@ -100,8 +100,8 @@ impl Draft {
         }
     }
 
-    /// Whether two series differ only in empty labels, so that Prometheus takes them for one.
-    pub(super) fn has_twins(&self) -> bool {
+    /// Whether an updated series differs from another only in empty labels, which Prometheus ignores.
+    pub(super) fn has_twins(&self, updates: &Updates<'_>) -> bool {
         /// The key and the length of an empty `LabelPair.value`.
         const EMPTY_VALUE: &[u8] = &[0x12, 0];
         let series = || Delimited { rest: &self.labels }.map(|rest| Labels { rest });
@@ -112,9 +112,19 @@ impl Draft {
         {
             return false;
         }
-        let mut seen = BTreeSet::<Vec<_>>::new();
+        let without_empty = |labels: Labels<'_>, out: &mut Vec<u8>| {
+            out.clear();
+            labels.filter(|it| !it.value.is_empty()).for_each(|it| out.extend(it.field));
+        };
+        let mut key = Vec::new();
+        let mut is_seen = BTreeMap::new();
+        for update in &updates.list {
+            without_empty(Labels { rest: update.own }, &mut key);
+            is_seen.insert(key.clone(), false);
+        }
         series().any(|labels| {
-            !seen.insert(labels.filter(|it| !it.value.is_empty()).map(|it| it.field).collect())
+            without_empty(labels, &mut key);
+            is_seen.get_mut(&key).is_some_and(|is_seen| std::mem::replace(is_seen, true))
         })
     }
 

@@ -105,7 +105,7 @@ impl<'s> Merger<'s> {
         self.check_size(family.shape.name, old)?;
         if format >= BatchFormat::V5
             && matched < self.updater.updates.list.len()
-            && self.draft.has_twins()
+            && self.draft.has_twins(&self.updater.updates)
         {
             self.updater.warn(family.shape, TWINS);
         }

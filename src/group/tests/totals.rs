@@ -236,6 +236,7 @@ fn series_that_differ_only_in_empty_labels_get_a_warning() {
     let mut fixture = Fixture::with([add("j", "m{x=\"\",y=\"1\"} 1\n")]);
     assert!(!fixture.step(add("j", "m{y=\"2\"} 1\n")).ends_with("(Other 1)"));
     assert!(fixture.step(add("j", "m{y=\"1\"} 1\n")).ends_with("(Other 1)"));
+    assert!(!fixture.step(add("j", "m{y=\"3\"} 1\n")).ends_with("(Other 1)"));
 }
 
 #[test]
