@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use crate::additions::{CLIENTS, add_path, counters};
 use crate::client::{Connection, ReadBytes};
@@ -27,6 +28,8 @@ const GROWTH_BOUNDS: Bounds = Bounds { required: 1.1, goal: 1.02 };
 /// Each client pushes for this many writers in turn, so no push is late.
 const WRITERS_PER_CLIENT: usize = 16;
 const GROUPS: usize = 8;
+/// A tenth of the writers that come and go arrives in this many bursts, one each second.
+const TURNOVER_BURSTS: usize = 20;
 
 /// Writers start in the order of their numbers.
 fn sum_path(writer: usize) -> String {
@@ -155,7 +158,8 @@ impl<F: Fn(usize) -> Vec<u8> + Send + 'static> Pusher for Client<F> {
     }
 }
 
-/// The first half of the writers fills the deduplication window and the caches.
+/// The first half of the writers fills the deduplication window and the caches. That window grows
+/// with the push rate, so the writers come at a fixed rate.
 pub(crate) async fn measure_turnover(effort: Effort, targets: &mut Targets) -> Table {
     let mut table = Table::new(
         "Writers that push one counter once; --limits.writer-series is a tenth of them",
@@ -168,11 +172,16 @@ pub(crate) async fn measure_turnover(effort: Effort, targets: &mut Targets) -> T
     let request = move |_| put(&sum_path(next.fetch_add(1, Ordering::Relaxed)), text.as_bytes());
     let mut readings = Vec::new();
     for _ in 0..10 {
-        let run = load(&store, Until::Pushes(tenth), request.clone()).await;
-        settle(&[store.server.pid()], Duration::from_secs(effort.pick(0, 3))).await;
+        let start = Instant::now();
+        for _ in 0..TURNOVER_BURSTS {
+            let end = Instant::now() + Duration::from_secs(effort.pick(0, 1));
+            load(&store, Until::Pushes(tenth / TURNOVER_BURSTS), request.clone()).await;
+            tokio::time::sleep_until(end).await;
+        }
+        let per_second = tenth as f64 / start.elapsed().as_secs_f64();
         let mib = resident(store.server.pid()) / MIB;
         readings.push(mib);
-        let cells = [mib, run.per_second].map(|it| Cell::Measured(Figure::from_iter([it])));
+        let cells = [mib, per_second].map(|it| Cell::Measured(Figure::from_iter([it])));
         table.row(format!("{} writers", store.pushes.count()), cells.into());
     }
     verify_total(&store, 1.0).await;
