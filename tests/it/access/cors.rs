@@ -65,7 +65,7 @@ fn a_page_can_read_that_it_is_rate_limited() {
 
 #[test]
 fn a_mistaken_pattern_is_reported() {
-    let flags = "--web.listen-address=127.0.0.1:0 --web.cors.origin=*";
+    let flags = "--web.listen-address 127.0.0.1:0 --web.cors.origin *";
     SecretsDir::new().assert_fails(flags, "invalid regular expression for --web.cors.origin");
     for pattern in ["a.test", "https://a.test/", "https://*.test", "http://a.test,http://b.test"] {
         Server::start(&[&format!("--web.cors.origin={pattern}")]).wait_for_log("may never match");
