@@ -298,7 +298,6 @@ pub(super) enum Group {
 }
 
 #[derive(Debug, Subcommand)]
-#[expect(clippy::large_enum_variant, reason = "a process has one value")]
 pub(super) enum Snapshot {
     /// Save a snapshot that includes every push acknowledged so far.
     ///
