@@ -4,7 +4,7 @@
 
 use crate::group::apply::overdue;
 use crate::group::apply::push::malformed;
-use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, has_run_result};
+use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, is_between_runs};
 use crate::group::change::{AddMode, Addition, BatchHeader};
 use crate::group::check::{
     Effects, MergeError, MergeSettings, Merger, NEVER, Plan, Planner, Pushed, Room,
@@ -28,7 +28,7 @@ impl GroupStore {
             return malformed();
         }
         if addition.is_export() && addition.rules.contains(&Rule::Cumulative) {
-            self.forget_replacing_writers(key);
+            self.forget_replacing_writers(addition);
         }
         let now = header.agreed_at.unwrap_or(header.at);
         let group = self.groups.get(key);
@@ -37,7 +37,7 @@ impl GroupStore {
         let awaits_run = header.format >= BatchFormat::V5
             && before.expected.is_some()
             && schedule.expect_every.is_none()
-            && group.is_some_and(|group| has_run_result(group));
+            && group.is_some_and(|group| is_between_runs(group, addition));
         let deadlines = if awaits_run {
             before.renewed(schedule, now)
         } else {
@@ -155,12 +155,16 @@ impl GroupStore {
 /// Removes the families that have expired, and those with the sorted names `deleted`.
 fn plan_removals(plan: &mut Plan<'_>, settings: &MergeSettings, deleted: &[&[u8]]) {
     let is_expired = |family: &StoredFamily| family.is_older_than(settings.expired_before);
-    let is_run = settings.format >= BatchFormat::V5
-        && (plan.pushed(RUN_SUCCESS).is_some()
+    // Without the last result, additions would count as the run that the group expects.
+    let awaits_run = plan.deadlines().expected.is_some();
+    let keeps_run = settings.format >= BatchFormat::V5
+        && (awaits_run
+            || plan.pushed(RUN_SUCCESS).is_some()
             || plan.stored_named(RUN_SUCCESS.as_bytes()).is_some_and(|it| !is_expired(it)));
     plan.remove_others(|family| {
         deleted.binary_search(&family.name().as_bytes()).is_ok()
-            || is_expired(family) && !(is_run && family.name() == RUN_LAST_SUCCESS)
+            || is_expired(family)
+                && !(keeps_run && matches!(family.name(), RUN_SUCCESS | RUN_LAST_SUCCESS))
     });
 }
 

@@ -1,5 +1,6 @@
 //! Lets the results of `quorumgate run` share a group with additions.
 
+use crate::group::change::Addition;
 use crate::group::check::Plan;
 use crate::group::model::{Group, Note, RemarkKind, Remarks, StoredFamily};
 use crate::pb::client::MetricType::{Counter, Histogram, Summary};
@@ -11,9 +12,11 @@ pub(super) const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seco
 const IS_TOTAL: &str =
     "was not stored, because it would overwrite added totals; rename it, or push it below /add";
 
-/// Whether a push, and not an addition, has stored the result of a run.
-pub(super) fn has_run_result(group: &Group) -> bool {
-    group.family(RUN_SUCCESS.as_bytes()).is_some_and(|it| it.series_times().is_empty())
+/// Whether the group has the result of a run, and the addition is not the next one.
+pub(super) fn is_between_runs(group: &Group, addition: &Addition) -> bool {
+    let name = RUN_SUCCESS.as_bytes();
+    group.family(name).is_some()
+        && addition.families.list().into_iter().flatten().all(|it| it.shape.name != name)
 }
 
 /// Changes a planned push so that it overwrites no total, and removes nothing that an addition stored.

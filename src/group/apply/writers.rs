@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::group::change::{Change, Sources};
+use crate::group::change::{Addition, Change, Sources};
 use crate::group::check::Moves;
 use crate::group::model::{
     GroupHasher, GroupingKey, Note, Outcome, StoredFamily, Writer, Writers, clamp_future, millis,
@@ -55,13 +55,17 @@ impl GroupStore {
         });
     }
 
-    /// Before a group's first cumulative export: without `--otlp.cumulative=sum`, running writers may have
-    /// stored their totals as its values. They count as forgotten, so that they do not add them again.
-    pub(super) fn forget_replacing_writers(&mut self, key: &GroupingKey) {
-        let Some(group) = self.groups.get(key).filter(|group| group.writers.is_none()) else {
+    /// Before a writer's first cumulative export: without `--otlp.cumulative=sum`, running writers may have
+    /// stored their totals as the values. They count as forgotten, so that they do not add them again.
+    pub(super) fn forget_replacing_writers(&mut self, export: &Addition) {
+        let Addition { key, families, sources, .. } = export;
+        let Some(group) = self.groups.get(key) else { return };
+        let is_known = |id| group.writers.as_ref().is_some_and(|all| all.list.get(id).is_some());
+        if sources.iter().flat_map(|it| &it.writers).all(is_known) {
             return;
-        };
-        let families = group.families().filter(|it| {
+        }
+        let pushed = families.list().into_iter().flatten();
+        let families = pushed.filter_map(|it| group.family(it.shape.name)).filter(|it| {
             !it.series_times().is_empty()
                 && !matches!(it.kind(), MetricType::Gauge | MetricType::Untyped)
         });

@@ -17,7 +17,8 @@ const EXPORT_NATIVE_BUCKETS: usize = 320;
 const LATE: &str = "is below what its writer pushed before, so nothing was added; unless the request is \
                     just late, give each process its own writer id, and do not reset its metrics";
 const FORGOTTEN: &str = "was not counted, and only sets its baseline: its writer may have been counted \
-                         and forgotten (--add.writer-retention, --limits.writer-series); later increases count";
+                         and forgotten (--add.writer-retention, --limits.writer-series), or before an \
+                         import or a switch to --otlp.cumulative=sum; later increases count";
 const UNRELATED: &str = "was not counted, and only sets its baseline: its buckets do not continue those \
                          that its writer pushed before; later increases count";
 const RETRIED: &str =
@@ -149,7 +150,10 @@ impl<'s> Combiner<'s> {
         let old = known.stored.and_then(|it| it.baseline(stream));
         let new = combine::baseline(shape.kind, row.value)?;
         let before = old.map(|it| &*it.value);
-        let is_doubtful = before.is_none() && known.may_be_forgotten;
+        // A known writer may have stored this value itself, without `--otlp.cumulative=sum`.
+        let may_have_replaced = known.stored.is_some()
+            && stored.is_some_and(|it| matches!(Note::split(it.value).0, Note::Replaced(Some(_))));
+        let is_doubtful = before.is_none() && known.may_be_forgotten || may_have_replaced;
         self.require_room(before, new)?;
         // Such a writer would displace all others, and then itself.
         if old.is_none() && (1..=known.baselines).contains(&self.baselines_max) {

@@ -191,14 +191,33 @@ fn a_run_updates_and_removes_its_own_metrics_after_an_import() {
 
 #[test]
 fn additions_do_not_keep_a_run_from_becoming_overdue() {
-    let schedule = Schedule { expect_every: ttl(2).ttl, ..Schedule::default() };
-    let run = put("j", "batch_job_success 1\n").packed().shared(true).scheduled(schedule);
-    let expiry = Change::Expire { until: UnixNanos(3 * SECOND), most: 1 };
-    let mut fixture = Fixture::with([run.clone(), add("j", "a 1\n"), expiry, add("j", "a 1\n")]);
-    let is_overdue = |it: &Fixture| it.text().contains("push_overdue{instance=\"\",job=\"j\"} 1");
-    assert!(is_overdue(&fixture));
-    fixture.step(run);
-    assert!(!is_overdue(&fixture));
+    let schedule = Schedule { expect_every: ttl(2).ttl, ..ttl(3) };
+    let result = "batch_job_success 1\n";
+    // With `--add.jobs`, the result is an addition too.
+    for run in [put("j", result).packed().shared(true), set("j", result)] {
+        let expiry = Change::Expire { until: UnixNanos(3 * SECOND), most: 1 };
+        let mut fixture =
+            Fixture::with([run.clone().scheduled(schedule), add("j", "a 1\n"), expiry]);
+        let is_overdue =
+            |it: &Fixture| it.text().contains("push_overdue{instance=\"\",job=\"j\"} 1");
+        for _ in 0..6 {
+            fixture.step(add("j", "a 1\n"));
+            assert!(is_overdue(&fixture));
+        }
+        fixture.step(run);
+        assert!(!is_overdue(&fixture));
+    }
+}
+
+#[test]
+fn a_replaced_value_is_not_added_again_in_a_group_that_has_writers() {
+    for earlier_writer in [1, 2] {
+        let other = sum("j", earlier_writer, "# TYPE d counter\nd 1\n");
+        let mut fixture = Fixture::with([other, export(Rule::Latest, 1, &counter(100))]);
+        let summed = |value| export(Rule::Cumulative, 1, &counter(value));
+        assert_eq!(fixture.step(summed(105)), "c 100; d 1 (Uncounted 1)");
+        assert_eq!(fixture.step(summed(106)), "c 101; d 1");
+    }
 }
 
 #[test]
