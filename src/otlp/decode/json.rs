@@ -7,7 +7,6 @@
 //! names of enum values, and field names in snake case. Errors name the field, and never quote input.
 //! A data point with a field of the wrong type is replaced by one that carries the error.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use base64::Engine as _;
@@ -45,47 +44,13 @@ pub(super) fn to_protobuf(body: &[u8], budget: &mut Budget<'_>) -> Result<Vec<u8
     if body.is_empty() {
         return Ok(Vec::new());
     }
-    let body = without_lone_surrogates(body, budget)?;
     let mut output = Output { bytes: Vec::new(), budget, error: None, point: None };
-    let mut reader = serde_json::Deserializer::from_slice(&body);
+    let mut reader = serde_json::Deserializer::from_slice(body);
     let value =
         Value { output: &mut output, parent: &REQUEST, field: &BODY, position: None, depth: 0 };
     let result = value.deserialize(&mut reader).and_then(|_| reader.end());
     let malformed = |error| ParseError::Syntax(format!("the body is not OTLP in JSON: {error}"));
     result.map(|()| output.bytes).map_err(|error| output.error.unwrap_or_else(|| malformed(error)))
-}
-
-/// Replaces the escape of half a surrogate pair by that of U+FFFD, as Go's decoders do. JavaScript writes
-/// one for a string that was truncated within an emoji, and `serde_json` would reject the whole request.
-fn without_lone_surrogates<'a>(
-    body: &'a [u8],
-    budget: &mut Budget<'_>,
-) -> Result<Cow<'a, [u8]>, ParseError> {
-    const REPLACEMENT: &[u8] = br"\ufffd";
-    let escaped_at = |at: usize| {
-        let digits = body.get(at..at + REPLACEMENT.len())?.strip_prefix(br"\u")?;
-        u16::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
-    };
-    let mut result = Cow::Borrowed(body);
-    let mut at = 0;
-    while let Some(skipped) = body.get(at..).and_then(|rest| memchr::memchr(b'\\', rest)) {
-        at += skipped;
-        let end = at + REPLACEMENT.len();
-        at = match (escaped_at(at), escaped_at(end)) {
-            (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => end + REPLACEMENT.len(),
-            (Some(0xd800..=0xdfff), _) => {
-                if matches!(result, Cow::Borrowed(_)) {
-                    budget.reserve(body.len())?;
-                }
-                if let Some(escape) = result.to_mut().get_mut(at..end) {
-                    escape.copy_from_slice(REPLACEMENT);
-                }
-                end
-            }
-            _ => at + 2,
-        };
-    }
-    Ok(result)
 }
 
 struct Output<'a, 'b> {

@@ -8,6 +8,8 @@ mod protobuf;
 mod schema;
 mod utf8;
 
+use std::borrow::Cow;
+
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::ResourceMetrics;
 use prost::Message as _;
@@ -17,8 +19,8 @@ use super::budget::Budget;
 use crate::exposition::ParseError;
 pub(super) use json::point_error;
 
-const NOT_UTF8: &str = "the export has text that is not UTF-8, and each invalid byte became \"?\"; \
-                        convert names and attributes to UTF-8";
+const NOT_UTF8: &str = "the export has text that is not UTF-8; its invalid characters were replaced, \
+                        so series that differ only in those may have merged and lost counts";
 
 /// Decodes the resources of a request. Also returns a warning if it had to change them.
 pub(super) fn request(
@@ -35,13 +37,14 @@ pub(super) fn request(
             budget.reserve(body.len())?;
             Ok((decode(&utf8::repaired(body, encoding))?, Some(NOT_UTF8)))
         }
-        Encoding::Json if str::from_utf8(body).is_ok() => {
-            Ok((decode(&json::to_protobuf(body, budget)?)?, None))
-        }
         Encoding::Json => {
-            budget.reserve(body.len())?;
-            let rewritten = json::to_protobuf(&utf8::repaired(body, encoding), budget)?;
-            Ok((decode(&rewritten)?, Some(NOT_UTF8)))
+            let mut text = utf8::without_lone_surrogates(body, budget)?;
+            if str::from_utf8(&text).is_err() {
+                budget.reserve(text.len())?;
+                text = utf8::repaired(&text, encoding).into();
+            }
+            let warning = matches!(text, Cow::Owned(_)).then_some(NOT_UTF8);
+            Ok((decode(&json::to_protobuf(&text, budget)?)?, warning))
         }
     }
 }

@@ -82,7 +82,9 @@ fn half_a_surrogate_pair_in_json_becomes_the_replacement_character() {
         (r"\ud83d\ud83d\ude00", "\u{fffd}\u{1f600}"),
         (r"\\ud83d", r"\u005cud83d"),
     ] {
-        assert_eq!(with_label(text), with_label(expected), "{text}");
+        let mut replaced = with_label(text);
+        assert_eq!(replaced[0].warnings.pop().is_some(), expected.contains('\u{fffd}'), "{text}");
+        assert_eq!(replaced, with_label(expected), "{text}");
     }
 }
 
