@@ -23,7 +23,8 @@ impl Origins {
         })?;
         let has_any = |parts: &[&str]| parts.iter().any(|part| pattern.contains(part));
         let lacks_scheme = !has_any(&["/", ".*", ".+"]);
-        if lacks_scheme || pattern.ends_with('/') || has_any(&["/*", ",http", " "]) {
+        let has_path = pattern.replace("://", "").replace("[^/", "").contains('/');
+        if lacks_scheme || has_path || pattern.ends_with(":443") || has_any(&["/*", ",http", " "]) {
             tracing::warn!(
                 pattern,
                 example = EXAMPLE,

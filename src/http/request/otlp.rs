@@ -28,6 +28,9 @@ impl OtlpRules {
         if !settings.otlp_enable && !settings.otlp_group_by.is_empty() {
             tracing::warn!("--otlp.group-by has no effect without --otlp.enable");
         }
+        if !settings.otlp_enable && settings.sum_cumulative {
+            tracing::warn!("--otlp.cumulative has no effect without --otlp.enable");
+        }
         Ok(settings.otlp_enable.then_some(OtlpRules { group_by }))
     }
 }

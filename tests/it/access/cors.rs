@@ -67,7 +67,13 @@ fn a_page_can_read_that_it_is_rate_limited() {
 fn a_mistaken_pattern_is_reported() {
     let flags = "--web.listen-address 127.0.0.1:0 --web.cors.origin *";
     SecretsDir::new().assert_fails(flags, "invalid regular expression for --web.cors.origin");
-    for pattern in ["a.test", "https://a.test/", "https://*.test", "http://a.test,http://b.test"] {
+    for pattern in [
+        "a.test",
+        "https://a.test/app",
+        "https://a.test:443",
+        "https://*.test",
+        "http://a.test,http://b.test",
+    ] {
         Server::start(&[&format!("--web.cors.origin={pattern}")]).wait_for_log("may never match");
     }
 }
