@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http::Method;
 use http_body_util::Full;
+use hyper::body::Body as _;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -49,12 +50,13 @@ async fn race(
     timeout: Timeout,
 ) -> Outcome {
     let proxy_failed = Notify::new();
+    let is_read = request.method().is_safe();
     // An attempt returns `Err` with a final outcome, which cancels the other attempt.
     let attempt = |via, idle| {
         let sent = send_via(via, endpoint, idle, request.clone(), timeout);
         async move {
             let outcome = sent.await;
-            if outcome.as_ref().is_ok_and(|(head, _)| is_from_endpoint(endpoint, head)) {
+            if outcome.as_ref().is_ok_and(|(head, _)| is_from_endpoint(endpoint, head, is_read)) {
                 proxy.is_bypassed.get_or_init(|| via.is_none());
                 return Err(outcome);
             }
@@ -64,7 +66,8 @@ async fn race(
     let proxied = async {
         let outcome = attempt(Some(proxy), idle).await?;
         if may_be_applied(&outcome) && !is_repeatable(&request) {
-            return Err(outcome);
+            let direct = NotSent("not tried, because the change may have been applied".to_owned());
+            return Err(combine(proxy, outcome, Err(direct)));
         }
         proxy_failed.notify_one();
         Ok(outcome)
@@ -108,14 +111,20 @@ fn may_be_applied(outcome: &Outcome) -> bool {
     }
 }
 
-/// False if the response may be a proxy's error or login page.
-fn is_from_endpoint(endpoint: &Endpoint, head: &Head) -> bool {
+/// False if the response may be a proxy's error or login page. A Pushgateway accepts a change
+/// with an empty body.
+fn is_from_endpoint(endpoint: &Endpoint, head: &Head, is_read: bool) -> bool {
+    let is_plausible = !is_html(head.headers()) && (is_read || head.body().is_end_stream());
     endpoint.scheme == Scheme::Https
         || head.headers().keys().any(|name| name.as_str().starts_with("x-quorumgate-"))
-        || (head.status().is_success() && !is_html(head.headers()))
+        || (head.status().is_success() && is_plausible)
 }
 
 fn is_proxy_error(head: &Head) -> bool {
-    matches!(head.status().as_u16(), 403 | 407)
-        || (is_html(head.headers()) && !head.status().is_client_error())
+    match head.status().as_u16() {
+        200..=299 | 403 | 407 => true,
+        // tinyproxy rejects a wrong password with 401.
+        300..=399 | 401 | 500.. => is_html(head.headers()),
+        _ => false,
+    }
 }

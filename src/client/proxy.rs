@@ -14,7 +14,7 @@ use super::transport::{Connector, Route, connect, host_and_port};
 use crate::tls::client::{ClientFlags, ClientTls};
 
 /// Never proxied, because a proxy would connect to its own host.
-const THIS_HOST: &str = "localhost,localhost.,127.0.0.0/8,::1,::ffff:127.0.0.0/104,0.0.0.0,::";
+const THIS_HOST: &str = "localhost,127.0.0.0/8,::1,::ffff:127.0.0.0/104,0.0.0.0,::";
 
 #[derive(Debug)]
 pub(super) struct Proxy {
@@ -39,10 +39,16 @@ impl Proxy {
         let exempt = exempt.split([',', ' ']).map(|entry| match entry {
             // The matcher applies `*` only to names.
             "*" => "*,0.0.0.0/0,::/0",
-            entry => entry.trim_start_matches('*'),
+            entry => entry.trim_start_matches('*').trim_end_matches('.'),
         });
         let exempt = exempt.chain([THIS_HOST]).collect::<Vec<_>>().join(",");
-        let find = |url: &str| Matcher::builder().all(url).no(&exempt).build().intercept(target);
+        let host = target.host()?.trim_end_matches('.');
+        // The resolver accepts short addresses such as 127.1, but the matcher does not.
+        if host.starts_with("127.") && host.split('.').all(|part| part.parse::<u32>().is_ok()) {
+            return None;
+        }
+        let target: Uri = format!("http://{host}").parse().ok()?;
+        let find = |url: &str| Matcher::builder().all(url).no(&exempt).build().intercept(&target);
         // Only a valid URL tells an exempt host from a mistyped variable.
         find("http://valid")?;
         let intercept = find(url.trim().trim_end_matches('/'));

@@ -37,6 +37,8 @@ fn the_tools_reach_a_gateway_that_only_tinyproxy_knows() {
         let err = host.run(&format!("{name}=http://{addr}"), endpoint, "ctl ready").unwrap_err();
         assert!(err.contains(name) && err.to_lowercase().contains("proxy auth"), "{err}");
     }
+    let err = host.run(&format!("http_proxy=ops:wrong@{addr}"), &http, "ctl ready").unwrap_err();
+    assert!(err.contains("through http_proxy: returned 40"), "{err}");
 }
 
 #[test]
@@ -104,4 +106,27 @@ fn host_omits_the_default_port() {
     let proxy = Recorder::start(|_| ACCEPTED);
     host.run(&format!("http_proxy={}", proxy.addr), "gate.test", PUSH).unwrap();
     assert!(proxy.take().contains("host: gate.test\r"));
+}
+
+#[test]
+fn a_block_page_without_a_content_type_is_not_a_delivery() {
+    let Some(host) = Host::new(GATE) else { return };
+    let server = Server::start(&[]);
+    let proxy = Recorder::start(|_| "200 OK");
+    let variables = format!("http_proxy={}", proxy.addr);
+    host.run(&variables, &by_name(server.addr()), PUSH).unwrap();
+    assert!(server.get("/metrics").contains("\nruns_total"));
+    let err = host.run(&variables, &by_name(free_port()), DELETE).unwrap_err();
+    assert!(err.contains("through http_proxy: returned 200"), "{err}");
+}
+
+#[test]
+fn other_spellings_of_an_exempt_host_are_not_proxied() {
+    let Some(host) = Host::new(GATE) else { return };
+    let (gateway, proxy) = (Recorder::start(|_| ACCEPTED), Recorder::start(|_| ACCEPTED));
+    let variables = format!("no_proxy=gate.test. http_proxy={}", proxy.addr);
+    for name in ["gate.test", "127.1"] {
+        host.run(&variables, &format!("http://{name}:{}", gateway.addr.port()), PUSH).unwrap();
+        assert_eq!(proxy.take(), "", "{name}");
+    }
 }
