@@ -86,10 +86,10 @@ pub(super) struct PushArgs {
     #[arg(long)]
     pub(super) allow_empty: bool,
     /// Instead of any input, deliver the results that `run` has kept in --spool
-    #[arg(long, requires = "spool", conflicts_with_all = NOT_FOR_FLUSH)]
-    flush: bool,
+    #[arg(long, conflicts_with_all = NOT_FOR_FLUSH)]
+    pub(super) flush: bool,
     /// The directory for --flush
-    #[arg(long, value_name = "DIR", requires = "flush", conflicts_with_all = NOT_FOR_FLUSH)]
+    #[arg(long, value_name = "DIR", conflicts_with_all = NOT_FOR_FLUSH)]
     pub(super) spool: Option<PathBuf>,
 }
 
@@ -164,7 +164,7 @@ pub(super) struct Job {
 impl Job {
     /// Parses `line`, which starts with `run`. The error is the help or a usage error.
     pub(super) fn parse(line: &[OsString]) -> Result<Job, Answer> {
-        match parse_run(line) {
+        let job = match parse_run(line) {
             Ok(args) => Ok(Job {
                 command: args.command.clone(),
                 fail_on_push_error: args.fail_on_push_error,
@@ -172,7 +172,11 @@ impl Job {
                 ignored: Vec::new(),
             }),
             Err(answer) => Job::with_invalid_values(line).ok_or(answer),
+        };
+        if job.as_ref().is_ok_and(|job| follows_separator(line, &job.command)) {
+            return job;
         }
+        Job::with_invalid_values(&with_empty_values(line)).map_or(job, Ok)
     }
 
     /// Accepts any value for a flag: values concern only the push, and often come from variables.
@@ -183,8 +187,9 @@ impl Job {
         });
         let matches = lenient.try_get_matches_from(line).ok()?;
         let command: Vec<_> = matches.get_many::<OsString>("command")?.cloned().collect();
-        // Without `--`, a missing value may have shifted the start of the command.
-        line.iter().rev().nth(command.len()).filter(|before| *before == "--")?;
+        if !follows_separator(line, &command) {
+            return None;
+        }
         let (flags, rest) = line.split_at(line.len() - command.len() - 1);
         let (flags, ignored) = without_invalid(flags);
         let args = parse_run(&[&flags, rest].concat()).map_err(|it| PushError::Usage(message(&it)));
@@ -196,6 +201,27 @@ impl Job {
 fn parse_run(line: &[OsString]) -> Result<RunArgs, Answer> {
     let args: RunArgs = usage::parse(line.iter().cloned())?;
     args.group.check("run").map(|()| args)
+}
+
+/// Without `--` before it, a missing value may have shifted the start of the command.
+fn follows_separator(line: &[OsString], command: &[OsString]) -> bool {
+    line.iter().rev().nth(command.len()).is_some_and(|before| before == "--")
+}
+
+/// Gives an empty value to each flag that another flag follows, as after an empty shell variable.
+fn with_empty_values(line: &[OsString]) -> Vec<OsString> {
+    let is_flag = |word: &str| word.starts_with("--") || word == "-H";
+    let mut filled = line.to_vec();
+    for (word, next) in filled.iter_mut().zip(line.iter().skip(1).take_while(|it| *it != "--")) {
+        let text = word.to_string_lossy();
+        // The name of a job or user may look like a flag.
+        let is_kept =
+            text.contains('=') || matches!(&*text, "--job" | "--user" | "--fail-on-push-error");
+        if is_flag(&text) && !is_kept && is_flag(&next.to_string_lossy()) {
+            word.push("=");
+        }
+    }
+    filled
 }
 
 /// Removes the dispensable flags whose value is invalid or missing, and returns their errors.

@@ -111,7 +111,9 @@ impl Body {
 
 /// The gateway's error or warning for a text without samples, which is not sent to it.
 fn diagnose(text: &[u8]) -> Option<String> {
-    match parse_lenient(BodyFormat::Text, text, &ParseRules::UNLIMITED, &mut |_| true) {
+    // The body gets a final newline too.
+    let text = [text, b"\n"].concat();
+    match parse_lenient(BodyFormat::Text, &text, &ParseRules::UNLIMITED, &mut |_| true) {
         Ok(parsed) => parsed.warning.map(str::to_owned),
         Err(err) => Some(one_line(&err.to_string())),
     }

@@ -49,6 +49,8 @@ pub(super) struct Gateway<'a> {
     context: &'a Context,
     /// Whether an accepted push was stored only in part.
     pub(super) has_skipped: bool,
+    /// Whether any attempt may have reached the gateway.
+    pub(super) has_sent: Cell<bool>,
 }
 
 impl<'a> Gateway<'a> {
@@ -91,6 +93,7 @@ impl<'a> Gateway<'a> {
             schedule: schedule.collect(),
             context,
             has_skipped: false,
+            has_sent: Cell::new(false),
         })
     }
 
@@ -185,6 +188,7 @@ impl<'a> Gateway<'a> {
             let result =
                 client.exchange(method.clone(), &self.path, &headers, body.clone(), until).await;
             undecided.update(|count| count - u32::from(is_decided(&result)));
+            self.has_sent.update(|it| it || !matches!(result, Err(RequestError::NotSent(_))));
             result
         };
         let response = retry::send(&self.endpoints, &attempt, deadline).await?;

@@ -19,6 +19,9 @@ use crate::limits::ADDITION_RETRY_MAX;
 
 /// Pushes the input. A usage error is returned as `Err`.
 pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer> {
+    if args.flush != args.spool.is_some() {
+        return Err(usage::error("push", "--flush and --spool <DIR> must be used together"));
+    }
     let selection = context.select_endpoints(&args.gateway);
     selection.map_err(|err| usage::error("push", &err.to_string()))?;
     process::exit_on_signal_as_init();

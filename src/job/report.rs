@@ -49,10 +49,16 @@ impl Report {
         let mut result = Ok(());
         if custom.has_samples {
             // Leave time for the result alone, in case the size of the body is the problem.
-            match self.push_with(gateway, &custom.text, start + timeout * 3 / 4).await {
+            let mut pushed = self.push_with(gateway, &custom.text, start + timeout * 3 / 4).await;
+            let was_unreachable = !gateway.has_sent.get();
+            if was_unreachable {
+                pushed = self.push_with(gateway, &custom.text, start + timeout).await;
+            }
+            match pushed {
                 Ok(()) if gateway.has_skipped => return Err(PushError::Skipped),
                 Ok(()) => return Ok(()),
                 Err(err @ PushError::Rejected(_)) => return Err(err),
+                Err(err @ PushError::TimedOut(_)) if was_unreachable => return Err(err),
                 Err(err) => result = Err(OnlyResult(custom.locate(err).into())),
             }
         }

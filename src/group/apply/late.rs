@@ -10,13 +10,15 @@ use crate::group::apply::overdue;
 use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added};
 use crate::group::change::{BatchHeader, Change};
 use crate::group::model::{
-    Deadlines, Group, Outcome, PUSH_OVERDUE, Remarks, Schedule, StoredFamily,
+    Deadlines, Group, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Schedule, StoredFamily,
 };
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
 
 /// If a request seems to have taken longer, the client's clock is behind.
 const TRANSIT_MAX: Duration = Duration::from_secs(30);
+const IS_NEWER: &str = "is from a newer run, so the late result is ignored; if that run was older, \
+                        correct the client's clock";
 
 impl GroupStore {
     /// Applies a shared push that has a delay; `None` if it is malformed.
@@ -29,18 +31,23 @@ impl GroupStore {
         let Change::SharedPush { key, mode, families, .. } = change else { return None };
         let ended = end_of_run(change.delay()?, header.at);
         let group = self.groups.get(key).map(|group| &**group);
-        let is_newer = |it: &StoredFamily| it.pushed_at() > ended && it.name() != PUSH_OVERDUE;
+        let older = arrival_of_older_success(group, change.delay()?.start);
+        let is_newer = |it: &StoredFamily| {
+            it.pushed_at() > ended && Some(it.pushed_at()) != older && it.name() != PUSH_OVERDUE
+        };
         let has_newer = |name: &[u8]| group.and_then(|it| it.family(name)).is_some_and(is_newer);
         let mut families = families.list()?;
         families.retain(|family| !has_newer(family.shape.name));
         // Newer failures leave the last success to be stored.
         let is_last_success =
             families.iter().any(|it| it.shape.name == RUN_LAST_SUCCESS.as_bytes());
-        if has_newer(RUN_SUCCESS.as_bytes()) && !is_last_success {
+        let has_run_since = has_newer(RUN_SUCCESS.as_bytes());
+        if has_run_since && !is_last_success {
+            remarks.add(RemarkKind::Other, 1, RUN_SUCCESS.as_bytes(), IS_NEWER);
             return Some(Outcome::Applied);
         }
         let schedule = change.schedule().copied().unwrap_or_default();
-        let deadlines = deadlines(group, &schedule, ended, header);
+        let deadlines = deadlines(group, &schedule, ended, has_run_since, header);
         let gauge = deadlines.expected.map(|it| overdue::gauge(it.overdue));
         let mut plan =
             self.plan(key, *mode, overdue::add_to_push(families, gauge.as_ref()), ended)?;
@@ -57,6 +64,15 @@ impl GroupStore {
     }
 }
 
+/// When the stored success arrived, if it ended before `ended` by the clients' clocks. Retries may
+/// have delayed it beyond the end of a later run.
+fn arrival_of_older_success(group: Option<&Group>, ended: UnixNanos) -> Option<UnixNanos> {
+    let family = group?.family(RUN_LAST_SUCCESS.as_bytes()).filter(|it| it.series() == 1)?;
+    let metric = family.decode().metric.pop()?;
+    let seconds = metric.gauge.and_then(|it| it.value).or_else(|| metric.untyped?.value)?;
+    (seconds < ended.as_seconds()).then(|| family.pushed_at())
+}
+
 /// When the run ended by the gateway's clock. If the client's is wrong, only the delay counts.
 fn end_of_run(delay: &Range<UnixNanos>, now: UnixNanos) -> UnixNanos {
     let latest = now.minus(delay.end.since(delay.start));
@@ -68,6 +84,7 @@ fn deadlines(
     group: Option<&Group>,
     schedule: &Schedule,
     ended: UnixNanos,
+    has_run_since: bool,
     header: BatchHeader,
 ) -> Deadlines {
     let now = header.agreed_at.unwrap_or(header.at);
@@ -75,8 +92,6 @@ fn deadlines(
     let mut after = before.after_success(schedule, now.minus(header.at.since(ended)));
     if group.is_some_and(|it| it.times.succeeded.max(it.times.failed) > Some(ended)) {
         let expected = after.expected.into_iter().chain(before.expected).max_by_key(|it| it.by);
-        let result = group.and_then(|it| it.family(RUN_SUCCESS.as_bytes()));
-        let has_run_since = result.is_some_and(|it| it.pushed_at() > ended);
         after = if has_run_since { before } else { Deadlines { expected, ..before } };
     }
     if let Some(expected) = &mut after.expected {

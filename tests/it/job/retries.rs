@@ -118,3 +118,18 @@ fn a_rejection_after_an_unknown_outcome_is_not_reported_as_final() {
         assert_eq!(finished.err.contains("may have stored it"), is_unknown, "{finished:?}");
     }
 }
+
+#[test]
+fn a_gateway_that_returns_just_before_the_timeout_gets_the_metrics() {
+    let endpoint = down();
+    let text = "echo m 1 > $QUORUMGATE_METRICS_FILE; echo ready";
+    let running =
+        Running::start(&mut script(&endpoint, "--job j --timeout 30s", text), Stdio::null());
+    running.until_output("ready");
+    // The outage lasts into the last quarter of the timeout.
+    std::thread::sleep(Duration::from_secs(23));
+    let listener = TcpListener::bind(endpoint.trim_start_matches("http://")).unwrap();
+    listener.set_nonblocking(true).unwrap();
+    respond(&listener, "200 OK");
+    running.finish().assert(0, "");
+}

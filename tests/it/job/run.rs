@@ -76,6 +76,7 @@ fn a_bad_metrics_file_never_loses_the_result() {
         );
         let cases = [
             ("rm $f", ""),
+            ("printf '# just a note' > $f", ""),
             ("rm $f; mkfifo $f", "not a regular file"),
             ("echo 'rows seven' > $f", "QUORUMGATE_METRICS_FILE, line 1: "),
             ("echo taken 1 > $f", "without the command's metrics"),
@@ -159,6 +160,9 @@ fn a_mistyped_value_does_not_hide_a_failure() {
         "--ttl",
         "--spool",
         "--spool=",
+        "--spool --ttl 1h",
+        "--spool -H a:b",
+        "--ttl --expect-every 1h",
         "--success-exit-codes 0,256",
         "--timeout 1min --ttl 7 --expect-every 1h",
     ];
@@ -168,6 +172,10 @@ fn a_mistyped_value_does_not_hide_a_failure() {
         assert_eq!(value(&server, EXIT_CODE, "j"), Some(code.into()), "{flags}");
     }
     assert_eq!(value(&server, "push_overdue", "j"), Some(0.0));
+    run("-H --ttl 1h", 42).assert(42, "");
+    run("--label --ttl 1h", 42).assert(42, "cannot push");
+    run("--job --ttl --timeout 1m", 0).assert(0, "");
+    assert_eq!(value(&server, SUCCESS, "--ttl"), Some(1.0));
     // Neither success belongs to this group.
     run("--label db", 0).assert(0, "cannot push");
     run("--fail-on-push-error --ttl --label=db=a", 0).assert(125, "--ttl is ignored");

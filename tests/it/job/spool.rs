@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use quorumgate::time::clock::Clock;
 
 use super::{Finished, Running, down, finish, script, tool, url, value};
+use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::upgrade::in_window;
@@ -91,7 +92,7 @@ fn a_late_result_never_replaces_that_of_a_newer_run_without_the_spool() {
         host.run_in_outage("j --ttl 1ms", &format!("exit {late}"));
         run();
         let pushed = host.value("push_time_seconds");
-        host.flush().assert(0, "");
+        host.flush().assert(0, if late == 0 { "" } else { "the late result is ignored" });
         assert_eq!(
             (host.value(CODE), host.value("push_time_seconds")),
             (Some(newer.into()), pushed)
@@ -190,5 +191,51 @@ fn a_wrong_clock_does_not_change_the_age_of_a_result_even_after_a_restart() {
     server.until_ready();
     for job in ["ahead", "behind"] {
         assert!(expected.contains(&(value(&server, "push_time_seconds", job).unwrap() + 3600.0)));
+    }
+}
+
+#[test]
+fn a_late_failure_replaces_an_older_success_that_retries_have_delayed() {
+    let host = Host::new(Server::start(&[]));
+    let ended = Clock::System.now().as_seconds();
+    host.run_in_outage("j", "exit 3");
+    let success = [("batch_job_success", 1.0), (CODE, 0.0), (LAST_SUCCESS, ended)]
+        .map(|(name, value)| format!("# TYPE {name} gauge\n{name} {value}\n"));
+    finish(&mut tool(&url(&host.server), "push --job j"), &success.concat()).assert(0, "");
+    host.flush().assert(0, "");
+    let values = ["batch_job_success", CODE, LAST_SUCCESS].map(|it| host.value(it));
+    assert_eq!(values, [0.0, 3.0, ended].map(Some));
+}
+
+#[test]
+fn all_replicas_agree_on_late_results_even_after_a_restart() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    let host = Host::new(Server::start(&[]));
+    for text in [ROWS, "exit 3"] {
+        host.run_in_outage("j --expect-every 1ms", text);
+    }
+    let outage_end = Clock::System.now().as_seconds();
+    let follower = cluster.follower();
+    host.flush_to(&format!("{},{}", url(cluster.server(follower)), host.down)).assert(0, "");
+    let values = |cluster: &Cluster| {
+        cluster.assert_converged(THREE);
+        ["push_time_seconds", CODE, "rows", "push_overdue"]
+            .map(|it| value(cluster.server(follower), it, "j"))
+    };
+    let before = values(&cluster);
+    assert!(before[0].unwrap() < outage_end);
+    assert_eq!(before[1..], [3.0, 5.0, 1.0].map(Some));
+    for name in THREE {
+        cluster.kill(name);
+        cluster.start(name);
+    }
+    cluster.until_ready(THREE);
+    assert_eq!(values(&cluster), before);
+}
+
+#[test]
+fn an_incomplete_flush_command_does_not_ask_for_a_job() {
+    for words in ["push --flush", "push --spool dir"] {
+        finish(&mut tool(&down(), words), "").assert(2, "error: --flush and --spool");
     }
 }
