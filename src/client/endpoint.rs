@@ -72,7 +72,8 @@ impl Endpoint {
         let authority = authority.ok_or("must be a URL such as http://host:9091")?;
         Ok(Endpoint {
             url: shown,
-            authority: host_and_port(authority, port).ok_or("the port must be from 1 to 65535")?,
+            authority: host_and_port(authority, port)
+                .ok_or("the port must be a number up to 65535")?,
             prefix: parsed.path().trim_end_matches('/').to_owned(),
             scheme,
             access: Access::default(),

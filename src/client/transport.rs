@@ -142,7 +142,7 @@ pub(crate) fn pool(
 pub(super) fn host_and_port(authority: &Authority, default_port: u16) -> Option<String> {
     let port = match authority.as_str().strip_prefix(authority.host())? {
         "" | ":" => default_port,
-        rest => rest.strip_prefix(':')?.parse().ok().filter(|port| *port != 0)?,
+        rest => rest.strip_prefix(':')?.parse().ok()?,
     };
     Some(format!("{}:{port}", authority.host()))
 }

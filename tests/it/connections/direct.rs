@@ -12,10 +12,10 @@ use crate::support::tools;
 #[test]
 fn a_mistyped_port_is_an_error() {
     let Some(host) = Host::new("") else { return };
-    for port in ["90911", "9o91", "0", "-1", "9091."] {
+    for port in ["90911", "9o91", "-1", "9091."] {
         for words in TOOLS {
             let err = host.run("", &format!("http://gate.test:{port}"), words).unwrap_err();
-            assert!(err.contains("the port must be from 1 to 65535"), "{err}");
+            assert!(err.contains("the port must be a number up to 65535"), "{err}");
         }
     }
 }
