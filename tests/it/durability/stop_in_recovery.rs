@@ -81,7 +81,7 @@ fn has_reached(phase: Phase, run: &LoggedProcess, dir: &Path) -> bool {
             let Ok(open) = std::fs::read_dir(format!("/proc/{}/fd", run.pid())) else {
                 return false;
             };
-            let lock = dir.join("data/LOCK");
+            let lock = dir.canonicalize().unwrap().join("data/LOCK");
             // File descriptors may be closed during the scan.
             open.flatten().any(|fd| std::fs::read_link(fd.path()).is_ok_and(|path| path == lock))
         }
