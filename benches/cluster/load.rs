@@ -63,7 +63,7 @@ impl Target {
     }
 }
 
-/// Who pushes, where, and for how long.
+/// The clients, their target and the duration of a load.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) target: Target,

@@ -15,7 +15,7 @@ pub(crate) fn base_program() -> Option<PathBuf> {
     path
 }
 
-/// The required ratio and the goal. The goal is the better one, which tells the direction.
+/// The required ratio and the goal. The goal is the stricter one, so it shows whether higher is better.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bounds {
     pub(crate) required: f64,

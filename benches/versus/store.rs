@@ -97,7 +97,7 @@ pub(crate) fn sample_value(line: &str) -> f64 {
     line.rsplit_once(' ').unwrap().1.parse().unwrap()
 }
 
-/// Where `VictoriaMetrics` takes the push of a group.
+/// The path at which `VictoriaMetrics` imports a group.
 fn import_path(group: usize) -> String {
     let instance = instance(group);
     format!("/api/v1/import/prometheus?extra_label=job={JOB}&extra_label=instance={instance}")

@@ -1,4 +1,4 @@
-//! Measures cumulative writers: their CPU time beside additions, and memory while they come and go.
+//! Measures cumulative writers: CPU time compared with additions, and memory under writer churn.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const GROWTH_BOUNDS: Bounds = Bounds { required: 1.1, goal: 1.02 };
 /// Each client pushes for this many writers in turn, so no push is late.
 const WRITERS_PER_CLIENT: usize = 16;
 const GROUPS: usize = 8;
-/// A tenth of the writers that come and go arrives in this many bursts, one each second.
+/// A tenth of the short-lived writers arrives in this many bursts, one each second.
 const TURNOVER_BURSTS: usize = 20;
 
 /// Writers start in the order of their numbers.

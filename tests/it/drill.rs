@@ -72,11 +72,12 @@ fn setup_error(output: &Output) -> String {
 
 /// Whether a health signal reported the fault, and the readiness probe of `endpoint` got no response.
 fn fault_was_signalled(round: &Value, endpoint: &Value) -> bool {
-    let mut signs = round["signs"].as_array().unwrap().iter();
+    let mut signals = round["signs"].as_array().unwrap().iter();
     let silent = ["/-/ready", "no answer"].map(Value::from);
     !round["first_sign"].is_null()
-        && signs.any(|sign| {
-            sign["endpoint"] == *endpoint && [&sign["sign"], &sign["says"]] == silent.each_ref()
+        && signals.any(|signal| {
+            signal["endpoint"] == *endpoint
+                && [&signal["sign"], &signal["says"]] == silent.each_ref()
         })
 }
 
@@ -95,7 +96,7 @@ fn stale_reads_are_judged_by_their_limit() {
 }
 
 #[test]
-fn a_killed_leader_costs_no_acknowledged_push() {
+fn killing_the_leader_loses_no_acknowledged_push() {
     let (dir, reports) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let (file, page) = (reports.path().join("a.json"), reports.path().join("a.html"));
     let output = local(
@@ -453,9 +454,9 @@ fn a_manual_fault_is_requested_and_detected() {
     let output = drill.wait();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&report["missing"], &report["scrapes"]["stale"]), (&0.into(), &0.into()));
-    let away = report["rounds"][0]["endpoints_away"].as_array().unwrap();
+    let unreachable = report["rounds"][0]["endpoints_away"].as_array().unwrap();
     let killed = THREE.iter().position(|name| *name == leader).unwrap();
-    assert!(away.contains(&killed.into()), "{away:?} {killed}");
+    assert!(unreachable.contains(&killed.into()), "{unreachable:?} {killed}");
     assert!(fault_was_signalled(&report["rounds"][0], &killed.into()), "{}", report["rounds"]);
 }
 

@@ -149,7 +149,7 @@ fn listens_on_every_address() {
 }
 
 #[test]
-fn logs_as_json_when_asked() {
+fn the_log_format_can_be_json() {
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = format!("--web.listen-address={}", taken.local_addr().unwrap());
     let stderr = String::from_utf8(run(&["--log.format=json", &address]).stderr).unwrap();
@@ -204,7 +204,7 @@ fn an_unknown_flag_error_names_the_right_flag() {
 }
 
 #[test]
-fn duration_flags_take_days_and_weeks() {
+fn duration_flags_accept_days_and_weeks() {
     let server = Server::start(&[
         "--storage.downgrade-window=1w1d",
         "--limits.idle-timeout=0.5d",

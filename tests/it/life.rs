@@ -43,7 +43,7 @@ macro_rules! stories {
         $(#[test] fn $name() { passes($story); })*
 
         #[test]
-        fn every_story_is_told() {
+        fn every_story_has_a_test() {
             let files = std::fs::read_dir("tests/life").unwrap();
             let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
             let mut stories: Vec<String> = names.filter(|name| !name.contains('.')).collect();
@@ -54,34 +54,34 @@ macro_rules! stories {
 }
 
 stories! {
-    gateways_that_ran_alone_become_one_cluster: "alone-then-together",
-    a_clone_at_an_old_address_is_a_stranger: "clone-at-old-address",
+    standalone_gateways_become_one_cluster: "alone-then-together",
+    a_clone_at_an_old_address_is_not_treated_as_a_member: "clone-at-old-address",
     a_copy_of_a_disk_waits_beside_the_original: "clone-beside-leader",
     a_clone_that_started_unseen_does_not_stop_its_source: "clone-starts-unseen",
     a_clone_yields_until_it_has_served: "clone-yields-until-served",
     two_copies_of_one_disk_do_not_both_serve: "copy-of-the-only-voter",
-    set_aside_data_is_bounded: "disk-fails-again",
-    an_empty_disk_does_not_join_a_stranger: "empty-disk-meets-stranger",
+    quarantined_data_is_bounded: "disk-fails-again",
+    an_empty_replica_does_not_join_an_unrelated_cluster: "empty-disk-meets-stranger",
     a_label_is_added_by_a_rolling_restart: "label-and-address-change",
     a_lost_site_that_returns_waits: "lost-site-returns",
-    a_namesake_of_another_cluster_does_not_join: "namesake-in-preview",
-    an_old_disk_never_leaves_two_truths: "old-disk-confirmed",
+    an_unrelated_replica_with_a_voters_name_does_not_join: "namesake-in-preview",
+    an_old_disk_causes_no_divergence: "old-disk-confirmed",
     an_old_disk_of_the_only_voter_rejoins: "old-disk-led-alone",
-    a_forgotten_disk_keeps_nobody_from_starting_afresh: "one-disk-forgotten",
+    a_forgotten_disk_does_not_prevent_a_cluster_reset: "one-disk-forgotten",
     clusters_that_swap_addresses_both_serve: "preview-swaps-addresses",
-    a_recovered_copy_waits_beside_the_living_cluster: "recovered-beside-the-living",
+    a_recovered_copy_waits_while_its_source_cluster_runs: "recovered-beside-the-living",
     a_push_to_a_standalone_successor_counts: "recovered-ran-alone",
-    who_was_replaced_waits_also_alone: "replaced-and-alone",
+    replaced_replicas_stay_fenced_while_their_successor_is_down: "replaced-and-alone",
     a_restore_yields_to_its_live_source: "restore-beside-the-living",
     a_seed_with_an_empty_disk_rejoins: "seed-loses-disk",
     a_loading_gateway_is_waited_for: "slow-gateway",
     a_copy_at_an_old_address_stops_no_cluster: "staging-at-old-address",
-    strangers_do_not_join: "staging-joins-production",
-    strangers_do_not_raise_the_quorum: "strangers-replace",
-    a_successor_fences_until_that_is_lifted: "successor-elsewhere",
+    unrelated_replicas_do_not_join: "staging-joins-production",
+    replacements_with_new_names_do_not_raise_the_quorum: "strangers-replace",
+    a_successor_fences_the_old_cluster_until_the_fence_is_lifted: "successor-elsewhere",
     a_first_push_counts_on_every_member: "successor-loses-power",
     a_survivor_recovers_without_a_restart: "two-disks-lost",
     of_two_recovered_disks_one_serves: "two-disks-recovered",
-    volumes_that_do_not_fit_together_name_the_way_out: "volumes-restored",
+    replicas_with_inconsistent_volumes_suggest_recover: "volumes-restored",
     a_member_does_not_start_alone: "without-cluster-flags",
 }

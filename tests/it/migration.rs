@@ -31,7 +31,7 @@ fn pushed(server: &Server) -> BTreeSet<String> {
     lines.map(str::to_owned).collect()
 }
 
-/// Has a Pushgateway write `PUSHES` to `file`, and returns the samples that it exposed.
+/// Makes a Pushgateway write `PUSHES` to `file`, and returns the samples that it exposed.
 fn write_persistence_file(file: &Path) -> Option<BTreeSet<String>> {
     let mut pushgateway =
         Server::start_pushgateway(&[&format!("--persistence.file={}", file.display())])?;

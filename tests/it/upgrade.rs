@@ -91,7 +91,7 @@ fn a_window_that_has_passed_stays_closed_without_any_push() {
 }
 
 #[test]
-fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
+fn members_agree_on_the_window_and_an_unreachable_member_disables_no_feature() {
     let released = unpacked("format-3");
     let mut cluster = Cluster::new(THREE, &[]);
     let restore = ["snapshot", "restore", "--cluster.name=g1", "--storage.path"];

@@ -44,8 +44,8 @@ fn variables_configure_the_server_and_ctl_beside_it() {
     let pid1 = format!("quorumgate\0{}\0", flags.join("\0"));
     let variables = variables.into_iter().map(|(name, to)| (name.into(), to.into())).collect();
     let args = ["ctl", "healthy"].into_iter().map(Into::into);
-    let answer = ctl::run(args, pid1.as_bytes(), &variables, &mut Vec::new());
-    assert_eq!(answer.code, 0, "{answer:?}");
+    let output = ctl::run(args, pid1.as_bytes(), &variables, &mut Vec::new());
+    assert_eq!(output.code, 0, "{output:?}");
 }
 
 #[test]

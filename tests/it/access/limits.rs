@@ -134,8 +134,8 @@ fn password_guesses_hold_no_request_slot_and_time_out() {
     let mut guesses: Vec<_> = (0..50).map(guess).collect();
     let known = gate.send_with("GET", "/metrics", &[("Authorization", &basic("a", PASSWORD))]);
     assert_eq!(known.status, 200);
-    let late = |answer: &http::Response| {
-        answer.text().contains("timed out waiting to verify the password")
+    let late = |response: &http::Response| {
+        response.text().contains("timed out waiting to verify the password")
     };
     assert!(guesses.iter_mut().map(next_response).filter(late).count() > 40);
 }

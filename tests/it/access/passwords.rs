@@ -25,19 +25,19 @@ const CONFIGURED: [&str; 5] = [
 ];
 const TEXT: &str = "Content-Type: text/plain; charset=utf-8";
 
-fn lines(answer: &Response) -> Vec<String> {
+fn lines(response: &Response) -> Vec<String> {
     let ignored = ["Date", "Connection", "X-Quorumgate-Error", "Www-Authenticate"];
-    let kept = answer.headers.iter().filter(|(name, _)| !ignored.contains(&name.as_str()));
+    let kept = response.headers.iter().filter(|(name, _)| !ignored.contains(&name.as_str()));
     let mut lines: Vec<_> = kept.map(|(name, value)| format!("{name}: {value}")).collect();
     lines.sort();
     lines
 }
 
 #[test]
-fn every_route_asks_for_the_password_and_has_the_headers() {
+fn every_route_requires_the_password_and_sets_the_headers() {
     let site = WebConfigDir::new(&format!("{HEADERS}{}", users(&["a"])));
-    let mut refusal = [&CONFIGURED[..], &[TEXT, "Content-Length: 13"]].concat();
-    refusal.sort_unstable();
+    let mut unauthorized = [&CONFIGURED[..], &[TEXT, "Content-Length: 13"]].concat();
+    unauthorized.sort_unstable();
     let right = [("Authorization", &*basic("a", PASSWORD))];
     for server in site.start_both() {
         for (method, path, status) in [
@@ -51,19 +51,19 @@ fn every_route_asks_for_the_password_and_has_the_headers() {
             ("GET", "/nowhere", 404),
             ("GET", "/metrics/", 301),
         ] {
-            let answer = server.send(method, path, "");
-            assert_eq!((answer.status, &*answer.text()), (401, "Unauthorized\n"), "{path}");
-            assert_eq!(lines(&answer), refusal, "{path}");
-            assert!(answer.header("Www-Authenticate").unwrap().starts_with("Basic"), "{path}");
-            let answer = server.send_with(method, path, &right);
-            let mut lines = lines(&answer);
+            let response = server.send(method, path, "");
+            assert_eq!((response.status, &*response.text()), (401, "Unauthorized\n"), "{path}");
+            assert_eq!(lines(&response), unauthorized, "{path}");
+            assert!(response.header("Www-Authenticate").unwrap().starts_with("Basic"), "{path}");
+            let response = server.send_with(method, path, &right);
+            let mut lines = lines(&response);
             lines.retain(|line| CONFIGURED.contains(&&**line));
             assert_eq!(lines, CONFIGURED, "{path}");
-            assert_eq!(answer.status, status, "{method} {path}");
+            assert_eq!(response.status, status, "{method} {path}");
         }
-        let damaged =
+        let corrupt =
             http::request("PUT", "/metrics/job/j", &[("Content-Encoding", "gzip")], b"no");
-        assert_eq!(http::exchange(server.addr(), &damaged).unwrap().status, 401);
+        assert_eq!(http::exchange(server.addr(), &corrupt).unwrap().status, 401);
         let status = server.send_with("GET", "/api/v1/status", &right).ok_text();
         assert!(status.contains(&format!("\"web.config.file\":\"{}\"", site.path("web.yml"))));
         assert!(!status.contains("$2b$"));
@@ -99,21 +99,24 @@ fn names_passwords_and_hashes_in_every_spelling() {
             ("Basic ZW1wdHk=".to_owned(), 401),
             ("Basic".to_owned(), 401),
         ] {
-            let answer = server.send_with("GET", "/-/healthy", &[("Authorization", &header)]);
-            assert_eq!(answer.status, status, "{header}");
+            let response = server.send_with("GET", "/-/healthy", &[("Authorization", &header)]);
+            assert_eq!(response.status, status, "{header}");
         }
     }
 }
 
 #[test]
-fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
-    // The harness has taken one by asking whether the server is there.
+fn the_rate_limit_applies_before_authentication_and_is_not_reloaded() {
+    // The harness's startup probe has used 1 token of the burst.
     let limited = format!("{HEADERS}{}rate_limit: {{burst: 4, interval: 1h}}", users(&["a"]));
     let site = WebConfigDir::new(&limited);
     let second = free_port();
     let gate = site.start_server(&[&format!("--web.listen-address={second}")]);
-    let asked = [second, gate.addr(), second, gate.addr(), second];
-    assert_eq!(asked.map(|at| http::send(at, "GET", "/", b"").status), [401, 401, 401, 429, 429]);
+    let addresses = [second, gate.addr(), second, gate.addr(), second];
+    assert_eq!(
+        addresses.map(|at| http::send(at, "GET", "/", b"").status),
+        [401, 401, 401, 429, 429]
+    );
 
     let servers = site.start_both();
     site.write("web.yml", &format!("{HEADERS}{}", users(&["a"])));
@@ -123,9 +126,12 @@ fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
             ["", "", "", "", PASSWORD].map(|p| login(&server, "a", p)),
             [401, 401, 401, 429, 429]
         );
-        let answer = server.send("GET", "/metrics", "");
-        assert_eq!(answer.text(), "Too Many Requests\n");
-        assert_eq!(lines(&answer), ["Content-Length: 18", TEXT, "X-Content-Type-Options: nosniff"]);
+        let response = server.send("GET", "/metrics", "");
+        assert_eq!(response.text(), "Too Many Requests\n");
+        assert_eq!(
+            lines(&response),
+            ["Content-Length: 18", TEXT, "X-Content-Type-Options: nosniff"]
+        );
     }
 }
 
@@ -143,12 +149,15 @@ fn other_sites_cannot_use_a_remembered_password() {
         (("Origin", "http://localhost"), 200),
         (("Origin", "http://gate.example"), 200),
     ] {
-        let answer = gate.send_with("POST", "/metrics/job/j", &[right, header]);
-        assert_eq!(answer.status, status, "{header:?}");
+        let response = gate.send_with("POST", "/metrics/job/j", &[right, header]);
+        assert_eq!(response.status, status, "{header:?}");
         assert_eq!(gate.send_with("GET", "/", &[right, header]).status, 200, "a link");
     }
-    let own = gate.send_with("GET", "/-/metrics", &[right]);
-    assert_eq!(own.metric("quorumgate_denied_requests_total{reason=\"cross_site\"}"), Some(4.0));
+    let self_metrics = gate.send_with("GET", "/-/metrics", &[right]);
+    assert_eq!(
+        self_metrics.metric("quorumgate_denied_requests_total{reason=\"cross_site\"}"),
+        Some(4.0)
+    );
 }
 
 #[test]
@@ -174,12 +183,12 @@ fn the_password_in_the_external_url_is_never_shown() {
 }
 
 #[test]
-fn without_the_flags_nothing_is_asked_or_added() {
+fn without_the_flags_there_is_no_access_control_and_no_metric_for_it() {
     let gate = Server::start(&[]);
     let headers = [("Authorization", "Bearer x"), ("Sec-Fetch-Site", "cross-site")];
     assert_eq!(gate.send_with("POST", "/metrics/job/j", &headers).status, 200);
-    let own = gate.get("/-/metrics");
+    let self_metrics = gate.get("/-/metrics");
     for family in ["denied", "config", "certificate"] {
-        assert!(!own.contains(&format!("quorumgate_{family}")), "{family}");
+        assert!(!self_metrics.contains(&format!("quorumgate_{family}")), "{family}");
     }
 }

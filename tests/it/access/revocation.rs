@@ -1,4 +1,4 @@
-//! Every ordinary way to revoke access closes it, and a partially written file does not open it.
+//! Every ordinary way to revoke access works, and a partially written file grants no access.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -169,7 +169,7 @@ fn connect(site: &WebConfigDir, gate: &Server, name: &str) -> impl FnMut() -> bo
 }
 
 #[test]
-fn an_open_connection_ends_with_its_name_or_its_ca() {
+fn an_open_connection_is_closed_when_its_name_or_its_ca_is_removed() {
     let web = |names| format!("{TLS}{VERIFIED}  client_allowed_sans: [{names}]\n");
     let (site, other) = (WebConfigDir::new(&web("a, b, c")), Authority::new("other"));
     site.write("cas.crt", &(site.ca.pem() + &other.pem()));

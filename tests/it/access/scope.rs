@@ -1,4 +1,4 @@
-//! A rule that lists some jobs does not reach the others, or a warning says that it does.
+//! A rule for some jobs grants no access to other jobs, or else causes a warning.
 
 use super::permissions::{send_as, start};
 use crate::harness::http;

@@ -11,7 +11,7 @@ use crate::harness::secrets_dir::SecretsDir;
 const PEER_PORT: &str = "--cluster.listen-address=127.0.0.1:0";
 
 #[test]
-fn joined_secrets_are_rejected_and_other_mistakes_are_warned_of() {
+fn concatenated_secrets_are_rejected_and_other_mistakes_cause_a_warning() {
     let dir = SecretsDir::new();
     let [a, b, c] = [(); 3].map(|()| dir.run("ctl secret").unwrap().trim().to_owned());
     let flag = format!("--cluster.secret-file={}", dir.put("secret", &a));
@@ -47,7 +47,7 @@ fn ctl_secret_appends_to_a_secret_file_on_a_new_line() {
 }
 
 #[test]
-fn a_ca_is_removed_although_the_own_certificate_is_unusable() {
+fn a_ca_is_removed_although_the_replicas_certificate_is_unusable() {
     let (dir, ours, other) = (SecretsDir::new(), Authority::new("ours"), Authority::new("other"));
     let flags = |owner: &str, ca: &Authority| {
         let identity = ca.issue(&["gate.example"]);

@@ -87,7 +87,7 @@ fn add_jobs_makes_ordinary_paths_add() {
 }
 
 #[test]
-fn a_default_job_takes_the_pushes_without_one() {
+fn pushes_without_a_job_use_the_default_job() {
     let gate = Server::start(&["--add.default-job=app"]);
     for line in ["PUT /metrics", "POST /metrics/", "PUT //metrics", "PUT /add/metrics/job/app"] {
         push(&gate, line, "m 1\n");

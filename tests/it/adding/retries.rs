@@ -13,7 +13,7 @@ const WARNING: &str = "warning: an earlier request had this Idempotency-Key";
 const REPEATED: &str = "quorumgate_repeated_additions_total";
 const OLDEST: &str = "quorumgate_oldest_remembered_request_age_seconds";
 /// Longer than the replica's retries, also on a slow machine.
-const PATIENCE: Duration = Duration::from_mins(2);
+const CLIENT_TIMEOUT: Duration = Duration::from_mins(2);
 
 fn keyed(server: &Server, line: &str, key: &str, body: &str) -> http::Response {
     send(server, line, &[("Idempotency-Key", key)], body)
@@ -88,7 +88,7 @@ fn an_addition_counts_once_at_every_replica_and_through_a_leader_change() {
     cluster.links().cut(leader, follower);
     let address = cluster.server(follower).addr();
     let pending = std::thread::spawn(move || {
-        http::send(address, "PUT", "/add/metrics/job/j", b"m 100\n", PATIENCE).unwrap()
+        http::send(address, "PUT", "/add/metrics/job/j", b"m 100\n", CLIENT_TIMEOUT).unwrap()
     });
     eventually(WAIT_TIMEOUT, "the third replica to apply the addition", || {
         (samples(cluster.server(third), "j") == "m 131").then_some(())
@@ -111,7 +111,8 @@ fn an_addition_counts_once_at_every_replica_and_through_a_leader_change() {
     cluster.kill(leader);
     cluster.kill(third);
     let start = Instant::now();
-    let response = http::send(address, "PUT", "/add/metrics/job/j", b"m 1\n", PATIENCE).unwrap();
+    let response =
+        http::send(address, "PUT", "/add/metrics/job/j", b"m 1\n", CLIENT_TIMEOUT).unwrap();
     assert_response(&response, 503, "");
     assert!(start.elapsed() >= Duration::from_secs(15));
 }

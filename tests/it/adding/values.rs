@@ -75,7 +75,7 @@ fn each_type_has_its_rule() {
         assert_eq!(groups(&gate, &job)[0]["last_push_successful"], result.is_some(), "{pushed}");
     }
 
-    // An unsound series of an ordinary group starts from zero.
+    // An invalid series of an ordinary group starts from zero.
     push(&gate, "PUT /metrics/job/j", "# TYPE c counter\nc{i=\"1\"} NaN\nc{i=\"2\"} 5\n");
     for _retry in 0..2 {
         let body = "# TYPE c counter\nc{i=\"1\"} 1\nc{i=\"2\"} 1\n";

@@ -1,4 +1,4 @@
-//! The audit log says who or what deleted a group, and which requests were only repeats.
+//! The audit log records the cause of each deleted group, and which requests were retries.
 
 use std::path::Path;
 

@@ -122,7 +122,7 @@ fn a_client_that_disconnects_is_audited() {
     socket2::SockRef::from(&begin("reset")).set_linger(Some(Duration::ZERO)).unwrap();
     assert_has(&line(&log, 1), &json!({"group": {"job": "reset"}, "id": null}));
 
-    let _never_answered = begin("stuck");
+    let _pending = begin("stuck");
     gate.signal("TERM");
     gate.wait();
     let cut_off = json!({"group": {"job": "stuck"}, "result": "unknown", "status": null});

@@ -55,7 +55,7 @@ fn a_cluster_survives_failing_dns_and_a_restart_of_all_members() {
         }
         cluster.until_ready(THREE);
 
-        // Empty disks must not form a cluster on the strength of old addresses.
+        // Empty disks must not form a cluster based on old addresses.
         for name in THREE {
             cluster.kill(name);
         }

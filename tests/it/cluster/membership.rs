@@ -32,7 +32,7 @@ fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
 }
 
 #[test]
-fn a_cluster_grows_from_one_to_five_and_shrinks_to_three_under_load() {
+fn a_cluster_scales_up_from_one_to_five_and_down_to_three_under_load() {
     let mut cluster = Cluster::start_all(&["g1"], &[ADMIN]);
     let balancer = LoadBalancer::new(&cluster, &["g1"]);
     let load = Load::start(&balancer);

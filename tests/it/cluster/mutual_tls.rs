@@ -213,10 +213,12 @@ fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
             });
         }
         eventually(WAIT_TIMEOUT, &format!("the health signals to report: {why}"), || {
-            let (ready, troubles) =
+            let (ready, health_issues) =
                 (cluster.ready("g3"), cluster.status("g1")["troubles"].to_string());
-            (troubles.contains(why) && ready.status == 503 && ready.text().contains(peer_error))
-                .then_some(())
+            (health_issues.contains(why)
+                && ready.status == 503
+                && ready.text().contains(peer_error))
+            .then_some(())
         });
         cluster.server("g3").wait_for_log(peer_error);
     }

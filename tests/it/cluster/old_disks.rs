@@ -23,24 +23,24 @@ fn stop_and_copy(cluster: &mut Cluster, name: &str) -> PathBuf {
     copy
 }
 
-fn put_back(cluster: &Cluster, name: &str, copy: PathBuf) {
+fn restore_copy(cluster: &Cluster, name: &str, copy: PathBuf) {
     std::fs::remove_dir_all(cluster.data_dir(name)).unwrap();
     std::fs::rename(copy, cluster.data_dir(name)).unwrap();
 }
 
-fn has_set_aside(cluster: &Cluster, name: &str) -> bool {
+fn has_quarantined_data(cluster: &Cluster, name: &str) -> bool {
     let mut files = std::fs::read_dir(cluster.data_dir(name)).unwrap();
     files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("set-aside"))
 }
 
-/// Waits until `old` has set its data aside, and checks that the others have kept theirs.
+/// Waits until `old` has quarantined its data, and checks that the other replicas have kept theirs.
 fn assert_intact_side_wins(cluster: &Cluster, old: &str, intact: &[&str]) {
-    eventually(WAIT_TIMEOUT, "a replica to set its data aside", || {
-        intact.iter().chain([&old]).any(|name| has_set_aside(cluster, name)).then_some(())
+    eventually(WAIT_TIMEOUT, "a replica to quarantine its data", || {
+        intact.iter().chain([&old]).any(|name| has_quarantined_data(cluster, name)).then_some(())
     });
     cluster.until_ready(intact);
     for name in intact {
-        assert!(!has_set_aside(cluster, name), "{name}");
+        assert!(!has_quarantined_data(cluster, name), "{name}");
         let scrape = cluster.scrape(name);
         assert!(scrape.contains("job=\"intact\"") && !scrape.contains("job=\"copy\""), "{scrape}");
     }
@@ -65,7 +65,7 @@ fn only_voter_returns(pushes_before_growth: usize, pushes_after: usize, pushes_t
         cluster.kill(name);
     }
 
-    put_back(&cluster, "g1", copy);
+    restore_copy(&cluster, "g1", copy);
     cluster.start("g1");
     cluster.until_ready(&["g1"]);
     push(&cluster, "g1", "copy", pushes_to_copy);
@@ -102,7 +102,7 @@ fn a_removed_member_and_an_old_copy_yield_to_the_remaining_voter() {
     cluster.stop("g1");
     cluster.kill("g2");
 
-    put_back(&cluster, "g2", copy);
+    restore_copy(&cluster, "g2", copy);
     cluster.start("g2");
     cluster.start("g3");
     cluster.until_ready(&["g2", "g3"]);

@@ -1,4 +1,4 @@
-//! Settings that cannot apply as they were meant cause a warning, and others do not.
+//! Only settings that cannot have their intended effect cause a warning.
 
 use super::{assert_contains, wait_for_line};
 use crate::harness::process::Server;

@@ -148,7 +148,7 @@ impl Connection {
         if is_spared || self.links.inner.cut.lock().unwrap().is_empty() {
             return false;
         }
-        // The client is gone, so discarding its data is harmless.
+        // The client has disconnected, so discarding its data is harmless.
         let Some(caller) = self.caller() else { return true };
         let link = match direction {
             Direction::ToServer => (caller, self.to.clone()),

@@ -1,4 +1,4 @@
-//! Requests that store or delete nothing: the response and the log say why.
+//! Requests that store or delete nothing: the response and the log report the cause.
 
 use std::process::Command;
 
@@ -152,7 +152,7 @@ fn a_change_that_the_api_lacks_is_not_explained_as_a_push() {
 }
 
 #[test]
-fn an_unchecked_push_that_is_dropped_says_so() {
+fn a_dropped_unchecked_push_is_reported() {
     let server = Server::start(&["--push.disable-consistency-check"]);
     assert_response(&push(&server, &[], "a 1\na 2\n"), 202, "warning: nothing was stored: ");
     assert_eq!(push(&server, &[], "a 1\n").text(), "");

@@ -54,7 +54,7 @@ fn every_job_needs_the_permission_and_is_audited() {
     assert_eq!(json!(found), json!(["otlp", "ci", "done", 3, {"ttl": ["1d"]}]));
     let (_, retry) = send("ci", &both);
     assert!(retry["repeat"] == true && retry["id"] == first["id"] && retry["id"].is_string());
-    // The same bytes from another principal are no retry.
+    // The same bytes from another principal are not a retry.
     assert_stored(&send("twin", &both).0);
     assert_eq!(samples(&gate, "ci-2"), "runs_total 4");
 

@@ -1,4 +1,4 @@
-//! A client's mistake costs only the points that it concerns, and is reported with a remedy.
+//! A client error drops only the affected points, and is reported with a remedy.
 
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::harness::process::Server;
 use crate::http_server::connect_and_send;
 
 #[test]
-fn a_bad_metric_costs_only_itself() {
+fn an_invalid_metric_does_not_affect_the_others() {
     let limits = ["--limits.series-per-added-family=1", "--limits.buckets-per-series=2"];
     let gate = Server::start(&["--otlp.enable", limits[0], limits[1]]);
     assert_stored(&export(&gate, &[], &request(&[resource("rival", &[gauge("taken", 1)])])));
@@ -49,7 +49,7 @@ fn a_histogram_can_change_its_kind_of_buckets() {
 }
 
 #[test]
-fn an_export_without_times_is_no_retry() {
+fn an_export_without_timestamps_is_not_treated_as_a_retry() {
     let gate = Server::start(&["--otlp.enable"]);
     for state in [1, 0, 1] {
         let body = request(&[resource("j", &[counter("runs", 1.0), gauge("healthy", state)])]);

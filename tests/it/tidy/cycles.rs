@@ -53,7 +53,7 @@ fn modules_in_cycles(modules: &Modules) -> Vec<String> {
     let mut imports = BTreeMap::<ModulePath, BTreeSet<ModulePath>>::new();
     for (from, paths) in &named {
         for to in paths.iter().map(|path| defining_module(path, &named)) {
-            // An import counts for the two siblings at which the paths part.
+            // An import counts for the two siblings at which the paths diverge.
             if let Some(fork) = from.iter().zip(&to).position(|(a, b)| a != b) {
                 imports.entry(from[..=fork].to_vec()).or_default().insert(to[..=fork].to_vec());
             }

@@ -191,13 +191,13 @@ fn a_push_stays_one_trace_when_the_leader_changes() {
         span.get("quorumgate.outcome") == "won" && span.get(TERM) == batch.get(TERM)
     });
     assert_eq!((election.replica(), &*election.parent), (new, ""));
-    let asked = collector.wait_for_span("request vote", |span| {
+    let request = collector.wait_for_span("request vote", |span| {
         span.get("quorumgate.outcome") == "granted"
             && span.get(TERM) == batch.get(TERM)
             && span.replica() == new
     });
     let voted = format!("{new}: election > request vote > {follower}: vote");
-    collector.wait_for_paths(&asked.trace, &[voted].into());
+    collector.wait_for_paths(&request.trace, &[voted].into());
 }
 
 #[test]
@@ -207,8 +207,8 @@ fn a_scrape_has_spans_for_read_index_apply_wait_and_rendering() {
     let ([leader, at, _], id) = without_election(&cluster, |to, n| {
         (send(to, "GET /metrics", "", &trace(n), true).status == 200).then(|| trace(n))
     });
-    let asked = format!("read index > {leader}: confirm lead");
-    let steps = ["admission", "read index", &asked, "wait for apply", "render", "answer"];
+    let confirm = format!("read index > {leader}: confirm lead");
+    let steps = ["admission", "read index", &confirm, "wait for apply", "render", "answer"];
     let expected = span_paths(&format!("{at}: GET /metrics"), &steps);
     assert_eq!(collector.wait_for_paths(&id, &expected), expected);
 }

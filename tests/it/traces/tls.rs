@@ -1,4 +1,4 @@
-//! A collector that is reached over TLS and asks for a client certificate.
+//! A collector that is reached over TLS and requires a client certificate.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::export::start_server;
 use super::{PUSH, push, trace};
 use crate::certs::Authority;
 
-#[expect(deprecated, reason = "the one provider that is built")]
+#[expect(deprecated, reason = "only one crypto provider is compiled in")]
 fn collector(protocol: &'static str, ca: &Authority, name: &str) -> Collector {
     let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let mut roots = RootCertStore::empty();

@@ -150,7 +150,7 @@ fn securing_a_running_cluster_and_rolling_back_loses_no_push() {
     let site = new_site(TLS);
     let (web, auth) = (site.flag("web"), site.flag("auth"));
     let (anonymous, login) = (Client::https(&site.ca.pem(), None), basic("ci", PASSWORD));
-    let stranger = anonymous.with_authorization(&basic("ci", "wrong"));
+    let wrong_password = anonymous.with_authorization(&basic("ci", "wrong"));
     // The client has its password before the replicas do, and keeps it after the rollback.
     let [http, https] = [&Client::default(), &anonymous].map(|it| it.with_authorization(&login));
     let audit = "--audit.log=audit.log";
@@ -162,7 +162,7 @@ fn securing_a_running_cluster_and_rolling_back_loses_no_push() {
     gate.site.write("auth.yml", &auth_file("users: [ci]", OPEN_RULE));
     gate.rolling_restart(THREE, &flags(&[audit, &web, &auth]));
     gate.site.write("web.yml", &format!("{TLS}{}", users(&["ci"])));
-    gate.wait_for_effect(&stranger, Some(401));
+    gate.wait_for_effect(&wrong_password, Some(401));
     gate.switch_client(&anonymous);
     gate.switch_client(&https);
     gate.site.write("auth.yml", &auth_file("users: [ci]", ""));
@@ -171,7 +171,7 @@ fn securing_a_running_cluster_and_rolling_back_loses_no_push() {
     gate.site.write("auth.yml", &auth_file("users: [ci]", OPEN_RULE));
     gate.wait_for_effect(&anonymous, Some(200));
     gate.site.write("web.yml", &format!("{TLS}basic_auth_users: {{}}\n"));
-    gate.wait_for_effect(&stranger, Some(200));
+    gate.wait_for_effect(&wrong_password, Some(200));
     gate.rolling_restart(THREE, &with_tls);
     gate.switch_scheme(&plain, &http);
     gate.verify(&http);
