@@ -227,7 +227,11 @@ paths:
       responses: *delete-responses
 
   /late/metrics/job/{job}:
-    description: Labels and base64 work as on the other paths.
+    description: >-
+      Labels and base64 work as on the other paths. `push_time_seconds`, the TTL and the expected interval count from
+      the end of the run; a client clock that is ahead, or over 30 s behind, is corrected. Metrics that were pushed
+      since then stay. If `batch_job_success` is one of them, the push is ignored with a warning, unless it is the
+      latest successful run. A late push never adds, and its rejection does not mark the group as failed.
     parameters: *job-path
     put:
       operationId: putLateJob
@@ -362,7 +366,8 @@ paths:
       responses: *delete-responses
 
   /metrics:
-    description: PUT, POST and DELETE need `--add.default-job`.
+    description: >-
+      PUT, POST and DELETE need `--add.default-job`. A different `job` in the body gets 400.
     put:
       operationId: putDefaultJob
       summary: Add the pushed values to the group that has only the default job
@@ -389,7 +394,7 @@ paths:
         - $ref: "#/components/parameters/X-Prometheus-Scrape-Timeout-Seconds"
       responses:
         "200":
-          description: The metrics, in the format that `Accept` selects.
+          description: The metrics, in the format and with the `escaping` of names that `Accept` selects.
           headers: &read-headers
             X-Quorumgate-Index: {$ref: "#/components/headers/Index"}
             X-Quorumgate-Term: {$ref: "#/components/headers/Term"}
@@ -406,7 +411,13 @@ paths:
         "503": *unavailable
 
   /v1/metrics:
-    description: Needs `--otlp.enable`. The response has the encoding of the request, or else protobuf.
+    description: >-
+      Needs `--otlp.enable`. The response has the encoding of the request, or else protobuf. The client needs `push` for
+      every job in the export, or nothing is stored. If all points are rejected, the status is 400, or 507 if a storage
+      limit rejected any. With 0 rejected points, `errorMessage` is a warning. After a 503, some resources may be
+      stored, and a retry stores the rest. A request with the same principal and decompressed body is a retry, unless no
+      point has a time. Each group of an export counts as one request in the retry window. An export that takes over
+      half of its timeout to translate gets more time.
     post:
       operationId: exportOtlp
       summary: Add the metrics of an OTLP export to one group for each resource
@@ -483,7 +494,11 @@ paths:
     delete:
       operationId: deleteGroups
       summary: Delete all matching groups atomically
-      description: Needs `match[]` or `older_than`. Unknown parameters and a request body are rejected.
+      description: >-
+        Needs `match[]` or `older_than`. Unknown parameters and a request body are rejected. So are an empty selector or
+        age, and a selector that matches empty labels. A retry with the same `Idempotency-Key` deletes nothing more, and
+        returns the same list if the replica still has it: it keeps the lists of 1,024 deletions, with up to 100,000
+        groups besides the latest list.
       parameters:
         - $ref: "#/components/parameters/match"
         - $ref: "#/components/parameters/older_than"
@@ -832,7 +847,10 @@ components:
     match:
       name: match[]
       in: query
-      description: Selectors on the grouping key, of which one must match. `match` is an alias.
+      description: >-
+        Selectors on the grouping key, of which one must match. `match` is an alias. Regular expressions have Go's
+        syntax. `+` is a space in a form-encoded selector, and a plus in a literal one; an ambiguous request gets 400,
+        so write `%20` or `%2B`.
       schema: {type: array, items: {type: string}}
       example: ['{job="ci"}']
     older_than:
@@ -849,7 +867,11 @@ components:
     Idempotency-Key:
       name: Idempotency-Key
       in: header
-      description: A retry with the same key takes effect only once.
+      description: >-
+        A retry with the same key takes effect only once. A key is scoped to the principal, the method, the mode
+        (replace, add or set), and the group or query; label order and base64 in the path make no difference. A push
+        that adds or sets series gets a warning if it repeats a key. A remembered request takes 35 to 180 bytes of
+        memory.
       schema: {type: string}
     X-Pushgateway-TTL:
       name: X-Pushgateway-TTL
@@ -860,18 +882,27 @@ components:
     X-Pushgateway-Expect-Every:
       name: X-Pushgateway-Expect-Every
       in: header
-      description: Set `push_overdue` to 1 after this long without a successful push.
+      description: >-
+        Set `push_overdue` to 1 after this long without a successful push. The gauge replaces a pushed `push_overdue` in
+        its group, and removes those of other groups that have another type or the same labels. Until the downgrade
+        window of an upgrade ends, such conflicts get 400 instead.
       schema: {$ref: "#/components/schemas/Period"}
       example: 25h
     X-Quorumgate-Import:
       name: X-Quorumgate-Import
       in: header
-      description: Makes the push an import, whose rejection does not mark the group as failed.
+      description: >-
+        Makes the push an import, whose rejection does not mark the group as failed. The suffix `;aggregated` marks the
+        group as added to. An import ignores `--add.jobs`, and gets 400 below `/add`, `/set` and `/sum`.
       schema: {type: string, enum: [if-absent, replace, if-absent;aggregated, replace;aggregated]}
     X-Quorumgate-Run:
       name: X-Quorumgate-Run
       in: header
-      description: Makes an ordinary push keep what additions and OTLP have stored in its group.
+      description: >-
+        Makes an ordinary push keep what additions and OTLP have stored in its group. Such a push is accepted in an
+        aggregated group. The header has no effect until an upgrade from 0.3.0 or earlier has finished.
+        With ENDED-SENT, as for a late result, a retried success does not replace a newer result; only the difference
+        between the two times counts here.
       schema: {type: string}
     Content-Encoding:
       name: Content-Encoding
@@ -881,7 +912,9 @@ components:
     X-Prometheus-Scrape-Timeout-Seconds:
       name: X-Prometheus-Scrape-Timeout-Seconds
       in: header
-      description: Shortens `--read.timeout`, so that an error reaches the scraper in time.
+      description: >-
+        Shortens `--read.timeout`, so that an error reaches the scraper in time. The scrape fails 0.5 s before this
+        timeout.
       schema: {type: number}
 
   requestBodies:
@@ -936,7 +969,10 @@ components:
         see "202 does not mean stored" in api.md.
       headers: *push-headers
     Deleted:
-      description: The deletion is committed, or there was nothing to delete. The body is empty, or has a warning.
+      description: >-
+        The deletion is committed, or there was nothing to delete. The body is empty, or has a warning. A client that
+        may `read` is warned if only other groups of the job exist, unless the request is a retry, or the replica cannot
+        confirm that before the commit.
       headers:
         X-Quorumgate-Index: &integer-header {schema: {type: integer}}
         X-Quorumgate-Term: *integer-header
@@ -1072,7 +1108,9 @@ components:
         buckets:
           oneOf:
             - *strings
-            - description: The buckets of a native histogram, as boundary rule, lower bound, upper bound and count.
+            - description: >-
+                The buckets of a native histogram, as boundary rule, lower bound, upper bound and count. Rule 0 includes
+                the upper bound, 1 the lower bound, and 3 both.
               type: array
               items:
                 type: array
@@ -1085,8 +1123,8 @@ components:
       properties:
         dry_run: {type: boolean, description: Only for a deletion.}
         count: &count {$ref: "#/components/schemas/Count"}
-        kept: *count
-        kept_until_upgraded: *count
+        kept: {type: integer, minimum: 0, description: How many groups `keep_scheduled` excluded.}
+        kept_until_upgraded: {type: integer, minimum: 0, description: How many of those only an unfinished upgrade excluded.}
         groups: {type: array, items: {$ref: "#/components/schemas/Group"}}
         warning: {type: string, description: Why `groups` is missing after a successful deletion.}
     Group:
@@ -1152,7 +1190,7 @@ components:
         applied_index: *count
         digest: &digest {$ref: "#/components/schemas/Digest"}
         checkpoint:
-          description: The digest at an earlier index. All replicas choose the same indexes.
+          description: The digest at the last index that is a multiple of 128.
           type: object
           required: [applied_index, digest]
           properties: {applied_index: *count, digest: *digest}
@@ -1161,7 +1199,7 @@ components:
           required: [purged_index, snapshot_index, committed_index, last_index, vote_term]
           properties: {purged_index: *count, snapshot_index: *count, committed_index: *count, last_index: *count, vote_term: *count}
         healthy: {type: boolean, description: Whether a quorum follows a leader.}
-        voters_wanted: *count
+        voters_wanted: {type: integer, minimum: 0, description: The target voter count; 0 means any number.}
         failure_tolerance: *count
         waits_for: {type: string, description: Why the replica is not part of a cluster yet.}
         fenced: {type: boolean, description: "Present while the replica has a fence to lift."}
