@@ -1,4 +1,4 @@
-//! Every interval and timeout of probing, start-up and fencing. `docs/cluster.md` documents the waits.
+//! Every interval and timeout of probing, start-up and fencing.
 
 use std::time::Duration;
 

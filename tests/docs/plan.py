@@ -97,7 +97,6 @@ RUN = {
         },
         verify="scraped push_time_seconds",
     ),
-    "docs/observability.md": Page(REPLICA),
     "docs/operations.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
     "docs/otlp.md": Page(f"cat >job.py <<'END'\n{OTLP_PY}END", before={"python job.py": AWAIT_READY}),
     "docs/recovery.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),

@@ -3,6 +3,7 @@
 //! `ctl snapshot save` verifies a backup by loading it. So a portable snapshot has the groups as items
 //! of format 3, with a digest of their own. Each of these carries some of the state's real items in a
 //! field that old versions ignore. A version that knows their format loads only those, and loses nothing.
+//! An older version restores totals without their baselines or their protection from ordinary pushes.
 
 use bytes::Bytes;
 use prost::Message;

@@ -3,6 +3,7 @@
 //! The kernel closes a dead process's sockets at once. A closed stream alone proves nothing, so the
 //! follower then opens a new connection: only a refusal, or a response from another process, is
 //! evidence. It is never stored, and it only makes an election earlier.
+//! A firewall that closes the leader's connections and refuses new ones looks like an exit.
 
 use std::sync::Arc;
 use std::time::Duration;
