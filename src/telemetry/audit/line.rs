@@ -1,4 +1,4 @@
-//! The contents of an audit line; `docs/security/audit.md` describes each field.
+//! The contents of an audit line; `docs/security/audit.md` is its manual.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +35,7 @@ pub(crate) enum AuditOutcome {
 /// An audit line, filled in as the request proceeds. Setters truncate client-controlled strings.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Line {
+    /// Shared by retries. A group change without one never reached Raft.
     pub(super) id: Option<String>,
     principal: Option<String>,
     address: Option<String>,
@@ -48,7 +49,9 @@ pub(crate) struct Line {
     groups: Vec<BTreeMap<String, String>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     jobs: Vec<String>,
+    /// For OTLP, data points.
     pub(crate) series: Option<usize>,
+    /// The size of the decoded body, or the announced length of an unparsed one.
     pub(crate) bytes: Option<u64>,
     pub(crate) result: AuditOutcome,
     /// Whether the request changed nothing, because one with its id had been applied.

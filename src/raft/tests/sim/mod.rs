@@ -5,7 +5,7 @@
 //! [`net`] replaces gRPC, [`crate::storage::power`] replaces fsync, and [`disk`] replaces the log's
 //! writer thread. HTTP is left out, and so is the state database, as if it had been quarantined.
 //!
-//! The seed determines the entire run; see `docs/testing.md`. A `select!` that is not `biased`,
+//! The seed determines the entire run; see `tests/README.md`. A `select!` that is not `biased`,
 //! tokio's own `watch`, or a thread that wakes a task would break that. `SIM_SEEDS=n` runs n seeds
 //! starting at a random one, and `SIM_SEED=s` runs the seed s.
 
