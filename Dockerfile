@@ -1,10 +1,11 @@
 # The static binary and its licences. docs/containers.md describes the image.
 # Every command runs on the build machine's architecture, so a build for another one needs no emulation.
 # There is no `# syntax=` line, so that a native build works offline if the build image has the tools and crates.
-# It also works without BuildKit: that builder sets no platform arguments, and runs every stage.
+# Those are Rust's musl target, Zig, cargo-zigbuild, and the crates of this project and of cargo-auditable.
+# The build also works without BuildKit: that builder sets no platform arguments, and runs every stage.
 
 ARG RUST_VERSION=1.95.0
-# That of Cargo.toml, for the label.
+# The version in Cargo.toml, for the image label.
 ARG VERSION=0.4.0-dev
 # Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
@@ -36,7 +37,7 @@ RUN command -v cargo-zigbuild || { apt-get update \
 # Without rustup, the build image must have the target or the source of the standard library.
 RUN . /target.env; ! command -v rustup || rustup target add "$CPU-unknown-linux-musl"
 COPY --from=auditable /auditable/bin /usr/local/bin
-# Optimised as a whole, the binary takes longer to compile and is smaller.
+# With whole-program optimisation, the binary takes longer to compile and is smaller.
 ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
 COPY Cargo.toml Cargo.lock ./
 COPY scripts/build-release scripts/notices scripts/
@@ -104,7 +105,7 @@ COPY --from=root /image /
 USER 65534:65534
 WORKDIR /pushgateway
 VOLUME /data
-# For clients, and for the other replicas.
+# The HTTP port and the peer port.
 EXPOSE 9091 9092
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/bin/quorumgate", "ctl", "healthy"]
 ENTRYPOINT ["/bin/quorumgate"]

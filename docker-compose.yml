@@ -1,9 +1,9 @@
-# Three replicas, a balancer on port 9091 that is the one address for pushes and scrapes, and a Prometheus on
-# port 9090. docs/containers.md says more.
+# Three replicas, a load balancer on port 9091 for pushes and scrapes, and a Prometheus on
+# port 9090. See docs/containers.md.
 
 name: quorumgate
 
-# One service builds it: with an image each, the next `up` would make all replicas anew at once.
+# Only one service builds the image. Otherwise the next `up` would recreate all replicas at once.
 x-image: &image
   image: ${QUORUMGATE_IMAGE:-quorumgate}
   pull_policy: never
@@ -13,19 +13,20 @@ x-built: &built
     context: .
     args: [QUORUMGATE_REVISION, RUST_VERSION]
 
-# Nothing here writes anywhere but to its volume, or needs a privilege.
+# The containers write only to their volumes, and need no privileges.
 x-confined: &confined
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
-  # A replica hands over the lead, and finishes what it has accepted.
+  # Time for a replica to transfer leadership and finish its requests.
   stop_grace_period: 60s
 
-# The folder with the files that the GATE_* variables name.
+# The directory with the files that the GATE_* variables name.
 x-files: &files ${GATE_FILES:-./deploy/compose}:/config:ro
 
-# What lets `ctl` and the drill in.
+# Credentials for `ctl` and the drill.
+# GATE_WEB_CA is the web port's CA file, and GATE_WEB_NAME a name in its certificate.
 x-tools: &tools
   QUORUMGATE_TLS_CA_FILE: ${GATE_WEB_CA:+/config/${GATE_WEB_CA:-}}
   QUORUMGATE_TLS_SERVER_NAME: ${GATE_WEB_CA:+${GATE_WEB_NAME:-gateway}}
@@ -34,7 +35,8 @@ x-tools: &tools
 
 x-replica: &replica
   <<: [*image, *confined]
-  # One text and no list, so that a flag is gone whose variable is not set.
+  # A string instead of a list, so that a flag is omitted if its variable is unset.
+  # GATE_AUDIT_LOG=- writes to Docker's log, which is not rotated by default.
   command: >-
     --cluster.listen-address=:9092
     --cluster.join=gate-0:9092,gate-1:9092,gate-2:9092
@@ -55,7 +57,7 @@ x-replica: &replica
     ${GATE_LIMITS_CONFIG:+--limits.config.file=/config/${GATE_LIMITS_CONFIG:-}}
   environment:
     <<: *tools
-    # Handed on where they are set; without the first, nothing is traced.
+    # Passed through if set. The first one enables tracing.
     OTEL_EXPORTER_OTLP_ENDPOINT:
     OTEL_EXPORTER_OTLP_PROTOCOL:
     OTEL_TRACES_SAMPLER:
@@ -101,7 +103,7 @@ services:
     image: ${GRAFANA_IMAGE:-grafana/grafana:12.1.1}
     ports: ["${GRAFANA_PORT:-127.0.0.1:3000}:3000"]
     environment:
-      # Everybody may look and nobody can log in, so the image's well-known password opens nothing.
+      # Anonymous read-only access. Login is disabled, so the image's default password is unusable.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_BASIC_ENABLED: "false"
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
@@ -128,7 +130,7 @@ services:
     image: ${JAEGER_IMAGE:-jaegertracing/jaeger:2.10.0}
     ports: ["${JAEGER_PORT:-127.0.0.1:16686}:16686"]
 
-  # Only by deploy/compose/drill, which takes a replica away meanwhile.
+  # Started only by deploy/compose/drill, which kills a replica while this runs.
   drill:
     <<: [*image, *confined]
     profiles: [drill]

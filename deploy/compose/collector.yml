@@ -1,4 +1,4 @@
-# Takes the spans of the replicas and hands them to Jaeger. Another store of traces is another exporter.
+# Forwards the replicas' spans to Jaeger. For another tracing backend, change the exporter.
 receivers:
   otlp:
     protocols:

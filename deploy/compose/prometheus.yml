@@ -5,14 +5,14 @@ global:
 rule_files: [alerts.yml, batch-job-alerts.yml]
 
 scrape_configs:
-  # What was pushed, once: all replicas answer with the same, so one address stands for them.
+  # Pushed metrics. All replicas serve the same data, so scrape only the load balancer.
   - job_name: pushgateway
     # A pushed series keeps the job and the instance that it was pushed with.
     honor_labels: true
     static_configs:
       - targets: [gateway:9091]
 
-  # How each replica is.
+  # Each replica's self-metrics.
   - job_name: quorumgate
     metrics_path: /-/metrics
     static_configs:

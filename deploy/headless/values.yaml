@@ -7,6 +7,6 @@ service:
   clusterIP: None
   portName: pushgateway
   targetPort: pushgateway
-# A name server repeats the address of a replica that is about to stop: CoreDNS for up to 30 s.
+# DNS keeps returning the address of a terminating replica; CoreDNS caches it for up to 30 s.
 extraArgs: [--cluster.shutdown-delay=35s]
 terminationGracePeriodSeconds: 90

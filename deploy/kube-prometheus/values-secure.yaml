@@ -1,4 +1,4 @@
-# Laid over values.yaml. It only names Secrets, so what is rendered can be committed.
+# Overrides values.yaml. It only refers to existing Secrets, so the rendered manifests can be committed.
 # See "Security" in docs/setups/kube-prometheus.md.
 webTLS: {enabled: true, existingSecret: pushgateway-tls}
 peerTLS: {enabled: true, sharedSecret: pushgateway-peers}

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: pushgateway
-description: A Prometheus Pushgateway of several replicas that does not lose pushes
+description: A replicated Prometheus Pushgateway that does not lose pushes
 type: application
 version: 0.4.0-dev
 appVersion: 0.4.0-dev

@@ -1,4 +1,4 @@
-# For trying things out: what was pushed goes with the pod. See docs/setups/profiles.md.
+# For development: pushed metrics are lost when the pod is deleted. See docs/setups/profiles.md.
 replicaCount: 1
 extraArgs: [--log.level=debug]
 persistentVolume:

@@ -1,9 +1,9 @@
-# In the place of a platform's bundled kfuse-pushgateway. See docs/setups/kfuse.md.
+# Replaces a platform's bundled kfuse-pushgateway. See docs/setups/kfuse.md.
 fullnameOverride: kfuse-pushgateway
 resources:
   requests: {cpu: 100m, memory: 128Mi}
 
-# Only the paths of groups: scrapes, the API and the page stay within the cluster.
+# Exposes only the push paths. Scrapes, the API and the web UI stay inside the cluster.
 ingress:
   enabled: true
   hosts: [kfuse.example.com]
@@ -13,7 +13,7 @@ ingress:
   path: /metrics/job
   pathType: Prefix
   extraPaths:
-    # Client libraries spell it so for a job with a slash in its name.
+    # Client libraries use this path for a job with a slash in its name.
     - path: /metrics/job@base64
       pathType: ImplementationSpecific
       backend: &gateway

@@ -1,12 +1,12 @@
-# Every key of the community's prometheus-pushgateway chart is understood here; docs/migration.md says which
-# lines of such a values file have to go.
+# This chart accepts the values of the community prometheus-pushgateway chart. docs/migration.md lists the lines
+# to remove from an existing values file.
 
 global:
   imageRegistry: ""
   imagePullSecrets: []
 
 image:
-  # Where you keep the image: REGISTRY/REPOSITORY:TAG, or REGISTRY/REPOSITORY@DIGEST.
+  # The image is REGISTRY/REPOSITORY:TAG, or REGISTRY/REPOSITORY@DIGEST.
   # With these two defaults, a published chart uses its published image.
   registry: ""
   repository: quorumgate
@@ -18,71 +18,76 @@ image:
   custom: false
 imagePullSecrets: []
 
-# The Service is called as the release, if that has the chart's name in it, and else RELEASE-pushgateway.
+# The Service has the release's name if that contains the chart's name, and is otherwise RELEASE-pushgateway.
 nameOverride: ""
 fullnameOverride: ""
 namespaceOverride: ""
 
 ## Replicas
 
-# 1, 3, 5 or 7. Of 3 one may be gone, of 5 two, of 7 three.
+# 1, 3, 5 or 7, which tolerate 0, 1, 2 or 3 failed replicas.
 replicaCount: 3
 
-# Beside the flags that the chart passes; one that is named here takes the place of the chart's own.
+# Additional server flags. They override the chart's flags of the same name.
 extraArgs: []
 extraVars: []
 
 # --cluster.label: replicas with different labels never join or fence each other. A --cluster.label in extraArgs takes
 # precedence. A running cluster changes its label in two upgrades, the first with `enabled: false`; see README.md.
+# If an item of extraArgs begins with @ or $(, the chart sets a label only if `value` is given.
 clusterLabel:
   enabled: true
   # When empty, NAMESPACE/NAME: the pod's namespace and the name of the StatefulSet.
   value: ""
 
-# On this port the replicas talk to each other; nobody else needs it.
+# The port for traffic between replicas. Clients do not need it.
 peerPort: 9092
 
-# Tells the cluster of another number of replicas before an upgrade or a rollback: who comes votes, and who goes is
-# taken out first.
+# A hook that updates the cluster's voter count before an upgrade or rollback. New replicas then become voters, and
+# surplus replicas leave the cluster before their pods stop.
+# If the upgrade then fails, a removed replica that still runs rejoins after 5 minutes, or when its pod is deleted.
 resizeHook:
   enabled: true
 
 # A hook that rejects an upgrade or rollback whose restarts would lose the quorum. Disable it for an upgrade that
 # repairs the replica that is down. It also checks a migration under Argo CD. resizeHook.enabled=false also disables it.
+# The migration check needs image 0.4.0, and finds only a Service called NAME or RELEASE-prometheus-pushgateway.
 rolloutGuard:
   enabled: true
 
 ## Storage
 
+# The aliases persistence.* and, with lower precedence, pushgateway.persistence.enabled override these values.
+# pushgateway.persistence.file sets --persistence.file.
 persistentVolume:
-  # Without volumes, what is stored lasts as long as a majority of the pods does.
+  # Without persistent volumes, the data survives only while a majority of the pods does.
   enabled: true
   accessModes: [ReadWriteOnce]
   annotations: {}
   # For one replica only.
   existingClaim: ""
   mountPath: /data
-  # Eight times what is stored, and 1 GiB.
+  # Allow 1 GiB plus 8 times the stored data.
   size: 2Gi
-  # "-" asks for no class at all, empty for the default one.
+  # Empty selects the default storage class, and "-" none.
   storageClass: ""
   subPath: ""
-  # Settings of the emptyDir that takes the volume's place when that is off.
+  # Settings of the emptyDir that is used when `enabled` is false.
   emptyDir: {}
 persistentVolumeLabels: {}
-# What becomes of the claims when the release is deleted, and when it shrinks: Retain or Delete.
+# Whether to Retain or Delete the claims when the release is uninstalled or scaled down.
 persistentVolumeClaimRetentionPolicy:
   whenDeleted: Retain
   whenScaled: Retain
 
-# How long a group stays after its last push.
+# Groups expire this long after their last push.
 ttl:
-  # Such as 7d; for ever when empty.
+  # Such as 7d. When empty, groups do not expire by default.
   default: ""
-  # Such as {job: "ci-*", ttl: 1h}. A change of them restarts nobody.
+  # Such as {job: "ci-*", ttl: 1h}. They are reloaded without a restart.
   rules: []
 
-# The most series and groups of one job; a push that would exceed them gets 507.
+# The maximum numbers of series and groups per job. A push that would exceed them gets status 507.
 jobLimits:
   # For every job; 0 means no limit.
   series: 0
@@ -92,13 +97,13 @@ jobLimits:
 
 # Aggregation; see docs/aggregation.md. The paths below /sum, /add and /set work without these values.
 add:
-  # Patterns, such as "lambda-*", of the jobs whose pushes to /metrics/job/... are added.
+  # Job patterns, such as "lambda-*", whose pushes to /metrics/job/... are added to the stored values.
   jobs: []
-  # The job of pushes whose path has none, which are added.
+  # The job for pushes without a job in their path. These pushes are also added to the stored values.
   defaultJob: ""
   # What adding does to a gauge: replace (also when empty) or sum.
   gauges: ""
-  # The most series of one metric in a group that is added to; 10000 when null.
+  # The maximum number of series per metric in an aggregated group; 10000 when null.
   seriesPerFamily: null
 
 # OpenTelemetry metrics at POST /v1/metrics; see docs/otlp.md.
@@ -110,23 +115,23 @@ otlp:
   # Resource attributes that become grouping labels besides the job. service.instance.id needs a TTL.
   groupBy: []
 
-# Snapshots of all that is stored.
+# A CronJob that saves snapshots of all data.
 backup:
   enabled: false
   schedule: "17 3 * * *"
-  # Older ones are deleted from the volume.
+  # How many backups to keep on the volume.
   keep: 7
-  # The claim that they go to. The chart makes none, since `helm --wait` would wait for the first backup.
+  # The claim for the backups. The chart creates none, because `helm --wait` would wait for the first backup.
   existingClaim: ""
   # Any other kind of volume in place of a claim, such as `nfs: {server: ..., path: ...}`.
   volume: {}
   # Uploads each verified backup to this rclone path, such as ":s3:backups/pushgateway". A volume is then optional.
   bucket: ""
-  # Older ones are deleted from the bucket, once the volume no longer has them. 0 deletes none.
+  # How many backups to keep in the bucket; 0 keeps all. Backups that are still on the volume are never deleted.
   bucketKeep: 0
   # The alerts fire after this long without a backup. 0 is 25 for a daily schedule, 169 for a weekly one, and so on.
   maxAgeHours: 0
-  # Those of the replicas when empty.
+  # Defaults to the replicas' resources.
   resources: {}
 
 # The container that writes to backup.bucket and reads from restore.bucket. It uses the replicas' service account.
@@ -143,7 +148,7 @@ bucketClient:
   uploadCommand: []
   downloadCommand: []
 
-# Deletes the groups that were not pushed for a while.
+# A CronJob that deletes the groups whose last push is older than `olderThan`.
 cleanup:
   enabled: false
   schedule: "0 2 * * *"
@@ -152,15 +157,15 @@ cleanup:
   keepScheduled: true
   match: '{job=~".+"}'
 
-# What a first replica is made of, if its volume is new: a backup, or what a Pushgateway has stored.
+# Restores a backup or a Pushgateway's persistence file into the first replica, if that has no data yet.
 restore:
-  # The claim that has it.
+  # The claim that holds the file.
   existingClaim: ""
-  # As that of `backup`.
+  # Any other kind of volume, in the format of backup.volume.
   volume: {}
-  # In place of a volume, as that of `backup`.
+  # A bucket instead of a volume, in the format of backup.bucket.
   bucket: ""
-  # Its path in that volume or bucket. When empty, the newest backup.
+  # The file's path in that volume or bucket. When empty, the newest backup.
   file: ""
   # Passes --replace-cluster: the restored cluster replaces the one that the backup came from, and fences its members.
   # Set it to false for a copy, for a Pushgateway's file, and for an image that does not have the flag.
@@ -173,7 +178,7 @@ service:
   port: 9091
   targetPort: 9091
   portName: http
-  # More numbers that lead to the same, such as [80].
+  # Additional Service ports with the same target, such as [80].
   extraPorts: []
   appProtocol: ""
   # nodePort: 32100
@@ -185,10 +190,10 @@ service:
     ipFamilies: [IPv6, IPv4]
     ipFamilyPolicy: PreferDualStack
 serviceAnnotations:
-  # The community's prometheus chart scrapes a Service that has this, once and with its labels kept.
+  # With this annotation, the community prometheus chart scrapes the Service as one target, with honor_labels.
   prometheus.io/probe: pushgateway
 serviceLabels: {}
-# The name of the replicas' port for clients.
+# The name of the replicas' HTTP port.
 containerPortName: metrics
 
 ingress:
@@ -198,17 +203,17 @@ ingress:
   hosts: []
   path: /
   pathType: ImplementationSpecific
-  # Come before the path above, for each host.
+  # Inserted before `path`, for each host.
   extraPaths: []
   tls: []
 
-# Routes of the Gateway API; others may stand beside `main`.
+# Gateway API routes. Add keys next to `main` for more routes.
 route:
   main:
     enabled: false
     apiVersion: ""
     kind: ""
-    # Of the rule that leads to the Service.
+    # The name of the rule that routes to the Service.
     name: ""
     annotations: {}
     labels: {}
@@ -221,10 +226,10 @@ route:
           type: PathPrefix
           value: /
     sessionPersistence: {}
-    # Sends everything to https instead of the Service.
+    # Redirects all requests to HTTPS instead of routing them to the Service.
     httpsRedirect: false
 
-# A VirtualService for a gateway of Istio. It also takes the fields of its HTTP route, and `port` and `subset`.
+# A VirtualService for an Istio gateway. Also accepts the fields of Istio's HTTPRoute, and `port` and `subset`.
 istioGateway:
   enabled: false
   annotations: {}
@@ -251,54 +256,55 @@ istioGateway:
 ## Security; README.md says how these work together
 
 webConfiguration:
-  # Passwords by user. Those who have one may do everything, unless `auth` has rules.
+  # Passwords by user name. These users have full access, unless `auth` has rules.
   basicAuthUsers: {}
-  # More of --web.config.file in its own words, such as rate_limit, or basic_auth_users with hashes.
+  # Additional keys for --web.config.file, such as rate_limit, or basic_auth_users with hashes.
   extra: {}
-  # Has the whole file as web-config.yaml, in place of the one that the chart writes of this block and webTLS.
+  # A Secret with the key web-config.yaml. It replaces the file that the chart generates from this block and webTLS.
   existingSecret: {name: ""}
 
-# TLS for clients. The chart makes the certificates, unless one of the next two is set.
+# TLS for clients. The chart generates the certificates, unless issuerRef or existingSecret is set.
 webTLS:
   enabled: false
-  # Of cert-manager, such as {kind: ClusterIssuer, name: company}. It must fill in ca.crt.
+  # A cert-manager issuer, such as {kind: ClusterIssuer, name: company}. It must fill in ca.crt.
   issuerRef: {}
-  # Has tls.crt, tls.key and ca.crt, which are mounted in /etc/quorumgate/web-tls.
+  # A Secret with tls.crt, tls.key and ca.crt, which are mounted in /etc/quorumgate/web-tls.
   existingSecret: ""
-  # For the certificate, beside the names of the Service.
+  # Names for the certificate, in addition to the Service's names.
   dnsNames: []
-  # The name that the chart's pods and monitor expect in it; NAME.NAMESPACE.svc when empty.
+  # The name that the chart's pods and monitor expect in the certificate; NAME.NAMESPACE.svc when empty.
   serverName: ""
-  # Whether clients show a certificate of the same CA: none, optional or required.
+  # Whether clients present a certificate from the same CA: none, optional or required.
   clientAuth: none
-  # With existingSecret and `required`: has tls.crt and tls.key for the chart's pods and monitor.
+  # With existingSecret and `required`: a Secret with tls.crt and tls.key for the chart's pods and monitor.
   clientSecret: ""
 
-# Mutual TLS between the replicas, with a certificate from the same three sources, or a shared secret.
+# Mutual TLS between replicas. The chart generates the certificate, unless an issuer or a Secret is set below.
 peerTLS:
   enabled: false
-  # A release that runs takes one upgrade for each: accept, prefer, require.
+  # To enable TLS on a running release, upgrade three times: with accept, prefer, then require.
   mode: require
   issuerRef: {}
   existingSecret: ""
-  # Has what `quorumgate ctl secret` prints, as `secret`.
+  # A Secret whose key `secret` holds the output of `quorumgate ctl secret`.
   sharedSecret: ""
-  # The name that only this cluster's certificate has; needed where it has several.
+  # A name that is unique to this cluster's certificate. Required if the certificate has several names.
   allowedName: ""
 
-# Who may do what, as in --auth.config.file.
+# Authentication and authorization, in the format of --auth.config.file.
 auth:
   principals: []
   rules: []
-  # Has the whole file as auth.yaml.
+  # A Secret whose key auth.yaml holds the complete file.
   existingSecret: ""
 
-# How hooks, tests and backups log in, where the chart cannot add them to a file of its own.
+# Credentials for hooks, tests and backups, if you supply your own web or auth configuration file.
+# Otherwise the chart generates credentials for chart-tools and, for serviceMonitor, chart-scrape.
 tools:
-  # Has the `password` of that user, or without one a `token`.
+  # A Secret with the `password` of `user`, or with a `token` if `user` is empty.
   existingSecret: ""
   user: ""
-  # Your own file requires no credentials.
+  # Set to true if your file requires no credentials.
   anonymous: false
   # For the pods of hooks, tests and jobs only. They override podLabels and podAnnotations.
   podLabels: {}
@@ -306,27 +312,27 @@ tools:
 
 audit:
   enabled: false
-  # In one of extraVolumeMounts; standard output when empty.
+  # A path in one of extraVolumeMounts; standard output when empty.
   file: ""
-  # Refuses changes whose line cannot be written.
+  # Rejects a write if its audit record cannot be written.
   required: false
 
-# For probes and podMonitor. It is on by itself with webConfiguration, webTLS or auth.
+# A separate port for probes and podMonitor. Enabled automatically with webConfiguration, webTLS or auth.
 internalListener:
   enabled: false
   port: 9093
 
 ## Monitoring
 
-# Scrapes what was pushed: once, through the Service, with the Prometheus operator.
+# Configures the Prometheus operator to scrape the pushed metrics, with the Service as a single target.
 serviceMonitor:
   enabled: false
   # ServiceMonitor or ScrapeConfig. When empty, a ServiceMonitor, unless Helm finds that the release has a ScrapeConfig.
   # Under Argo CD, always set it.
   kind: ""
-  # Empty for that of the release.
+  # When empty, the release's namespace.
   namespace: monitoring
-  # What your Prometheus selects monitors by. Monitors and rules also get podLabels.
+  # The labels by which your Prometheus selects monitors. Monitors and rules also get podLabels.
   additionalLabels: {}
   # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
@@ -340,7 +346,7 @@ serviceMonitor:
   metricRelabelings: []
   relabelings: []
 
-# Scrapes how each replica is: requests, disk, cluster.
+# Scrapes each replica's self-metrics: requests, disk and cluster health.
 podMonitor:
   enabled: false
   namespace: monitoring
@@ -350,21 +356,21 @@ podMonitor:
   metricRelabelings: []
   relabelings: []
 
-# The alerts of files/alerts.yml, as a PrometheusRule. They need both monitors, or selectors in their place.
+# The alerts of files/alerts.yml, as a PrometheusRule. They need both monitors, or else `selectors`.
 prometheusRule:
   enabled: false
   namespace: monitoring
-  # What your Prometheus selects its rules by.
+  # The labels by which your Prometheus selects rules.
   additionalLabels: {}
-  # For each alert, to route it by.
+  # Labels added to every alert, for routing.
   alertLabels: {}
-  # Where your people can read docs/runbooks.md.
+  # The URL of your copy of docs/runbooks.md.
   runbookUrl: ""
-  # Label matchers, such as job="gate"; empty for the target of serviceMonitor, those of podMonitor, and all groups.
+  # Label matchers, such as job="gate"; the defaults match serviceMonitor's target, podMonitor's targets and all groups.
   selectors: {gateway: "", replicas: "", pushed: ""}
-  # By the name of an alert: `enabled`, `for` and `severity`, such as QuorumgateReplicaDown: {for: 15m}.
+  # Overrides by alert name: `enabled`, `for` and `severity`, such as QuorumgateReplicaDown: {for: 15m}.
   rules: {}
-  # Those of files/batch-job-alerts.yml as well: for jobs that fail or run long under `quorumgate run` (docs/jobs.md).
+  # Adds files/batch-job-alerts.yml: alerts for jobs that fail or run long under `quorumgate run` (docs/jobs.md).
   batchJobs:
     enabled: false
     # Jobs that must have pushed within the last hour, and within the last day.
@@ -381,25 +387,25 @@ dashboards:
 
 ## Pods
 
-# These three are also for the pods of hooks, tests and backups.
+# The next three values also apply to the pods of hooks, tests and backups.
 podAnnotations: {}
 podLabels: {}
-# A replica takes 22 MiB empty, 30 MiB with 10,000 series and 90 MiB with 300,000; see docs/sizing.md.
+# A replica uses 22 MiB empty, 30 MiB with 10,000 series and 90 MiB with 300,000; see docs/sizing.md.
 # Request at least 100m of CPU and 128Mi. A CPU limit delays pushes.
 resources: {}
-# Of the StatefulSet.
+# Annotations of the StatefulSet.
 deploymentAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# Replicas are kept on different nodes: "" or soft where possible, hard always, none not at all.
+# Schedules replicas on different nodes: soft or "" (preferred), hard (required) or none.
 podAntiAffinity: ""
 podAntiAffinityTopologyKey: kubernetes.io/hostname
 # When empty, replicas spread over zones where possible.
 topologySpreadConstraints: []
-# When empty, or when it would let a majority go, one replica at a time may be evicted. Takes minAvailable or
-# maxUnavailable; `enabled: false` creates no budget.
+# Set minAvailable or maxUnavailable. If the budget is empty or would allow a loss of quorum, one replica at a time
+# may be evicted. `enabled: false` creates no budget.
 podDisruptionBudget: {}
 hostAliases: []
 # The image has no shell. A preStop command that only sleeps becomes a `sleep` action on Kubernetes 1.30 and later.
@@ -409,14 +415,14 @@ extraContainers: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# How long a new pod is ready before the next one is replaced, so that one with an empty disk counts again.
+# How long a new pod must be ready before a rollout continues, so that a replica with an empty disk becomes a voter.
 minReadySeconds: 10
 # A terminating replica that the quorum needs keeps running until 10 s before this ends. Others exit within seconds.
 terminationGracePeriodSeconds: 60
 
 startup:
   enabled: true
-  # Asks the same as the liveness probe, and gives ten minutes to read what is on the disk.
+  # Uses the liveness probe's check, and allows 10 minutes to load the data from disk.
   probe:
     periodSeconds: 2
     timeoutSeconds: 5
@@ -455,7 +461,7 @@ serviceAccount:
 serviceAccountLabels: {}
 automountServiceAccountToken: false
 
-# Of the pods.
+# The pods' security context.
 securityContext:
   runAsNonRoot: true
   runAsUser: 65534
@@ -464,7 +470,7 @@ securityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile:
     type: RuntimeDefault
-# Of the containers.
+# The containers' security context.
 containerSecurityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

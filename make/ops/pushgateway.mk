@@ -1,4 +1,4 @@
-# Daily work on a release of the chart, with kubectl alone. See docs/setups/profiles.md.
+# Routine operations on a release of the chart, using only kubectl. See docs/setups/profiles.md.
 
 KUBECTL ?= kubectl
 CONTEXT ?= $(shell $(KUBECTL) config current-context)
@@ -8,7 +8,7 @@ PUSHGATEWAY ?= pushgateway
 LOCAL_PORT ?= 9091
 LOGS_ARGS ?= --follow --tail=100
 
-# Asked once, so that the context that is named is the one that is changed.
+# Evaluated once, so that commands use the context that was displayed.
 pgw_context := $(CONTEXT)
 pgw_kubectl = $(KUBECTL) --context='$(pgw_context)' --namespace='$(NAMESPACE)'
 pgw_set = statefulset/$(PUSHGATEWAY)
@@ -22,7 +22,7 @@ pgw_replica = $(call pgw_get,$(pgw_set),.spec.template.spec.containers[0].$(1))
 # Sets `scheme` and `prefix`: with TLS the replicas have a CA for their tools, and their probe has the route prefix.
 pgw_web = ca=$$($(call pgw_replica,env[?(@.name=="QUORUMGATE_TLS_CA_FILE")].name)) && scheme=http$${ca:+s} && \
 	prefix=$$($(call pgw_replica,livenessProbe.httpGet.path) | sed 's|/-/.*||')
-# A variable as one word of the shell, whatever is in it.
+# Quotes a variable as one shell word.
 pgw_word = '$(subst ','\'',$(value $(1)))'
 pgw_file := $(lastword $(MAKEFILE_LIST))
 
@@ -32,10 +32,10 @@ pgw_file := $(lastword $(MAKEFILE_LIST))
 pushgateway-help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(pgw_file) | expand -t 30
 
-pushgateway-port-forward: ## serve it on localhost, at LOCAL_PORT
+pushgateway-port-forward: ## forward LOCAL_PORT on localhost to the gateway
 	@port=$$($(pgw_port)) && $(pgw_kubectl) port-forward service/$(PUSHGATEWAY) $(LOCAL_PORT):$$port
 
-pushgateway-metrics: ## print what was pushed
+pushgateway-metrics: ## print the pushed metrics
 	@$(pgw_run) ctl metrics
 
 pushgateway-health: ## fail unless pushes are accepted and no replica needs attention
@@ -49,7 +49,7 @@ pushgateway-logs: ## follow the logs of all replicas
 pushgateway-status: ## show the StatefulSet and the members
 	@$(pgw_kubectl) get $(pgw_set) --output=wide && echo && $(pgw_run) ctl status
 
-pushgateway-leader: ## print the name of the pod that leads
+pushgateway-leader: ## print the name of the leader's pod
 	@status=$$($(pgw_run) ctl status) || { echo "$$status" >&2; exit 1; }; \
 	echo "$$status" | sed -n 's/^leader  *//p'
 
@@ -62,7 +62,7 @@ pushgateway-delete-group: ## delete the one group of JOB, or of JOB and INSTANCE
 	$(pgw_web) && service=$$scheme:$(PUSHGATEWAY):$$($(pgw_port)) && \
 	$(pgw_kubectl) delete --raw "/api/v1/namespaces/$(NAMESPACE)/services/$$service/proxy$$prefix/metrics/$$group"
 
-pushgateway-delete-matching: ## delete all groups that the selector MATCH finds
+pushgateway-delete-matching: ## delete all groups that match the selector MATCH
 	$(if $(value MATCH),,$(error name a selector: MATCH='{job="batch_job"}'))
 	@$(pgw_announce)
 	@$(pgw_run) ctl group delete $(call pgw_word,MATCH)
@@ -71,10 +71,10 @@ pushgateway-restart: ## restart the replicas, one at a time
 	@$(pgw_announce)
 	@$(pgw_kubectl) rollout restart $(pgw_set) && $(pgw_wait)
 
-# The cluster is told first, once the rest is known to be allowed:
-# members that are just stopped still count, and may take the majority with them.
-pushgateway-scale: ## have REPLICAS replicas
-	$(if $(filter <1> <3> <5> <7>,<$(REPLICAS)>),,$(error replicas vote: set REPLICAS to 1, 3, 5 or 7))
+# After the checks, update the cluster's membership before scaling:
+# stopped members still count as voters, so the cluster could lose its quorum.
+pushgateway-scale: ## scale to REPLICAS replicas
+	$(if $(filter <1> <3> <5> <7>,<$(REPLICAS)>),,$(error set REPLICAS to 1, 3, 5 or 7))
 	@$(pgw_announce)
 	@$(pgw_kubectl) scale $(pgw_set) --replicas=$(REPLICAS) --dry-run=server > /dev/null && \
 	$(pgw_kubectl) patch configmap/$(PUSHGATEWAY)-cluster --patch="data: {expect: '$(REPLICAS)'}" --dry-run=server > /dev/null
@@ -84,14 +84,14 @@ pushgateway-scale: ## have REPLICAS replicas
 	$(pgw_kubectl) patch configmap/$(PUSHGATEWAY)-cluster --patch="data: {join: '$$join', expect: '$(REPLICAS)'}"
 	@$(pgw_kubectl) scale $(pgw_set) --replicas=$(REPLICAS) && $(pgw_wait)
 
-pushgateway-backup: ## save all that is stored to FILE; in a folder, or without it, named by the time
+pushgateway-backup: ## save a snapshot to FILE; if that is a directory or unset, the name has a timestamp
 	@$(pgw_announce)
 	@file=$(call pgw_word,FILE) && dated=$(PUSHGATEWAY)-$$(date -u +%Y%m%dT%H%M%SZ).snapshot && \
 	if [ -d "$$file" ]; then file=$${file%/}/$$dated; else file=$${file:-$$dated}; fi && \
 	trap 'rm -f -- "$$file.partial"' EXIT && \
 	umask 077 && $(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
 
-pushgateway-drill: ## move the lead under load, and say what clients noticed; takes DRILL_ARGS
+pushgateway-drill: ## transfer leadership under load, and report the effect on clients; takes DRILL_ARGS
 	@$(pgw_announce)
 	@$(pgw_web) && peers=$$($(pgw_peers)) && \
 	endpoints=$$(echo "$$peers" | sed "s|\([^,:]*\):[0-9]*|$$scheme://\1:9091$$prefix|g") && \

@@ -8,10 +8,10 @@ import cluster
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("folder", type=Path)
-folder = parser.parse_args().folder
+parser.add_argument("directory", type=Path)
+directory = parser.parse_args().directory
 for dashboard in (cluster.dashboard(), batch_jobs.dashboard()):
     for number, panel in enumerate(dashboard.panels or [], start=1):
         panel.id_val = number
     text = JSONEncoder(sort_keys=True, indent=1).encode(dashboard)
-    (folder / f"{dashboard.uid}.json").write_text(text + "\n", encoding="utf-8")
+    (directory / f"{dashboard.uid}.json").write_text(text + "\n", encoding="utf-8")

@@ -18,7 +18,7 @@ from panels import (
 
 JOBS = '{job=~"$job"}'
 PUSHED = f"push_time_seconds{JOBS}"
-REFUSED = f"push_failure_time_seconds{JOBS} > {PUSHED}"
+REJECTED = f"push_failure_time_seconds{JOBS} > {PUSHED}"
 SUCCESS = f"batch_job_success{JOBS}"
 DURATION = f"batch_job_duration_seconds{JOBS}"
 LAST_SUCCESS = f"batch_job_last_success_timestamp_seconds{JOBS}"
@@ -29,12 +29,12 @@ AGE = f"time() - ({PUSHED} > 0)"
 def overview() -> Panels:
     any_is_bad = colours("green", (1e-9, "red"))
     return [
-        card("Jobs", "That have a group.", "short", f"count(count by (job) ({PUSHED}))"),
-        card("Groups", "They stay until they are deleted.", "short", f"count({PUSHED})"),
-        card("Longest silence", "Since the last push of a job.", "s", f"max(min by (job) ({AGE}))"),
+        card("Jobs", "Jobs with at least one group.", "short", f"count(count by (job) ({PUSHED}))"),
+        card("Groups", "Groups are kept until they expire or are deleted.", "short", f"count({PUSHED})"),
+        card("Longest silence", "Time since a job's last push.", "s", f"max(min by (job) ({AGE}))"),
         card(
             "Failed pushes",
-            "Groups whose last push was refused.",
+            "Groups whose last push was rejected.",
             "short",
             f"sum(push_failure_time_seconds{JOBS} > bool {PUSHED})",
         ).thresholds(any_is_bad),
@@ -46,8 +46,8 @@ def overview() -> Panels:
             f"avg({SUCCESS} == bool 0)",
         ).thresholds(any_is_bad),
         listing("Failed jobs", "By batch_job_success.", "success", "bool_yes_no", f"{SUCCESS} == 0"),
-        listing("Refused pushes", "The gateway's page says why.", "ago", "s", f"time() - ({REFUSED})"),
-        listing("Last push", "Of any group of the job.", "ago", "s", f"min by (job) ({AGE})"),
+        listing("Rejected pushes", "The web UI shows the reason.", "ago", "s", f"time() - ({REJECTED})"),
+        listing("Last push", "The newest push to any of the job's groups.", "ago", "s", f"min by (job) ({AGE})"),
         listing(
             "Last success",
             "By batch_job_last_success_timestamp_seconds. A job that has never succeeded is not listed.",
@@ -66,7 +66,7 @@ def overview() -> Panels:
 
 
 def durations() -> heatmap.Panel:
-    panel = heatmap.Panel().title("Durations").description("How the last runs are spread.").span(12).height(8)
+    panel = heatmap.Panel().title("Durations").description("Distribution over the last runs.").span(12).height(8)
     panel.color(heatmap.HeatmapColorOptions().mode(HeatmapColorMode.SCHEME).scheme("Oranges").steps(64))
     panel.calculate(True).y_axis(heatmap.YAxisConfig().unit("s"))
     return panel.datasource(SOURCE).with_target(query(DURATION))

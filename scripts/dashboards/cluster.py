@@ -51,13 +51,13 @@ def overview() -> Panels:
         card("Stored", "Bounded by --limits.state-bytes.", "bytes", f"max({self_metric('state_bytes')})"),
         states(
             "Who leads",
-            "The role of each replica, as it says itself.",
+            "The role of each replica, as reported by that replica.",
             query(f"max by (instance) ({role})", REPLICA),
             {"down": "red", "no leader": "orange", "follower": "blue", "leader": "green"},
         ),
         graph(
-            "Troubles",
-            "Replicas that report each; `quorumgate ctl status` says what to do.",
+            "Health conditions",
+            "Replicas that report each condition; `quorumgate ctl status` says what to do.",
             "none",
             {"{{reason}}": f"sum by (reason) ({self_metric('trouble')})"},
         )
@@ -76,11 +76,11 @@ def requests() -> Panels:
         "failed": f"sum({rate(self_metric('scrape_failures_total'))})",
     }
     return [
-        graph("Pushes", "By the status of the answer.", "reqps", {"{{code}}": f"sum by (code) ({rate(PUSHES)})"}),
+        graph("Pushes", "By HTTP status code.", "reqps", {"{{code}}": f"sum by (code) ({rate(PUSHES)})"}),
         graph("Push latency", "From a parsed push or a delete to its outcome.", "s", latency("proposal")),
-        graph("Refusals", "By a limit, or for lack of service.", "reqps", refused),
+        graph("Rejected requests", "Over a limit, or while the cluster was unavailable.", "reqps", refused),
         graph("Scrapes", "Of the pushed metrics.", "reqps", scrapes),
-        graph("Scrape latency", "Until the answer is ready to be sent.", "s", latency("scrape")),
+        graph("Scrape latency", "Until the response is ready to be sent.", "s", latency("scrape")),
         graph("Requests in flight", "Being served.", "short", {REPLICA: self_metric("http_requests_in_flight")}),
     ]
 
@@ -88,12 +88,12 @@ def requests() -> Panels:
 def replicas() -> Panels:
     free_space = f"{self_metric('disk_free_bytes')} - {self_metric('disk_reserve_bytes')}"
     return [
-        graph("Lag", "How old the state of a replica can be at most.", "s", {REPLICA: self_metric("staleness_seconds")}),
+        graph("Lag", "Upper bound on each replica's staleness.", "s", {REPLICA: self_metric("staleness_seconds")}),
         graph("Log fsync", "The 99th percentile.", "s", {REPLICA: quantile(0.99, "log_fsync", "instance, le")}),
-        graph("Room on disk", "Free beyond --limits.disk-free-bytes.", "bytes", {REPLICA: free_space}),
+        graph("Free disk space", "In excess of --limits.disk-free-bytes.", "bytes", {REPLICA: free_space}),
         graph("Log on disk", "Shrinks after snapshots.", "bytes", {REPLICA: self_metric("log_bytes")}),
         graph("Memory", "Resident.", "bytes", {REPLICA: f"process_resident_memory_bytes{{{JOB}}}"}),
-        graph("Processor", "100 % is one core.", "percentunit", {REPLICA: rate(f"process_cpu_seconds_total{{{JOB}}}")}),
+        graph("CPU", "100 % is one core.", "percentunit", {REPLICA: rate(f"process_cpu_seconds_total{{{JOB}}}")}),
     ]
 
 
@@ -102,12 +102,12 @@ def usage() -> Panels:
         return {"{{pushed_job}}": f"topk(10, {how} by (pushed_job) ({series}))"}
 
     return [
-        graph("Series by job", "The ten with most.", "short", largest("max", self_metric("job_series"))),
-        graph("Bytes by job", "The ten with most.", "bytes", largest("max", self_metric("job_bytes"))),
+        graph("Series by job", "The 10 largest jobs.", "short", largest("max", self_metric("job_series"))),
+        graph("Bytes by job", "The 10 largest jobs.", "bytes", largest("max", self_metric("job_bytes"))),
         graph("Pushes by job", "Among the largest jobs.", "reqps", largest("max", rate(self_metric("job_pushes_total")))),
     ]
 
 
 def dashboard() -> Dashboard:
-    rows = {"Cluster": overview(), "Requests": requests(), "Replicas": replicas(), "Use by job": usage()}
+    rows = {"Cluster": overview(), "Requests": requests(), "Replicas": replicas(), "Usage by job": usage()}
     return board("quorumgate", "quorumgate cluster", "1h", jobs_of("quorumgate_has_leader", "Cluster"), rows)

@@ -46,21 +46,21 @@ def compact(value: Any) -> str:
 
 
 def write(setup: str, more_values: list[Path]) -> None:
-    folder = ROOT / "deploy" / setup
-    values = [folder / "values.yaml", *more_values]
+    directory = ROOT / "deploy" / setup
+    values = [directory / "values.yaml", *more_values]
     manifests = objects("pushgateway", NAMESPACES[setup], values)
-    (folder / "manifests").mkdir(exist_ok=True)
-    for file in folder.glob("manifests/*.yaml"):
+    (directory / "manifests").mkdir(exist_ok=True)
+    for file in directory.glob("manifests/*.yaml"):
         if file.read_text(encoding="utf-8").startswith(HEADER):
             file.unlink()
     for name, manifest in manifests.items():
         text = yaml.dump(manifest, Dumper=Dumper, sort_keys=False, width=sys.maxsize)
-        (folder / f"manifests/pushgateway-{name}.yaml").write_text(HEADER + text, encoding="utf-8")
-    if (folder / "jsonnet").is_dir():
+        (directory / f"manifests/pushgateway-{name}.yaml").write_text(HEADER + text, encoding="utf-8")
+    if (directory / "jsonnet").is_dir():
         # The jsonnet component replaces these two placeholders with its parameters.
         blank = objects("the-release", "the-namespace", values)
         lines = ",\n".join(f"{compact(name)}:{compact(blank[name])}" for name in sorted(blank))
-        (folder / "jsonnet/objects.json").write_text(f"{{\n{lines}\n}}\n", encoding="utf-8")
+        (directory / "jsonnet/objects.json").write_text(f"{{\n{lines}\n}}\n", encoding="utf-8")
 
 
 def main() -> None:

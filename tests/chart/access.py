@@ -65,7 +65,7 @@ def probes(chart: Chart) -> None:
     wanted = {**defaults, "startupProbe": "tcpSocket", "livenessProbe": "tcpSocket"}
     expect(found == wanted, f"with a TCP probe: {found}")
     warned = chart.render({"liveness": {"probe": {"httpGet": {"path": "/-/ready"}}}}).notes
-    expect("liveness.probe asks /-/ready" in warned, "no warning that the probe kills replicas that wait for peers")
+    expect("liveness.probe checks /-/ready" in warned, "no warning that the probe kills replicas that wait for peers")
 
 
 @check(
@@ -83,4 +83,4 @@ def named_ports(chart: Chart) -> None:
         used |= {endpoint["port"] for endpoint in release.one("PodMonitor")["spec"]["podMetricsEndpoints"]}
         expect(used <= ports, f"{name}: of {used} only {used & ports} exist")
     chart.render({"service": {"targetPort": "metrics"}})
-    chart.refuses({"service": {"targetPort": "login"}}, 'no container has a port that is called "login"')
+    chart.rejects({"service": {"targetPort": "login"}}, 'no container has a port named "login"')

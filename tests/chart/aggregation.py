@@ -57,6 +57,6 @@ def otlp(chart: Chart) -> None:
     ("values-kfuse.yaml", "/set/metrics", "/metrics"),
 )
 def paths(chart: Chart) -> None:
-    (rule,) = chart.render(read(chart.folder / "values-kfuse.yaml")).one("Ingress")["spec"]["rules"]
+    (rule,) = chart.render(read(chart.directory / "values-kfuse.yaml")).one("Ingress")["spec"]["rules"]
     prefixes = {path["path"] for path in rule["http"]["paths"] if path["pathType"] == "Prefix"}
     expect(prefixes == {"/metrics/job", "/sum", "/late", "/add/metrics", "/set/metrics"}, f"the prefixes are {prefixes}")

@@ -35,10 +35,10 @@ def uploaded(chart: Chart) -> None:
 def mistakes(chart: Chart) -> None:
     for path in ("backups/gate", "/tmp/a:b", "s3://backups"):
         values = merged(BUCKET, {"backup": {"bucket": path}})
-        chart.refuses(values, "rclone needs REMOTE:BUCKET")
+        chart.rejects(values, "rclone needs REMOTE:BUCKET")
         expect(chart.renders({**values, "bucketClient": {"uploadCommand": ["send"]}}), f"{path}: another client fails")
-    chart.refuses({"restore": {"bucket": "a:b"}}, "Set replicaCount to 1")
-    chart.refuses({"replicaCount": 1, "restore": {"bucket": "a:b", "existingClaim": "c"}}, "both a bucket and a volume")
+    chart.rejects({"restore": {"bucket": "a:b"}}, "Set replicaCount to 1")
+    chart.rejects({"replicaCount": 1, "restore": {"bucket": "a:b", "existingClaim": "c"}}, "both a bucket and a volume")
     notes = chart.render({**BUCKET, "networkPolicy": {"egress": True}}).notes
     expect("connections to the bucket" in notes, "restricted egress gets no warning")
 

@@ -53,8 +53,8 @@ def overridden(chart: Chart) -> None:
     for values, wanted in cases:
         found = labels(chart.render({"clusterLabel": values}))
         expect(found == wanted, f"{values}: {found}")
-    chart.refuses({"clusterLabel": "prod"}, "clusterLabel")
-    chart.refuses({"clusterLabel": {"name": "prod"}}, "clusterLabel")
+    chart.rejects({"clusterLabel": "prod"}, "clusterLabel")
+    chart.rejects({"clusterLabel": {"name": "prod"}}, "clusterLabel")
 
 
 @check(

@@ -39,7 +39,7 @@ def effects(chart: Chart) -> None:
         values = merged(base, nested(key, entry["value"]))
         if why := entry.get("refused"):
             chart.render(base if "image.registry" not in needs else {})
-            chart.refuses(values, why)
+            chart.rejects(values, why)
             continue
         before, after = chart.render(base), chart.render(values)
         if entry.get("ignored"):
@@ -69,7 +69,7 @@ def defaults(chart: Chart) -> None:
     expect(ports == [("http", 9091, 9091)], f"its ports are {ports}")
     expect(spec["type"] == "ClusterIP" and "clusterIP" not in spec, f"the Service has no cluster IP: {spec}")
     original = {"registry": "quay.io", "repository": "prometheus/pushgateway", "tag": ""}
-    chart.refuses({**values, "image": original}, 'Delete the lines "registry", "repository" and "tag"')
+    chart.rejects({**values, "image": original}, 'Delete the lines "registry", "repository" and "tag"')
 
 
 @check(
@@ -89,7 +89,7 @@ def empty(chart: Chart) -> None:
 )
 def covered(chart: Chart) -> None:
     used: Values = reduce(merged, (values for name, values in examples(chart) if name != DEFAULTS), {})
-    own = list(paths(read(chart.folder / "values.yaml")))
+    own = list(paths(read(chart.directory / "values.yaml")))
     theirs = [entry["key"].split(".") for entry in KEYS if not entry.keys() & {"refused", "ignored"}]
     missing = sorted({".".join(path) for path in own + theirs if not has(used, path)})
     expect(not missing, f"no file in ci/ sets {', '.join(missing)}")
@@ -116,7 +116,7 @@ def has(values: Any, path: list[str]) -> bool:
 def subchart(chart: Chart) -> None:
     with tempfile.TemporaryDirectory() as holder:
         parent = Path(holder) / "stack"
-        shutil.copytree(chart.folder, parent / "charts/pushgateway")
+        shutil.copytree(chart.directory, parent / "charts/pushgateway")
         alias = "prometheus-pushgateway"
         # "*" does not match a pre-release version.
         part = {"name": "pushgateway", "version": ">=0.0.0-0", "alias": alias, "condition": f"{alias}.enabled"}
@@ -139,7 +139,7 @@ def subchart(chart: Chart) -> None:
 )
 def counts(chart: Chart) -> None:
     for count in (2, 4, 6, 9):
-        chart.refuses({"replicaCount": count}, "Set it to 1, 3, 5 or 7")
-    chart.refuses({"replicaCount": 0}, "kubectl scale statefulset gate-pushgateway --replicas=0")
-    chart.refuses({"autoscaling": {"enabled": True}}, "set replicaCount to 1, 3, 5 or 7")
+        chart.rejects({"replicaCount": count}, "Set it to 1, 3, 5 or 7")
+    chart.rejects({"replicaCount": 0}, "kubectl scale statefulset gate-pushgateway --replicas=0")
+    chart.rejects({"autoscaling": {"enabled": True}}, "set replicaCount to 1, 3, 5 or 7")
     chart.render({"autoscaling": {"enabled": False}})

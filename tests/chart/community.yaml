@@ -137,7 +137,7 @@
 - {key: persistentVolume.accessModes, value: [ReadWriteOncePod]}
 - {key: persistentVolume.annotations, value: {example.com/seven: daily}}
 - {key: persistentVolume.existingClaim, value: old-data, needs: {replicaCount: 1}}
-- {key: persistentVolume.existingClaim, value: old-data, refused: each of the 3 replicas needs a volume of its own}
+- {key: persistentVolume.existingClaim, value: old-data, refused: each of the 3 replicas needs its own volume}
 - {key: persistentVolume.mountPath, value: /var/lib/gate}
 - {key: persistentVolume.size, value: 77Gi}
 - {key: persistentVolume.storageClass, value: fast}

@@ -89,10 +89,10 @@ def ports(chart: Chart) -> None:
     hidden: Values = {**proxied, **BACKUP, "extraArgs": [f"{flag}=[::1]:8080"]}
     saved_from = endpoints(tools(chart.render(hidden))["CronJob"])
     expect(all(url.endswith(":9091") for url in saved_from), f"backups do not use the proxy: {saved_from}")
-    chart.refuses({**hidden, "extraArgs": [f"{flag}=[::1]:9091"]}, f"Add a second {flag}")
+    chart.rejects({**hidden, "extraArgs": [f"{flag}=[::1]:9091"]}, f"Add a second {flag}")
     expect("Set service.targetPort to 8080" in chart.render({"extraArgs": [f"{flag}=:8080"]}).notes, "no warning")
-    chart.refuses({"extraArgs": [f"{flag}=:9092"], "service": {"targetPort": 9092}}, "Set peerPort to a free one")
-    chart.refuses({"extraArgs": ["--cluster.listen-address", ":7000"]}, "set peerPort to 7000")
+    chart.rejects({"extraArgs": [f"{flag}=:9092"], "service": {"targetPort": 9092}}, "Set peerPort to a free one")
+    chart.rejects({"extraArgs": ["--cluster.listen-address", ":7000"]}, "set peerPort to 7000")
     internal = chart.render({"extraArgs": ["--web.config.file=/a", "--web.internal-listen-address=:7001"]})
     expect("9093" not in str(internal.one("StatefulSet")), "probes ignore --web.internal-listen-address")
 
@@ -112,9 +112,9 @@ def own_files(chart: Chart) -> None:
     expect("QUORUMGATE_TOKEN_FILE" in chart.render({**own, "tools": {"existingSecret": "a"}}).text, "tools lack the token")
     expect(bool(chart.render({**own, "tools": {"anonymous": True}}).of("Job")), "tools.anonymous has no effect")
     expect(bool(chart.render({"extraArgs": ["--web.config.file="]}).of("Job")), "an empty flag counts as a file")
-    chart.refuses({**own, "webConfiguration": {"basicAuthUsers": {"a": "b"}}}, "these users would have no effect")
+    chart.rejects({**own, "webConfiguration": {"basicAuthUsers": {"a": "b"}}}, "these users would have no effect")
     rules = {"rules": [{"principals": ["anonymous"], "verbs": ["read"]}]}
-    chart.refuses({"extraArgs": ["--auth.config.file=/a"], "auth": rules}, "these rules would have no effect")
+    chart.rejects({"extraArgs": ["--auth.config.file=/a"], "auth": rules}, "these rules would have no effect")
     https = {"liveness": {"probe": {"httpGet": {"scheme": "HTTPS"}}}, "tools": {"anonymous": True}}
     expect("Set webTLS.enabled" in chart.render({**own, **https}).notes, "no warning that hooks use HTTP")
     with cluster_with(chart.render(own).of("StatefulSet")) as cluster:

@@ -32,9 +32,10 @@ def comparable(release: Release) -> set[str]:
 
 @check("Helm 3 renders the same objects with every values file")
 def same_objects(chart: Chart) -> None:
-    command = [binary(), "template", "gate", str(chart.folder), "--namespace", "default", "--kube-version", "1.34.0"]
+    command = [binary(), "template", "gate", str(chart.directory), "--namespace", "default", "--kube-version", "1.34.0"]
     for name, values in examples(chart):
-        done = subprocess.run([*command, "--values", f"{chart.folder}/ci/{name}"], capture_output=True, text=True, check=False)
+        file = f"{chart.directory}/ci/{name}"
+        done = subprocess.run([*command, "--values", file], capture_output=True, text=True, check=False)
         expect(done.returncode == 0, f"{name}: {done.stderr}")
         different = comparable(Release(done.stdout, "")) ^ comparable(chart.render(values))
         expect(not different, f"{name}: these differ:\n" + "\n".join(sorted(different)))

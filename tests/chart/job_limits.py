@@ -36,7 +36,7 @@ def flags(chart: Chart) -> None:
         {"rules": [{"job": "a", "series": 5, "group": 5}]},
     ]
     for limits in invalid:
-        chart.refuses({"jobLimits": limits}, "jobLimits")
+        chart.rejects({"jobLimits": limits}, "jobLimits")
 
 
 @check(

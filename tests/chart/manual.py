@@ -19,7 +19,7 @@ DOCS = CHART.parents[1] / "docs"
     ("README.md", "`podMonitor.enabled`", "`podMonitors.enabled`"),
 )
 def keys(chart: Chart) -> None:
-    known = read(chart.folder / "values.yaml")
+    known = read(chart.directory / "values.yaml")
     table = text(chart).partition("| key | default |")[2].partition("\n\n")[0]
     named = [key for cell in re.findall(r"(?m)^\| (`.*?) \|", table) for key in re.findall(r"`(.*?)`", cell)]
     unknown = [key for key in named if not has(known, key.split("."))]
@@ -72,11 +72,11 @@ def values_of(chart: Chart, command: str) -> Values:
     values: Values = {}
     for option, word in pairwise(shlex.split(re.sub(r"\$[A-Z_]+", "example", command))):
         if option in ("-f", "--values") and word.startswith("helm/pushgateway/"):
-            values = merged(values, read(chart.folder / word.removeprefix("helm/pushgateway/")))
+            values = merged(values, read(chart.directory / word.removeprefix("helm/pushgateway/")))
         elif option == "--set":
             for key, value in re.findall(r"([^=,]+)=({.*?}|[^,]*)", word):
                 path = re.findall(r"[^.\[\]]+", key)
-                expect(has(read(chart.folder / "values.yaml"), path[:2]), f"values.yaml lacks {key}: {command}")
+                expect(has(read(chart.directory / "values.yaml"), path[:2]), f"values.yaml lacks {key}: {command}")
                 values = assigned(values, path, yaml.safe_load(value.replace("{", "[").replace("}", "]")))
     return values
 
@@ -91,4 +91,4 @@ def assigned(tree: Any, path: list[str], value: Any) -> Any:
 
 
 def text(chart: Chart) -> str:
-    return (chart.folder / "README.md").read_text(encoding="utf-8")
+    return (chart.directory / "README.md").read_text(encoding="utf-8")

@@ -95,14 +95,14 @@ def helpers(chart: Chart) -> None:
     host = '{{ template "prometheus-pushgateway.fullname" . }}.example.com'
     ingress = chart.render({"ingress": {"enabled": True, "hosts": [host]}}).one("Ingress")
     expect(ingress["spec"]["rules"][0]["host"] == "gate-pushgateway.example.com", f"the Ingress is {ingress}")
-    chart.refuses(calling("podSpec"), "install a second release")
+    chart.rejects(calling("podSpec"), "install a second release")
 
 
 @check("a community chart in the same release keeps its own helpers")
 def side_by_side(chart: Chart) -> None:
     with tempfile.TemporaryDirectory() as holder:
         parent = Path(holder) / "stack"
-        shutil.copytree(chart.folder, parent / "charts/pushgateway")
+        shutil.copytree(chart.directory, parent / "charts/pushgateway")
         old = parent / "charts/prometheus/charts/old"
         (old / "templates").mkdir(parents=True)
         for directory in (parent, old, old.parents[1]):

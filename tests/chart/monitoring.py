@@ -20,7 +20,7 @@ def rules(chart: Chart, values: Values) -> list[Manifest]:
     ("templates/_alerts.tpl", '"BatchJobNotRunning" "daily"', '"BatchJobNotRunning" "hourly"'),
 )
 def one_source(chart: Chart) -> None:
-    files = [read(chart.folder / "files" / name) for name in ("alerts.yml", "batch-job-alerts.yml")]
+    files = [read(chart.directory / "files" / name) for name in ("alerts.yml", "batch-job-alerts.yml")]
     values = {
         "selectors": {"gateway": 'job="pushgateway"', "replicas": 'job="quorumgate"'},
         "batchJobs": {"enabled": True, "hourly": ["my-cron-job"], "daily": ["daily-backup"]},
@@ -44,7 +44,7 @@ def selected(chart: Chart) -> None:
         scraped = {release.one("ScrapeConfig")["spec"]["jobName"], f"{monitor['namespace']}/{monitor['name']}"}
         expect(jobs == scraped, f"{values}: they select {jobs}, and not {scraped}")
     for off in ("serviceMonitor", "podMonitor"):
-        chart.refuses(merged(ALERTS, {off: {"enabled": False}}), f"Set {off}.enabled")
+        chart.rejects(merged(ALERTS, {off: {"enabled": False}}), f"Set {off}.enabled")
 
 
 @check(
@@ -65,7 +65,7 @@ def changed(chart: Chart) -> None:
     expect(found == ("9m", {"severity": "page", "team": "a"}, "https://example.com/r#quorumgatenoleader"), str(first))
     pushed = {labels for rule in others for labels in re.findall(r"push_time_seconds{(.*?)}", rule["expr"])}
     expect(pushed == {'env="prod"', 'job="a",env="prod"', r'job="b\"$1",env="prod"'}, f"they select {pushed}")
-    chart.refuses(merged(ALERTS, {"prometheusRule": {"rules": {"Down": {"for": "1m"}}}}), "there is no alert Down")
+    chart.rejects(merged(ALERTS, {"prometheusRule": {"rules": {"Down": {"for": "1m"}}}}), "there is no alert Down")
 
 
 @check(
@@ -86,6 +86,6 @@ def failed_jobs(chart: Chart) -> None:
 )
 def dashboards(chart: Chart) -> None:
     found = chart.render({"dashboards": {"enabled": True, "labelValue": True}}).one("ConfigMap", "-dashboards")
-    files = {file.name: file.read_text(encoding="utf-8") for file in (chart.folder / "files/dashboards").iterdir()}
+    files = {file.name: file.read_text(encoding="utf-8") for file in (chart.directory / "files/dashboards").iterdir()}
     expect(found["data"] == files, f"the names or contents of {list(found['data'])} differ from the files")
     expect(found["metadata"]["labels"]["grafana_dashboard"] == "true", f"its labels: {found['metadata']['labels']}")

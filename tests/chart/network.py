@@ -92,7 +92,7 @@ def without_lookup(chart: Chart) -> None:
     expect(not chart.render({"networkPolicy": None}).of("NetworkPolicy"), "networkPolicy=null renders a policy")
 
 
-@check("a way around a login proxy causes a warning, and stops a migration")
+@check("a port that bypasses a login proxy causes a warning, and stops a migration")
 def login_proxy(chart: Chart) -> None:
     values: Values = {
         "fullnameOverride": "prometheus-pushgateway",

@@ -193,7 +193,7 @@ def versions(chart: Chart) -> None:
 )
 def sidecar(chart: Chart) -> None:
     values = {"extraContainers": [{"name": "login", "image": "login", "ports": [{"containerPort": 9092}]}]}
-    chart.refuses(values, "Set peerPort to a free one")
+    chart.rejects(values, "Set peerPort to a free port")
     release = chart.render({**values, "peerPort": 9192})
     addresses = release.one("ConfigMap")["data"]["join"].split(",")
     expect(all(address.endswith(":9192") for address in addresses), f"the join addresses are {addresses}")

@@ -63,11 +63,11 @@ def releases() -> Iterator[tuple[str, Chart]]:
 
 def candidates(old: Chart) -> Iterator[tuple[str, Values]]:
     """The values in a release's files and documentation, and in released.yaml, each with its source."""
-    tree = old.folder.parents[1]
+    tree = old.directory.parents[1]
     for pattern in FILES:
         for file in sorted(tree.glob(pattern)):
             yield str(file.relative_to(tree)), read(file) or {}
-    keys = json.loads((old.folder / "values.schema.json").read_text(encoding="utf-8"))["properties"].keys()
+    keys = json.loads((old.directory / "values.schema.json").read_text(encoding="utf-8"))["properties"].keys()
     for page in sorted(tree.rglob("*.md")):
         text = page.read_text(encoding="utf-8")
         for number, command in enumerate(helm_commands(text), 1):
@@ -87,7 +87,7 @@ def by_helm(chart: Chart, values: Values, installed: Release) -> Release:
 
 @cache
 def by_argo_cd(chart: Chart, values_json: str) -> Release:
-    command = [helm3.binary(), "template", "gate", str(chart.folder), "--namespace=default", "--kube-version=1.34.0"]
+    command = [helm3.binary(), "template", "gate", str(chart.directory), "--namespace=default", "--kube-version=1.34.0"]
     command += [f"--api-versions={','.join(KINDS)}", "--values=-"]
     done = subprocess.run(command, input=values_json, capture_output=True, text=True, check=False)
     expect(done.returncode == 0, done.stderr)

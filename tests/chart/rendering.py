@@ -88,23 +88,23 @@ def to_release(rendered: dict[str, str]) -> Release:
 class Chart:
     """A chart directory. Its templates are loaded once."""
 
-    def __init__(self, folder: Path = CHART, temp_dir: object = None) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path = CHART, temp_dir: object = None) -> None:
+        self.directory = directory
         self.temp_dir = temp_dir
-        self.loaded = helm.Chart.load(folder)
+        self.loaded = helm.Chart.load(directory)
         self.releases: dict[str, Release] = {}
 
     def changed(self, file: str, edit: Callable[[str], str]) -> Chart:
         """A temporary copy of the chart with one file edited. It is deleted along with the result."""
         temp_dir = tempfile.TemporaryDirectory()
-        folder = Path(temp_dir.name) / self.folder.name
-        shutil.copytree(self.folder, folder)
-        before = (folder / file).read_text(encoding="utf-8")
+        directory = Path(temp_dir.name) / self.directory.name
+        shutil.copytree(self.directory, directory)
+        before = (directory / file).read_text(encoding="utf-8")
         after = edit(before)
         if after == before:
             raise ValueError(f"{file} was not changed")
-        (folder / file).write_text(after, encoding="utf-8")
-        return Chart(folder, temp_dir)
+        (directory / file).write_text(after, encoding="utf-8")
+        return Chart(directory, temp_dir)
 
     def render(self, values: Values | None = None, name: str = "gate", cluster: Any = None) -> Release:
         """Renders the chart. Templates can `lookup` objects in `cluster`, if given."""
@@ -122,7 +122,7 @@ class Chart:
         except helm.HelmError:
             return False
 
-    def refuses(self, values: Values, why: str) -> None:
+    def rejects(self, values: Values, why: str) -> None:
         """Asserts that rendering fails with an error that contains `why`."""
         try:
             self.render(values)
@@ -135,7 +135,7 @@ class Chart:
 
 def examples(chart: Chart) -> Iterator[tuple[str, Values]]:
     """The values files that come with the chart, by name."""
-    files = sorted((chart.folder / "ci").glob("*-values.yaml"))
+    files = sorted((chart.directory / "ci").glob("*-values.yaml"))
     expect(bool(files), "the chart has no values files")
     for file in files:
         yield file.name, read(file)

@@ -94,7 +94,7 @@ def undecidable(chart: Chart) -> None:
     ("templates/service.yaml", "(.Values.podLabels | default dict)", ""),
 )
 def labelled(chart: Chart) -> None:
-    profile = read(chart.folder / "values-small-prod.yaml")
+    profile = read(chart.directory / "values-small-prod.yaml")
     case = read(CASES / "pod-labels-on-monitor.yaml") | {key: {"enabled": True} for key in ("podMonitor", "prometheusRule")}
     for values in (profile, case, merged(case, {"serviceMonitor": {"kind": "ScrapeConfig"}})):
         found = [one["metadata"]["labels"].get("release") for one in chart.render(values).manifests if one["kind"] in SELECTED]

@@ -160,17 +160,17 @@ def steps(chart: Chart) -> None:
     "values that would leave the gateway open or lock out its own pods are rejected",
     ("templates/_security.tpl", "(not $secrets.tools)", "false"),
 )
-def refusals(chart: Chart) -> None:
+def rejections(chart: Chart) -> None:
     own = merged(TLS, {"webTLS": {"existingSecret": "own"}})
-    chart.refuses(merged(EXISTING_WEB_CONFIG, BACKUP), "tools.existingSecret")
-    chart.refuses({"webConfiguration": {"basicAuthUser": {"a": "b"}}}, "basicAuthUser")
-    chart.refuses({"webConfiguration": {"basicAuthUsers": {"a": "b" * 73}}}, "72 bytes")
-    chart.refuses({"auth": {"principals": [{"name": "a"}]}}, "Add rules")
-    chart.refuses(merged(RULES, {"auth": {"existingSecret": "own"}}), "Delete one or the other")
-    chart.refuses(merged(own, {"webTLS": {"issuerRef": {"name": "a"}}}), "Keep one")
-    chart.refuses(merged(own, {"webTLS": {"clientAuth": "required"}}), "webTLS.clientSecret")
-    chart.refuses(merged(own, MONITORS), "cannot read the Secrets")
-    chart.refuses(merged(RULES, {"peerPort": 9093}), "internalListener.port")
+    chart.rejects(merged(EXISTING_WEB_CONFIG, BACKUP), "tools.existingSecret")
+    chart.rejects({"webConfiguration": {"basicAuthUser": {"a": "b"}}}, "basicAuthUser")
+    chart.rejects({"webConfiguration": {"basicAuthUsers": {"a": "b" * 73}}}, "72 bytes")
+    chart.rejects({"auth": {"principals": [{"name": "a"}]}}, "Add rules")
+    chart.rejects(merged(RULES, {"auth": {"existingSecret": "own"}}), "Delete one or the other")
+    chart.rejects(merged(own, {"webTLS": {"issuerRef": {"name": "a"}}}), "Keep one")
+    chart.rejects(merged(own, {"webTLS": {"clientAuth": "required"}}), "webTLS.clientSecret")
+    chart.rejects(merged(own, MONITORS), "cannot read the Secrets")
+    chart.rejects(merged(RULES, {"peerPort": 9093}), "internalListener.port")
     locked = chart.render(EXISTING_WEB_CONFIG)
     expect(not locked.of("Job") and "Without tools.existingSecret" in locked.notes, "a hook would fail every rollback")
     expect("ready" in locked.one("Pod")["spec"]["containers"][0]["args"], "the test pod would be rejected")

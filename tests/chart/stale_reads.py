@@ -54,5 +54,5 @@ def probe(chart: Chart) -> None:
         found = container(chart, values)
         paths = [found[f"{kind}Probe"]["httpGet"]["path"] for kind in ("readiness", "liveness", "startup")]
         expect(paths == [wanted, "/-/healthy", "/-/healthy"], f"{values}: {paths}")
-    chart.refuses(with_path("/-/healthy"), "staleReads")
-    chart.refuses(merged(ENABLED, nested("readiness.probe.tcpSocket.port", 9091)), "staleReads")
+    chart.rejects(with_path("/-/healthy"), "staleReads")
+    chart.rejects(merged(ENABLED, nested("readiness.probe.tcpSocket.port", 9091)), "staleReads")

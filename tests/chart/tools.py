@@ -79,7 +79,7 @@ def saved(chart: Chart) -> None:
         command = job["containers"][0]["args"][:6]
         expect(command == ["ctl", "snapshot", "save", "/backup/", "--keep", "7"], f"it runs {command}")
         expect(not release.of("PersistentVolumeClaim"), "the chart creates a claim")
-    chart.refuses({"backup": {"enabled": True}}, "set backup.existingClaim to its name")
+    chart.rejects({"backup": {"enabled": True}}, "set backup.existingClaim to its name")
 
 
 @check(
@@ -99,21 +99,21 @@ def restored(chart: Chart) -> None:
         ({"restore": {"file": "/metrics"}, "extraArgs": ["--storage.path=/data/a"]}, "/restore/metrics", "/data/a"),
         ({"extraArgs": ["--storage.path", "/data/a", "--log.level=debug"]}, "/restore/", "/data/a"),
     ]
-    for values, file, folder in cases:
+    for values, file, directory in cases:
         release = chart.render(merged(merged(one, {"extraInitContainers": [first]}), values))
         pod = release.one("StatefulSet")["spec"]["template"]["spec"]
         *before, restore = pod["initContainers"]
         expect(before == [first], f"the restore container is not last: {before}")
-        command = ["ctl", "snapshot", "restore", file, "--if-new", "--storage.path", folder, "--replace-cluster"]
+        command = ["ctl", "snapshot", "restore", file, "--if-new", "--storage.path", directory, "--replace-cluster"]
         expect(restore["args"] == command, f"{values}: it runs {restore['args']}")
         *mounts, old = restore["volumeMounts"]
         expect(mounts == pod["containers"][0]["volumeMounts"], f"it writes to {mounts}")
         expect(old == {"name": "restore", "mountPath": "/restore", "readOnly": True}, f"it reads from {old}")
         source = {"name": "restore", "persistentVolumeClaim": {"claimName": "old"}}
         expect(source in pod["volumes"], f"its volumes are {pod['volumes']}")
-    chart.refuses({"restore": claim}, "Set replicaCount to 1")
+    chart.rejects({"restore": claim}, "Set replicaCount to 1")
     expect(chart.renders({"restore": None}), "restore=null does not render")
-    chart.refuses({"replicaCount": 1, "restore": {"file": "metrics"}}, "Set restore.existingClaim")
+    chart.rejects({"replicaCount": 1, "restore": {"file": "metrics"}}, "Set restore.existingClaim")
 
 
 @check(

@@ -21,7 +21,7 @@ VALID: set[str] = set()
 )
 def lint(chart: Chart) -> None:
     for name, values in examples(chart):
-        report = helm.lint(chart.folder, values, strict=True)
+        report = helm.lint(chart.directory, values, strict=True)
         expect(report["total_charts_linted"] and not report["errors"], f"{name}: {report['errors']}")
 
 
@@ -46,8 +46,8 @@ def valid(chart: Chart) -> None:
     ("values.schema.json", '"port": { "type": "integer"', '"port": { "type": ["integer", "string"]'),
 )
 def schema(chart: Chart) -> None:
-    known = json.loads((chart.folder / "values.schema.json").read_text(encoding="utf-8"))["properties"]
-    missing = read(chart.folder / "values.yaml").keys() - known.keys()
+    known = json.loads((chart.directory / "values.schema.json").read_text(encoding="utf-8"))["properties"]
+    missing = read(chart.directory / "values.yaml").keys() - known.keys()
     expect(not missing, f"the schema lacks {', '.join(missing)}")
-    chart.refuses({"service": {"port": "http"}}, "service/port")
-    chart.refuses({"backup": {"kept": 3}}, "kept")
+    chart.rejects({"service": {"port": "http"}}, "service/port")
+    chart.rejects({"backup": {"kept": 3}}, "kept")

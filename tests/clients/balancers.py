@@ -73,7 +73,7 @@ http {{
     {http_block}
 }}
 """
-    flags = "-e", "stderr", "-p", site.folder, "-c", site.write(f"{name}.conf", settings)
+    flags = "-e", "stderr", "-p", site.directory, "-c", site.write(f"{name}.conf", settings)
     site.start(name, DEPS / "nginx/usr/sbin/nginx", *flags)
 
 

@@ -18,7 +18,7 @@ class Writer:
     """A process of writer.py or writer.js."""
 
     def __init__(self, site: Site, address: str, job: str, slot: int) -> None:
-        self.job, self.log = job, site.folder / f"{job}-{slot}.log"
+        self.job, self.log = job, site.directory / f"{job}-{slot}.log"
         self.amounts: list[int] = []
         self.process = site.start(
             self.log.stem,
@@ -93,6 +93,6 @@ def totals_survive_failover(site: Site, replicas: list[str], balancer: str, wave
 
 def forked_workers(site: Site, replica: str) -> None:
     """forked Python workers count once, with and without multiprocess mode"""
-    for job, variables in ("forked", {}), ("multiprocess", {"PROMETHEUS_MULTIPROC_DIR": str(site.folder)}):
+    for job, variables in ("forked", {}), ("multiprocess", {"PROMETHEUS_MULTIPROC_DIR": str(site.directory)}):
         status = site.start(job, sys.executable, HERE / "workers.py", replica, job, **variables).wait(PATIENCE)
         assert (found := (status, stored(replica, job))) == (0, {"events_total": 20}), f"{job}: {found}"

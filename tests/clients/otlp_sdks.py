@@ -35,7 +35,7 @@ class Export:
             "OTEL_EXPORTER_OTLP_METRICS_TIMEOUT": str(TIMEOUT_SECONDS * (1000 if sdk == NODE else 1)),
             "NODE_PATH": str(DEPS / "page/node_modules"),
         }
-        self.slot, self.amount, self.log = slot, amount, site.folder / f"sdk-{slot}.log"
+        self.slot, self.amount, self.log = slot, amount, site.directory / f"sdk-{slot}.log"
         self.process = site.start(f"sdk-{slot}", *sdk, str(slot), str(amount), **variables | more)
 
     def await_recorded(self) -> None:

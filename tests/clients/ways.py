@@ -60,7 +60,7 @@ def python(send: Callable[..., None], push: Push) -> None:
 
 class Clients:
     def __init__(self, site: Site) -> None:
-        self.file = site.folder / "body"
+        self.file = site.directory / "body"
         self.connections: dict[tuple[str, bool], HTTPConnection] = {}
         script = Path(__file__).with_name("push.js")
         self.node_process = site.start("node", "node", script, NODE_PATH=str(DEPS / "page/node_modules"))

@@ -51,7 +51,7 @@ def names(program: Path) -> set[str]:
             found.update(fields(f"/api/v1/{route} ", json.loads(get(web, f"/api/v1/{route}"))))
         for line in ["status", "member list", "group list", "check", "digest"] + ["usage"] * has(program, "usage"):
             found.update(fields(f"ctl {line} ", ctl(program, web, *line.split())))
-        found.update(fields("ctl snapshot save ", ctl(program, web, "snapshot", "save", site.folder)))
+        found.update(fields("ctl snapshot save ", ctl(program, web, "snapshot", "save", site.directory)))
         found.update(re.findall(r"(?m)^# TYPE (.*)", get(web, "/-/metrics")))
     return found
 

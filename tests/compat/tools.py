@@ -40,10 +40,10 @@ def administer(site: Site, tool: Path, webs: list[str]) -> None:
     ctl(tool, ",http://".join(webs), "check")
     ctl(tool, ",http://".join(webs), "digest")
     assert "kept" in str(ctl(tool, web, "group", "list"))
-    assert ctl(tool, web, "snapshot", "save", site.folder / "backup")["groups"] == 2
+    assert ctl(tool, web, "snapshot", "save", site.directory / "backup")["groups"] == 2
     ctl(tool, web, "group", "delete", '{job="deleted"}')
     assert 'job="deleted"' not in get(web, "/metrics")
-    ctl(tool, web, "group", "import", site.folder / "backup")
+    ctl(tool, web, "group", "import", site.directory / "backup")
     assert 'a{instance="",job="deleted"} 1' in samples(web)
     for name, address in zip(NAMES[1::-1], webs[1::-1], strict=True):
         ctl(tool, web, "leader", "transfer", name)
@@ -82,8 +82,8 @@ def back_up(old: Path, through_admin_api: bool) -> None:
     """The old `ctl` saves a state with every kind of data. The backup loses nothing, and both versions restore it."""
     with new_site() as site:
         with tarfile.open(max((ROOT / "tests/data/released").glob("format-*.tar.gz"))) as archive:
-            archive.extractall(site.folder)
-        web, backup = site.address(), site.folder / "backup"
+            archive.extractall(site.directory)
+        web, backup = site.address(), site.directory / "backup"
         site.replica("one", web, "--storage.downgrade-window=0s", *["--web.enable-admin-api"] * through_admin_api)
         await_ready(web)
         ctl(PROGRAM, web, "upgrade", "finish")
@@ -92,12 +92,12 @@ def back_up(old: Path, through_admin_api: bool) -> None:
         for writer in range(1100):
             assert request(web, "POST", f"/sum/1700000000-{writer}/metrics/job/summed", COUNTER)[0] == 200
         if through_admin_api:
-            (site.folder / "one/ctl.sock").unlink()
+            (site.directory / "one/ctl.sock").unlink()
         ctl(old, web, "snapshot", "save", backup)
         saved = json.loads(run(PROGRAM, "ctl", "snapshot", "inspect", backup, "--output=json"))
         assert saved["digest"] == ctl(PROGRAM, web, "status")["digest"]
         for name, program in ("old", old), ("new", PROGRAM):
-            run(program, "ctl", "snapshot", "restore", backup, f"--storage.path={site.folder / name}")
+            run(program, "ctl", "snapshot", "restore", backup, f"--storage.path={site.directory / name}")
             restored = site.address()
             site.replica(name, restored, launcher=[program])
             await_ready(restored)

@@ -1,4 +1,4 @@
-"""Upgrades a cluster of the last release, rolls it back, and upgrades it for good."""
+"""Upgrades a cluster of the last release, rolls it back, and upgrades it permanently."""
 
 import json
 import time
@@ -89,7 +89,7 @@ def check(old: Path) -> None:
         cluster.use(sum_statuses=(200,))
         cluster.restart(NAMES[0], old)
         assert site.processes[NAMES[0]].wait(PATIENCE) == 1
-        assert "format 5" in (site.folder / f"{NAMES[0]}.log").read_text()
+        assert "format 5" in (site.directory / f"{NAMES[0]}.log").read_text()
         cluster.restart(NAMES[0], PROGRAM)
         cluster.use(sum_statuses=(200,))
-        assert not list(site.folder.glob("*/set-aside-*"))
+        assert not list(site.directory.glob("*/set-aside-*"))

@@ -101,9 +101,9 @@ def is_replaced_in_turn() -> str:
 def can_be_drilled(*flags: str) -> str:
     """the drill takes the leader down, passes, and writes its HTML report"""
     drill = Path("deploy/compose/drill").resolve()
-    with tempfile.TemporaryDirectory() as folder:
-        output = run("env", f"--chdir={folder}", str(drill), "--html=drill.html", *flags)
-        assert "<html" in (Path(folder) / "drill.html").read_text(encoding="utf-8")
+    with tempfile.TemporaryDirectory() as directory:
+        output = run("env", f"--chdir={directory}", str(drill), "--html=drill.html", *flags)
+        assert "<html" in (Path(directory) / "drill.html").read_text(encoding="utf-8")
     assert "fault noticed; heal it" in output, output[-2000:]
     return output.splitlines()[-1]
 

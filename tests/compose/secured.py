@@ -10,10 +10,10 @@ from cluster import GATEWAY, REPLICAS, can_be_drilled, compose, query
 from harness import eventually, run, same
 
 
-def status(folder: Path, path: str, *options: str) -> str:
+def status(directory: Path, path: str, *options: str) -> str:
     """The HTTP status that curl receives."""
     quiet = "--silent", "--output", os.devnull, "--write-out", "%{http_code}"
-    return run("curl", *quiet, "--cacert", f"{folder}/pki/ca.crt", *options, f"https://{GATEWAY}{path}")
+    return run("curl", *quiet, "--cacert", f"{directory}/pki/ca.crt", *options, f"https://{GATEWAY}{path}")
 
 
 def ctl(*words: str) -> str:
@@ -26,13 +26,13 @@ def audited() -> set[tuple[str, str, str]]:
     return {(record["principal"], record["verb"], record["result"]) for record in records}
 
 
-def use(folder: Path) -> None:
-    password = (folder / "jobs.password").read_text(encoding="utf-8").strip()
+def use(directory: Path) -> None:
+    password = (directory / "jobs.password").read_text(encoding="utf-8").strip()
     push, user = ("--data-binary", "secured 1\n"), ("--user", f"jobs:{password}")
-    same(status(folder, "/metrics/job/lasting", *push), "401")
-    same(status(folder, "/metrics", *user), "403")
+    same(status(directory, "/metrics/job/lasting", *push), "401")
+    same(status(directory, "/metrics", *user), "403")
     for job in ("lasting", "brief"):
-        same(status(folder, f"/metrics/job/{job}", *push, *user), "200")
+        same(status(directory, f"/metrics/job/{job}", *push, *user), "200")
     eventually(lambda: same([series["metric"]["job"] for series in query("secured")], ["lasting"]))
     eventually(lambda: same(len(query("up == 1")), 4))
     eventually(lambda: same(len(query('quorumgate_config_last_reload_successful{config="cluster"} == 1')), 3))
@@ -47,17 +47,17 @@ def is_secured() -> str:
     """everything works with TLS, passwords, rules, a peer secret or certificates, audit and TTLs; access is enforced"""
     compose("down", "--volumes")
     with tempfile.TemporaryDirectory() as parent, patch.dict(os.environ):
-        folder = Path(parent, "secrets")
-        os.environ.update(line.partition("=")[::2] for line in run("deploy/compose/secure", str(folder)).splitlines())
-        (folder / "replicas/ttl.yml").write_text("rules: [{job: brief, ttl: 1s}]\n", encoding="utf-8")
+        directory = Path(parent, "secrets")
+        os.environ.update(line.partition("=")[::2] for line in run("deploy/compose/secure", str(directory)).splitlines())
+        (directory / "replicas/ttl.yml").write_text("rules: [{job: brief, ttl: 1s}]\n", encoding="utf-8")
         os.environ.update(GATE_TTL_DEFAULT="7d", GATE_TTL_CONFIG="ttl.yml", GATE_AUDIT_REQUIRED="yes")
         try:
             compose("up", "--detach", "--wait")
-            use(folder)
+            use(directory)
             compose("down")
-            mount = f"--volume={folder}/replicas:/work"
+            mount = f"--volume={directory}/replicas:/work"
             run("docker", "run", "--rm", "--user=0", mount, "quorumgate", "ctl", "certs", "/work/peers")
-            run("chmod", "-R", "a+rX", f"{folder}/replicas")
+            run("chmod", "-R", "a+rX", f"{directory}/replicas")
             os.environ.update(GATE_CLUSTER_SECRET="", GATE_CLUSTER_CERTS="peers", GATE_CLUSTER_MODE="require")
             compose("up", "--detach", "--wait")
             eventually(lambda: same(len(query('quorumgate_certificate_expiry_timestamp_seconds{use="cluster"}')), 3))

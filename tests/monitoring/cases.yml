@@ -6,12 +6,12 @@ QuorumgateDown:
     at: 5m
     series:
       up{job="pushgateway"}: 1 0+0x5
-    says: Prometheus gets nothing from pushgateway, so alerts on pushed metrics are blind.
+    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
   - when: the target is gone
     at: 5m
     series: {}
-    says: Prometheus gets nothing from pushgateway, so alerts on pushed metrics are blind.
+    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
   - when: a scrape fails
     at: 2m
@@ -79,7 +79,7 @@ QuorumgateTooFewVoters:
       quorumgate_cluster_voters{@a}: 1x20
       quorumgate_cluster_voters_wanted{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: quorumgate is 2 short of its wanted number of voters.
+    says: quorumgate is 2 short of its target voter count.
     labels: {job: quorumgate}
   - when: the cluster scales up
     at: 16m
@@ -163,7 +163,7 @@ QuorumgateReplicaDown:
   - when: another one is gone as well
     at: 15m
     series: *stalled
-    says: A replica of quorumgate does not answer, or does not follow.
+    says: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: Prometheus and the leader both miss it
     at: 6m
@@ -173,7 +173,7 @@ QuorumgateReplicaDown:
       quorumgate_cluster_voters_reachable{@a}: 2x20
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: b of quorumgate does not answer, or does not follow.
+    says: b of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate, instance: b}
   - when: its target is gone
     at: 6m
@@ -182,12 +182,12 @@ QuorumgateReplicaDown:
       quorumgate_cluster_voters_reachable{@a}: 2x20
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: A replica of quorumgate does not answer, or does not follow.
+    says: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: none is scraped
     at: 6m
     series: {}
-    says: A replica of quorumgate does not answer, or does not follow.
+    says: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: it restarts
     at: 6m
@@ -203,7 +203,7 @@ QuorumgateReplicaNotServing:
     series:
       quorumgate_trouble{@a,reason="removed",severity="critical"}: 1x6
       quorumgate_has_leader{@b}: 1x6
-    says: a says removed.
+    says: a reports removed.
     labels: {job: quorumgate, instance: a, reason: removed}
   - when: there is no leader, which has its own alert
     at: 6m
@@ -241,13 +241,13 @@ QuorumgateReplicasDisagree:
     at: 7m
     series:
       quorumgate_replicas_disagree{@a}: 0 1x7
-    says: Digests in quorumgate differ at the same index, and that lasts or recurs.
+    says: Digests in quorumgate differ at the same index, persistently or repeatedly.
     labels: {job: quorumgate}
   - when: it recurs
     at: 70m
     series:
       quorumgate_replicas_disagree{@a}: 0 1 0+0x58 1 0+0x10
-    says: Digests in quorumgate differ at the same index, and that lasts or recurs.
+    says: Digests in quorumgate differ at the same index, persistently or repeatedly.
     labels: {job: quorumgate}
   - when: a replica mends itself once
     at: 20m
@@ -303,7 +303,7 @@ QuorumgatePushesRefused:
     series:
       quorumgate_refused_requests_total{@a,reason="full"}: 0 0 1x3
       quorumgate_refused_requests_total{@a,reason="labels"}: 4x5
-    says: 'quorumgate has refused requests in the last 15 minutes: full.'
+    says: 'quorumgate has rejected requests in the last 15 minutes: full.'
     labels: {job: quorumgate, reason: full}
   - when: that is long ago, and a replica stops
     at: 20m
@@ -317,14 +317,14 @@ QuorumgatePushesInvalid:
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: _x20 1x10
-    says: quorumgate has answered pushes with 400 in the last 15 minutes.
+    says: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
   - when: another one comes
     at: 25m
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: 1x20 2x10
-    says: quorumgate has answered pushes with 400 in the last 15 minutes.
+    says: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
   - when: that is long ago
     at: 25m
@@ -421,7 +421,7 @@ QuorumgateFsyncSlow:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+900x15
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="1"}: 0+1000x15
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
-    says: One fsync in a hundred takes 950ms or more at a.
+    says: The p99 fsync latency is 950ms at a.
     labels: {job: quorumgate, instance: a}
   - when: one in a thousand is slow
     at: 15m
@@ -436,7 +436,7 @@ QuorumgateStateDatabaseDown:
     series:
       quorumgate_state_db_up{@a}: 0+0x31
       quorumgate_has_leader{@a}: 1x31
-    says: a loses nothing, but its next start takes longer.
+    says: a loses no data, but its next start takes longer.
     labels: {job: quorumgate, instance: a}
   - when: the replica waits for a cluster
     at: 31m
@@ -469,7 +469,7 @@ QuorumgateReloadFailed:
     series:
       quorumgate_config_last_reload_successful{@a,config="auth"}: 1 0+0x7
       quorumgate_config_last_reload_successful{@a,config="web"}: 1x8
-    says: a goes on with its last good auth settings, and would not start again.
+    says: a still uses its last valid auth configuration, and would fail to restart.
     labels: {job: quorumgate, instance: a, config: auth}
   - when: a key comes a moment after its certificate
     at: 2m
@@ -481,7 +481,7 @@ QuorumgateAuditLogFailing:
     at: 4m
     series:
       quorumgate_audit_failing{@a}: 0 1x4
-    says: The lines of a wait in memory, as far as they fit.
+    says: a keeps audit records in memory until its buffer is full.
     labels: {job: quorumgate, instance: a}
   - when: one write fails
     at: 2m

@@ -39,7 +39,7 @@ class MonitoredCluster:
     def __init__(self, site: Site) -> None:
         self.site, self.prometheus = site, site.address()
         # For the alerts about certificates and their files.
-        run(PROGRAM, "ctl", "certs", site.folder / "pki")
+        run(PROGRAM, "ctl", "certs", site.directory / "pki")
         files = {"ca": "ca.crt", "cert": "cluster.crt", "key": "cluster.key"}
         tls = [f"--cluster.tls.{kind}-file=pki/{file}" for kind, file in files.items()]
         limits = "--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--read.timeout=1s"

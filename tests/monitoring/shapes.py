@@ -17,10 +17,10 @@ UNITS = {unit for name, unit in vars(units).items() if name[0].isupper()}
 
 def up_to_date(site: Site) -> None:
     """the dashboards are what `make dashboards` writes"""
-    folder = site.folder / "dashboards"
-    folder.mkdir()
-    run(sys.executable, "-B", ROOT / "scripts/dashboards", folder)
-    assert {file.name: json.loads(file.read_bytes()) for file in folder.iterdir()} == DASHBOARDS, "run `make dashboards`"
+    directory = site.directory / "dashboards"
+    directory.mkdir()
+    run(sys.executable, "-B", ROOT / "scripts/dashboards", directory)
+    assert {file.name: json.loads(file.read_bytes()) for file in directory.iterdir()} == DASHBOARDS, "run `make dashboards`"
 
 
 def unit_of(panel: dict[str, Any]) -> object:
@@ -57,10 +57,10 @@ def services(*variables: str) -> Any:
     return json.loads(run("env", "-i", *variables, *compose, "config", "--format=json"))["services"]
 
 
-def mounted(service: dict[str, Any], folder: str) -> Path:
+def mounted(service: dict[str, Any], directory: str) -> Path:
     """The source of the service's only mount at or below a container path."""
-    found = [Path(volume["source"]) for volume in service["volumes"] if volume["target"].startswith(folder)]
-    assert len(found) == 1 and found[0].exists(), f"at {folder}: {found}"
+    found = [Path(volume["source"]) for volume in service["volumes"] if volume["target"].startswith(directory)]
+    assert len(found) == 1 and found[0].exists(), f"at {directory}: {found}"
     return found[0]
 
 
@@ -84,10 +84,10 @@ def dashboards_profile(_: Site) -> None:
     assert source["url"] == f"http://prometheus:{prometheus['ports'][0]['target']}", source
     assert source["jsonData"]["timeInterval"] == scrapes["global"]["scrape_interval"], source
     (provider,) = read(mounted(grafana, "/etc/grafana/provisioning/dashboards/"))["providers"]
-    folder = provider["options"]["path"]
-    assert {file.name for file in mounted(grafana, folder).iterdir()} == DASHBOARDS.keys(), folder
+    directory = provider["options"]["path"]
+    assert {file.name for file in mounted(grafana, directory).iterdir()} == DASHBOARDS.keys(), directory
     home = grafana["environment"]["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"]
-    assert home.removeprefix(f"{folder}/") in DASHBOARDS, home
+    assert home.removeprefix(f"{directory}/") in DASHBOARDS, home
 
 
 def traces_profile(_: Site) -> None:

@@ -25,11 +25,13 @@ OPTIONS = (
 def schemathesis(scene: Scene, name: str, *filters: str) -> None:
     # Without --web.enable-lifecycle, so that /-/quit does not end the test.
     web = scene.with_data(name, "--web.enable-admin-api", "--limits.disk-free-bytes=0", *OPTIONAL_ROUTES)
-    folder = scene.site.folder
-    command = Path(sys.executable).with_name("schemathesis"), "run", write_closed(folder), f"--url=http://{web}"
+    directory = scene.site.directory
+    command = Path(sys.executable).with_name("schemathesis"), "run", write_closed(directory), f"--url=http://{web}"
     # The environment is empty, so that no proxy applies.
     env = {"PYTHONHASHSEED": "0"}
-    done = subprocess.run([*command, *OPTIONS, *filters], cwd=folder, env=env, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [*command, *OPTIONS, *filters], cwd=directory, env=env, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 

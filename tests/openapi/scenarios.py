@@ -50,7 +50,7 @@ class Scene:
     """The replicas of the scenarios, and the client that checks their responses."""
 
     def __init__(self, site: Site) -> None:
-        self.site, self.client = site, Client(site.folder)
+        self.site, self.client = site, Client(site.directory)
 
     def start(self, name: str, *flags: str) -> str:
         """Returns the web address once the replica listens."""
@@ -199,9 +199,9 @@ def cluster(scene: Scene) -> None:
     call(web, "unfence", 409)
 
     # A restored copy that meets its source is fenced.
-    backup = scene.site.folder / "backup"
+    backup = scene.site.directory / "backup"
     backup.write_bytes(call(web, "getSnapshot", 200).content)
-    run(PROGRAM, "ctl", "snapshot", "restore", backup, f"--storage.path={scene.site.folder}/copy", "--cluster.name=copy")
+    run(PROGRAM, "ctl", "snapshot", "restore", backup, f"--storage.path={scene.site.directory}/copy", "--cluster.name=copy")
     copy = scene.start("copy", *flags, f"--cluster.listen-address={third}", f"--cluster.join={first}")
 
     def is_fenced() -> None:

@@ -47,21 +47,21 @@ def resolved(node: dict[str, Any]) -> dict[str, Any]:
     return target
 
 
-def write_closed(folder: Path) -> Path:
+def write_closed(directory: Path) -> Path:
     """Writes a copy that forbids undocumented fields. The published file allows them, for later releases."""
     closed = json.loads(json.dumps(SPEC))
     for schema in objects(closed):
         if "properties" in schema:
             schema.setdefault("additionalProperties", False)
-    (folder / "openapi.json").write_text(json.dumps(closed), encoding="utf-8")
-    return folder / "openapi.json"
+    (directory / "openapi.json").write_text(json.dumps(closed), encoding="utf-8")
+    return directory / "openapi.json"
 
 
 class Client:
     """Calls operations by their id, checks each response, and remembers the statuses."""
 
-    def __init__(self, folder: Path) -> None:
-        self.schema = schemathesis.openapi.from_path(write_closed(folder))
+    def __init__(self, directory: Path) -> None:
+        self.schema = schemathesis.openapi.from_path(write_closed(directory))
         self.seen: set[tuple[str, int]] = set()
         self.session = requests.Session()
         self.session.trust_env = False

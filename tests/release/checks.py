@@ -102,7 +102,7 @@ def check_push_and_scrape(site: Site, arch: str, binary: Path) -> None:
 def check_drill(site: Site, binary: Path) -> None:
     """The time limits are wide, for a busy machine. A lost push still fails the drill."""
     limits = ("--max-gap=60s", "--timeout=60s", "--wait=120s", "--rate=50")
-    subprocess.run([binary, "drill", "--local=3", "--quiet", *limits], cwd=site.folder, check=True)
+    subprocess.run([binary, "drill", "--local=3", "--quiet", *limits], cwd=site.directory, check=True)
 
 
 def images(chart: Path, *options: str) -> set[str]:
@@ -118,15 +118,15 @@ def check_published_image(chart: Path) -> None:
     registries = ("image.registry=a.example", "global.imageRegistry=a.example")
     for value in (*registries, "image.repository=a.example/quorumgate"):
         assert images(chart, f"--set={value}") == {f"a.example/quorumgate:{VERSION}"}, value
-    command = [HELM, "template", "gate", str(chart), "--kube-version=1.34.0", "--set=image.tag=v1.999.0"]
-    assert "version of the Pushgateway" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    command = [HELM, "template", "gate", str(chart), "--kube-version=1.34.0", "--set=image.repository=prom/pushgateway"]
+    assert "is the Pushgateway" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
 
 
 def check_chart(site: Site, package: Path) -> Path:
     """Returns the unpacked chart."""
     assert all(image.endswith(f":{VERSION}") for image in images(package))
-    run("tar", "-C", site.folder, "-xf", package)
-    chart = site.folder / "pushgateway"
+    run("tar", "-C", site.directory, "-xf", package)
+    chart = site.directory / "pushgateway"
     assert (chart / "LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
     for page in chart.rglob("*.md"):
         for target in re.findall(r"\]\(([^)#]+)", page.read_text("utf-8")):
@@ -140,8 +140,8 @@ def check_chart_addresses(url: str) -> None:
     """A release has only one of the two kinds of links, so this packages the chart again."""
     with new_site() as site:
         variables = (f"HELM={HELM}", f"REPOSITORY_URL={url}", f"IMAGE={IMAGE}")
-        run("env", *variables, ROOT / "scripts/package-chart", site.folder)
-        chart = check_chart(site, site.folder / CHART.name)
+        run("env", *variables, ROOT / "scripts/package-chart", site.directory)
+        chart = check_chart(site, site.directory / CHART.name)
         alerts = "--set=prometheusRule.enabled=true,serviceMonitor.enabled=true,podMonitor.enabled=true"
         rendered = run(HELM, "template", "gate", chart, "--kube-version=1.34.0", alerts)
         check_published_image(chart)
@@ -158,8 +158,8 @@ with new_site() as outside:
     check_chart_addresses("https://git.example.com/team/quorumgate")
     print("ok: checksums and chart", flush=True)
     for architecture, stem in NAMES.items():
-        run("tar", "-C", outside.folder, "-xf", DIST / f"{stem}.tar.gz")
-        program = outside.folder / stem / "quorumgate"
+        run("tar", "-C", outside.directory, "-xf", DIST / f"{stem}.tar.gz")
+        program = outside.directory / stem / "quorumgate"
         check_contents(program.parent)
         check_size(architecture, program)
         check_debug_information(program, DIST / f"{stem}.debug")

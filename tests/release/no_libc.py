@@ -33,7 +33,7 @@ def start_dns(site: Site) -> str:
 
 
 def make_root(site: Site, programs: list[Path]) -> Path:
-    root = site.folder / "root"
+    root = site.directory / "root"
     for directory in ("etc", "tmp"):
         (root / directory).mkdir(parents=True)
     for program in programs:

@@ -73,8 +73,8 @@ def member_flags(name: str, peer: str, peers: list[str]) -> list[str]:
 class Site:
     """A temporary directory, a loopback address and the processes that use them."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.processes: dict[str, subprocess.Popen[str]] = {}
         self.host = "127.0.0.1"
 
@@ -83,14 +83,14 @@ class Site:
         return f"{self.host}:{int(run(ROOT / 'tests/support/ports', '1'))}"
 
     def write(self, name: str, text: str) -> Path:
-        (self.folder / name).write_text(text, encoding="utf-8")
-        return self.folder / name
+        (self.directory / name).write_text(text, encoding="utf-8")
+        return self.directory / name
 
     def start(self, name: str, *command: str | Path, **variables: str) -> subprocess.Popen[str]:
-        with (self.folder / f"{name}.log").open("w") as log:
+        with (self.directory / f"{name}.log").open("w") as log:
             pipe, env = subprocess.PIPE, os.environ | variables
             process = subprocess.Popen(
-                command, stdin=pipe, stdout=pipe, stderr=log, text=True, env=env, cwd=self.folder
+                command, stdin=pipe, stdout=pipe, stderr=log, text=True, env=env, cwd=self.directory
             )
         self.processes[name] = process
         return process
@@ -119,12 +119,12 @@ class Site:
 @contextmanager
 def new_site() -> Iterator[Site]:
     """Kills all processes and deletes the directory on exit. Prints the end of each log after a failure."""
-    with tempfile.TemporaryDirectory() as folder:
-        site = Site(Path(folder))
+    with tempfile.TemporaryDirectory() as directory:
+        site = Site(Path(directory))
         try:
             yield site
         except Exception:
-            for log in sorted(site.folder.glob("*.log")):
+            for log in sorted(site.directory.glob("*.log")):
                 print(f"-- {log.name}", *log.read_text(errors="replace").splitlines()[-12:], sep="\n", file=sys.stderr)
             raise
         finally:

@@ -5,7 +5,7 @@ import time
 
 import files
 import stack
-from place import Gateway
+from gateway import Gateway
 from replicas import new_site
 from setups import ansible, headless, kfuse, kube_prometheus, profiles
 from shell import new_checkout

@@ -1,6 +1,6 @@
 """A real ingress controller, Traefik, which runs beside the cluster and reads its Ingress objects."""
 
-from place import Gateway
+from gateway import Gateway
 from shell import apply
 
 # The address at which pods reach the network namespace of `drill`.

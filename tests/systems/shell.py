@@ -22,12 +22,12 @@ BASH = ("bash", "-euo", "pipefail", "-c")
 
 @contextmanager
 def new_checkout(site: Site) -> Iterator[None]:
-    for folder in ("deploy", "helm", "make", "scripts"):
-        shutil.copytree(ROOT / folder, site.folder / folder)
-    shutil.copytree(STAND_INS / "vendor", site.folder / "vendor")
-    (site.folder / "bin").mkdir()
-    (site.folder / "bin/quorumgate").symlink_to(PROGRAM)
-    with chdir(site.folder):
+    for directory in ("deploy", "helm", "make", "scripts"):
+        shutil.copytree(ROOT / directory, site.directory / directory)
+    shutil.copytree(STAND_INS / "vendor", site.directory / "vendor")
+    (site.directory / "bin").mkdir()
+    (site.directory / "bin/quorumgate").symlink_to(PROGRAM)
+    with chdir(site.directory):
         yield
 
 

@@ -4,7 +4,7 @@ import base64
 from typing import Any
 
 from operator_crds import GROUP, KINDS, definitions
-from place import Gateway
+from gateway import Gateway
 from replicas import eventually
 from service_monitor import discovered, relabel_configs
 from shell import apply, sh

@@ -5,7 +5,7 @@ import re
 from typing import Any
 from urllib.parse import urlencode
 
-from place import Gateway
+from gateway import Gateway
 from replicas import DEPS, await_ready, eventually, get, run
 from rules import CASES, for_promtool
 from shell import same

@@ -13,13 +13,13 @@ local defaults = {
 
 local checked(config) =
   local unknown = std.setDiff(std.objectFieldsAll(config), std.objectFields(defaults));
-  assert unknown == [] : 'pushgateway: there is no parameter %s, but %s' % [unknown[0], std.objectFields(defaults)];
-  assert std.member([1, 3, 5, 7], config.replicas) : 'pushgateway: replicas vote, so there are 1, 3, 5 or 7 of them';
-  assert std.length(config.name) <= 44 : 'pushgateway: the name may have 44 characters';
+  assert unknown == [] : 'pushgateway: there is no parameter %s; the parameters are %s' % [unknown[0], std.objectFields(defaults)];
+  assert std.member([1, 3, 5, 7], config.replicas) : 'pushgateway: replicas must be 1, 3, 5 or 7';
+  assert std.length(config.name) <= 44 : 'pushgateway: the name may have at most 44 characters';
   config;
 
 local filledText(config, text) =
-  // A list of all replicas is made anew from its first address.
+  // Rebuilds a list of replica addresses from its first entry.
   local first = std.split(text, ',')[0];
   local all = [std.strReplace(first, 'the-release-0.', 'the-release-%d.' % n) for n in std.range(0, config.replicas - 1)];
   local listed = if std.strReplace(text, 'the-release-0.', '') == text then text else std.join(',', all);

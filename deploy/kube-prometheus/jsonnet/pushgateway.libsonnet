@@ -1,4 +1,4 @@
-// The component as a function of five parameters; those that are left out have its defaults.
+// The component as a function of five parameters; each is optional.
 local component = import 'component.libsonnet';
 local defaults = component({})._config;
 
@@ -10,7 +10,7 @@ function(
   resources=defaults.resources,
 )
   component({ name: name, namespace: namespace, image: image, replicas: replicas, resources: resources }) {
-    // Who picks deployment, service and serviceMonitor by name gets all objects, too.
+    // A project that selects only deployment, service and serviceMonitor still gets all objects.
     local list(names) = { apiVersion: 'v1', kind: 'List', items: [$[one] for one in names] },
     local monitors = std.setInter(std.objectFields($), ['podMonitor', 'scrapeConfig']),
     deployment:: list(std.setDiff(std.objectFields($), monitors + ['service'])),

@@ -19,7 +19,7 @@ spec:
     rules:
     - alert: QuorumgateDown
       annotations:
-        description: Prometheus gets nothing from {{ $labels.job }}, so alerts on pushed metrics are blind.
+        description: Prometheus cannot scrape {{ $labels.job }}, so alerts on pushed metrics do not work.
         runbook_url: docs/runbooks.md#quorumgatedown
         summary: The gateway cannot be scraped.
       expr: max by (namespace, job) (up{job="pushgateway",namespace="monitoring"}) == 0 or absent(up{job="pushgateway",namespace="monitoring"})
@@ -39,7 +39,7 @@ spec:
       annotations:
         description: '{{ $labels.job }} needs each of the {{ $value }} voters that it has left.'
         runbook_url: docs/runbooks.md#quorumgatequorumatrisk
-        summary: One more loss ends the quorum.
+        summary: One more failure would lose the quorum.
       expr: |-
         max by (namespace, job) (
           quorumgate_cluster_voters_reachable{job="monitoring/pushgateway"}
@@ -51,9 +51,9 @@ spec:
         severity: critical
     - alert: QuorumgateTooFewVoters
       annotations:
-        description: '{{ $labels.job }} is {{ $value }} short of its wanted number of voters.'
+        description: '{{ $labels.job }} is {{ $value }} short of its target voter count.'
         runbook_url: docs/runbooks.md#quorumgatetoofewvoters
-        summary: The cluster has fewer voters than it wants.
+        summary: The cluster has fewer voters than its target.
       expr: |-
         max by (namespace, job) (
           quorumgate_cluster_voters_wanted{job="monitoring/pushgateway"} - quorumgate_cluster_voters{job="monitoring/pushgateway"} > 0
@@ -89,7 +89,7 @@ spec:
         severity: warning
     - alert: QuorumgateReplicaDown
       annotations:
-        description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} does not answer, or does not follow.'
+        description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} is unreachable or is not replicating.'
         runbook_url: docs/runbooks.md#quorumgatereplicadown
         summary: A replica is down.
       expr: |-
@@ -106,7 +106,7 @@ spec:
         severity: warning
     - alert: QuorumgateReplicaNotServing
       annotations:
-        description: '{{ $labels.instance }} says {{ $labels.reason }}.'
+        description: '{{ $labels.instance }} reports {{ $labels.reason }}.'
         runbook_url: docs/runbooks.md#quorumgatereplicanotserving
         summary: A replica accepts no push, although the cluster has a leader.
       expr: |-
@@ -129,7 +129,7 @@ spec:
         severity: warning
     - alert: QuorumgateReplicasDisagree
       annotations:
-        description: Digests in {{ $labels.job }} differ at the same index, and that lasts or recurs.
+        description: Digests in {{ $labels.job }} differ at the same index, persistently or repeatedly.
         runbook_url: docs/runbooks.md#quorumgatereplicasdisagree
         summary: Replicas disagree about what is stored.
       expr: |-
@@ -153,7 +153,7 @@ spec:
       annotations:
         description: '{{ $labels.job }} had more than 10 leaders in 15 minutes.'
         runbook_url: docs/runbooks.md#quorumgateleaderflaps
-        summary: The lead changes again and again.
+        summary: The leader changes frequently.
       expr: max by (namespace, job) (increase(quorumgate_leader_changes_total{job="monitoring/pushgateway"}[15m])) > 10
       for: 5m
       labels:
@@ -169,9 +169,9 @@ spec:
         severity: warning
     - alert: QuorumgatePushesRefused
       annotations:
-        description: '{{ $labels.job }} has refused requests in the last 15 minutes: {{ $labels.reason }}.'
+        description: '{{ $labels.job }} has rejected requests in the last 15 minutes: {{ $labels.reason }}.'
         runbook_url: docs/runbooks.md#quorumgatepushesrefused
-        summary: Requests are refused.
+        summary: Requests are rejected.
       expr: |-
         sum by (namespace, job, reason) (
           increase(quorumgate_refused_requests_total{job="monitoring/pushgateway",reason!="shutting_down"}[15m])
@@ -180,7 +180,7 @@ spec:
         severity: warning
     - alert: QuorumgatePushesInvalid
       annotations:
-        description: '{{ $labels.job }} has answered pushes with 400 in the last 15 minutes.'
+        description: '{{ $labels.job }} has rejected pushes with status 400 in the last 15 minutes.'
         runbook_url: docs/runbooks.md#quorumgatepushesinvalid
         summary: Pushes are malformed or inconsistent.
       expr: |-
@@ -214,7 +214,7 @@ spec:
       annotations:
         description: The next push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} is overdue.
         runbook_url: docs/runbooks.md#quorumgatepushoverdue
-        summary: A job that should have pushed has not.
+        summary: A job has missed an expected push.
       expr: push_overdue{job!=""} == 1
       for: 5m
       labels:
@@ -243,18 +243,18 @@ spec:
         severity: warning
     - alert: QuorumgateFsyncSlow
       annotations:
-        description: One fsync in a hundred takes {{ $value | humanizeDuration }} or more at {{ $labels.instance }}.
+        description: The p99 fsync latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}.
         runbook_url: docs/runbooks.md#quorumgatefsyncslow
-        summary: The disk of the log is slow.
+        summary: The Raft log's disk is slow.
       expr: histogram_quantile(0.99, rate(quorumgate_log_fsync_duration_seconds_bucket{job="monitoring/pushgateway"}[5m])) > 0.5
       for: 10m
       labels:
         severity: warning
     - alert: QuorumgateStateDatabaseDown
       annotations:
-        description: '{{ $labels.instance }} loses nothing, but its next start takes longer.'
+        description: '{{ $labels.instance }} loses no data, but its next start takes longer.'
         runbook_url: docs/runbooks.md#quorumgatestatedatabasedown
-        summary: A state database is out of use.
+        summary: A state database is unusable.
       expr: quorumgate_state_db_up{job="monitoring/pushgateway"} == 0 and quorumgate_has_leader{job="monitoring/pushgateway"} == 1
       for: 30m
       labels:
@@ -263,23 +263,23 @@ spec:
       annotations:
         description: The {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left.
         runbook_url: docs/runbooks.md#quorumgatecertificateexpiring
-        summary: A certificate ends within two weeks, or has ended.
+        summary: A certificate expires within two weeks, or has expired.
       expr: quorumgate_certificate_expiry_timestamp_seconds{job="monitoring/pushgateway"} - time() < 14 * 86400
       for: 15m
       labels:
         severity: warning
     - alert: QuorumgateReloadFailed
       annotations:
-        description: '{{ $labels.instance }} goes on with its last good {{ $labels.config }} settings, and would not start again.'
+        description: '{{ $labels.instance }} still uses its last valid {{ $labels.config }} configuration, and would fail to restart.'
         runbook_url: docs/runbooks.md#quorumgatereloadfailed
-        summary: Changed files of settings are not in force.
+        summary: A configuration reload failed.
       expr: quorumgate_config_last_reload_successful{job="monitoring/pushgateway"} == 0
       for: 5m
       labels:
         severity: warning
     - alert: QuorumgateAuditLogFailing
       annotations:
-        description: The lines of {{ $labels.instance }} wait in memory, as far as they fit.
+        description: '{{ $labels.instance }} keeps audit records in memory until its buffer is full.'
         runbook_url: docs/runbooks.md#quorumgateauditlogfailing
         summary: An audit log cannot be written.
       expr: quorumgate_audit_failing{job="monitoring/pushgateway"} == 1

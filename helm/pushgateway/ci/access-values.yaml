@@ -1,4 +1,4 @@
-# All ways in from outside, with a sidecar in front that asks who is there.
+# Every kind of external access, behind an authenticating sidecar.
 namespaceOverride: batch
 service:
   type: LoadBalancer

@@ -1,4 +1,4 @@
-# All defaults of the community's chart but those of the image, as people have them who saved the whole file.
+# A full copy of the community chart's default values, except for the image.
 global:
   imageRegistry: ""
   imagePullSecrets: []

@@ -1,4 +1,4 @@
-# A route of Istio's with all that it can have.
+# An Istio route with every supported field.
 networkPolicy:
   ports: [9091]
   egress: true

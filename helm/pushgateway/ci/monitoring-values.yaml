@@ -1,4 +1,4 @@
-# The Prometheus operator scrapes what was pushed once, and how each replica is from all of them.
+# The Prometheus operator scrapes pushed metrics from the Service, and self-metrics from each replica.
 serviceMonitor:
   enabled: true
   kind: ScrapeConfig

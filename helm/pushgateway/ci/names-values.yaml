@@ -1,4 +1,4 @@
-# Ports as other set-ups have them, and their clean-up.
+# Custom ports and the clean-up job, as other set-ups use them.
 containerPortName: pushgateway
 service:
   targetPort: pushgateway

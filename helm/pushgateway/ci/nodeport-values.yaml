@@ -1,4 +1,4 @@
-# A port on every node, open to all, and a route of one's own for Istio.
+# A NodePort that is open to every address, and a custom Istio route.
 service:
   type: NodePort
   nodePort: 32100

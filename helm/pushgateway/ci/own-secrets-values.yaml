@@ -1,4 +1,4 @@
-# Nothing secret is in the values, and nothing is made by chance.
+# Existing Secrets only: the values hold no secrets, and the chart generates none.
 webConfiguration: {existingSecret: {name: own-web}}
 webTLS: {enabled: true, existingSecret: own-tls, serverName: gate.example, clientAuth: required, clientSecret: own-client}
 peerTLS: {enabled: true, existingSecret: "", sharedSecret: own-cluster}

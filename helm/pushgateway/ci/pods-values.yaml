@@ -1,4 +1,4 @@
-# Everything that says what the pods are like, and where they run.
+# All pod and scheduling settings.
 nameOverride: gateway
 fullnameOverride: push
 image:

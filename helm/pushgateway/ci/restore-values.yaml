@@ -1,4 +1,4 @@
-# A first replica with what a Pushgateway has stored, from a file server.
+# The first replica imports a Pushgateway's persistence file from a file server.
 replicaCount: 1
 extraArgs: [--storage.path, /data/gate]
 restore:

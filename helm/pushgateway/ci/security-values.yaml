@@ -1,4 +1,4 @@
-# Everything on, with certificates that the chart makes. tests/kube installs this.
+# All security features, with generated certificates. tests/kube installs this.
 webConfiguration:
   basicAuthUsers: {batch: only-for-tests}
   extra:

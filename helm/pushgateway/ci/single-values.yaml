@@ -1,4 +1,4 @@
-# One replica on a volume that is there already, made of its newest backup.
+# One replica on an existing volume, restored from its newest backup.
 replicaCount: 1
 image:
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef

@@ -1,4 +1,4 @@
-# Volumes of a certain kind, and backups on one that is there already.
+# Custom volume settings, and backups on an existing claim.
 replicaCount: 7
 persistentVolume:
   enabled: true

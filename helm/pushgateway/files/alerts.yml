@@ -1,4 +1,4 @@
-# Alerts for quorumgate: a rule file for Prometheus as it is, and the source of the chart's PrometheusRule.
+# Alerts for quorumgate: a ready-to-use Prometheus rule file, and the source of the chart's PrometheusRule.
 # Where your scrapes have other labels, replace these:
 #   job="pushgateway"   /metrics, at the one address of the cluster
 #   job="quorumgate"    /-/metrics, at each replica
@@ -12,7 +12,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The gateway cannot be scraped.
-          description: 'Prometheus gets nothing from {{ $labels.job }}, so alerts on pushed metrics are blind.'
+          description: 'Prometheus cannot scrape {{ $labels.job }}, so alerts on pushed metrics do not work.'
           runbook_url: docs/runbooks.md#quorumgatedown
 
       - alert: QuorumgateNoLeader
@@ -24,7 +24,7 @@ groups:
           description: 'No replica of {{ $labels.job }} accepts a push.'
           runbook_url: docs/runbooks.md#quorumgatenoleader
 
-      # As the leader counts; who runs a single replica has chosen to have none to spare.
+      # Uses the leader's count. A single replica is exempt, because it has no redundancy by design.
       - alert: QuorumgateQuorumAtRisk
         expr: |-
           max by (namespace, job) (
@@ -35,7 +35,7 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: One more loss ends the quorum.
+          summary: One more failure would lose the quorum.
           description: '{{ $labels.job }} needs each of the {{ $value }} voters that it has left.'
           runbook_url: docs/runbooks.md#quorumgatequorumatrisk
 
@@ -49,8 +49,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The cluster has fewer voters than it wants.
-          description: '{{ $labels.job }} is {{ $value }} short of its wanted number of voters.'
+          summary: The cluster has fewer voters than its target.
+          description: '{{ $labels.job }} is {{ $value }} short of its target voter count.'
           runbook_url: docs/runbooks.md#quorumgatetoofewvoters
 
       # The replicas have already waited for several seconds, and report these causes even without a leader.
@@ -81,8 +81,8 @@ groups:
           description: '{{ $labels.job }} may not survive the loss of its leader.'
           runbook_url: docs/runbooks.md#quorumgatelinkdown
 
-      # A pod that is gone has no `up` any more, so the leader is asked as well, unless QuorumgateMemberFault
-      # names all voters that it misses.
+      # A deleted pod has no `up` series, so also use the leader's count, unless QuorumgateMemberFault
+      # already covers every missing voter.
       - alert: QuorumgateReplicaDown
         expr: |-
           up{job="quorumgate"} == 0
@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A replica is down.
-          description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} does not answer, or does not follow.'
+          description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} is unreachable or is not replicating.'
           runbook_url: docs/runbooks.md#quorumgatereplicadown
 
       - alert: QuorumgateReplicaNotServing
@@ -108,7 +108,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A replica accepts no push, although the cluster has a leader.
-          description: '{{ $labels.instance }} says {{ $labels.reason }}.'
+          description: '{{ $labels.instance }} reports {{ $labels.reason }}.'
           runbook_url: docs/runbooks.md#quorumgatereplicanotserving
 
       - alert: QuorumgateReplicaLags
@@ -123,7 +123,7 @@ groups:
           description: '{{ $labels.instance }} stays more than 5 s behind the leader.'
           runbook_url: docs/runbooks.md#quorumgatereplicalags
 
-      # A replica that differs from a quorum mends itself, so once and briefly wakes nobody.
+      # A replica that diverges from the majority repairs itself, so one brief mismatch does not alert.
       - alert: QuorumgateReplicasDisagree
         expr: |-
           max by (namespace, job) (
@@ -134,7 +134,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Replicas disagree about what is stored.
-          description: 'Digests in {{ $labels.job }} differ at the same index, and that lasts or recurs.'
+          description: 'Digests in {{ $labels.job }} differ at the same index, persistently or repeatedly.'
           runbook_url: docs/runbooks.md#quorumgatereplicasdisagree
 
       # A reused pod address raises the condition for less than a minute: until DNS follows, and 15 s more.
@@ -147,13 +147,13 @@ groups:
           description: '{{ $labels.instance }} rejects a replica of another cluster. If clients reach both clusters, this is a split brain.'
           runbook_url: docs/runbooks.md#quorumgateforeignreplica
 
-      # More than a rolling restart of seven replicas makes.
+      # More than a rolling restart of seven replicas causes.
       - alert: QuorumgateLeaderFlaps
         expr: max by (namespace, job) (increase(quorumgate_leader_changes_total{job="quorumgate"}[15m])) > 10
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The lead changes again and again.
+          summary: The leader changes frequently.
           description: '{{ $labels.job }} had more than 10 leaders in 15 minutes.'
           runbook_url: docs/runbooks.md#quorumgateleaderflaps
 
@@ -166,7 +166,7 @@ groups:
           description: 'Commits of {{ $labels.job }} keep taking more than 500 ms.'
           runbook_url: docs/runbooks.md#quorumgatepushesslow
 
-      # One is enough: it may be the only push of a job for a day.
+      # A single rejection alerts, because it may be a job's only push of the day.
       - alert: QuorumgatePushesRefused
         expr: |-
           sum by (namespace, job, reason) (
@@ -174,8 +174,8 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
-          summary: Requests are refused.
-          description: '{{ $labels.job }} has refused requests in the last 15 minutes: {{ $labels.reason }}.'
+          summary: Requests are rejected.
+          description: '{{ $labels.job }} has rejected requests in the last 15 minutes: {{ $labels.reason }}.'
           runbook_url: docs/runbooks.md#quorumgatepushesrefused
 
       # This counter begins at 1 with the first such push, which `increase` does not see.
@@ -191,7 +191,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Pushes are malformed or inconsistent.
-          description: '{{ $labels.job }} has answered pushes with 400 in the last 15 minutes.'
+          description: '{{ $labels.job }} has rejected pushes with status 400 in the last 15 minutes.'
           runbook_url: docs/runbooks.md#quorumgatepushesinvalid
 
       - alert: QuorumgatePushesRedirected
@@ -216,7 +216,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A job that should have pushed has not.
+          summary: A job has missed an expected push.
           description: 'The next push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} is overdue.'
           runbook_url: docs/runbooks.md#quorumgatepushoverdue
 
@@ -247,8 +247,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The disk of the log is slow.
-          description: 'One fsync in a hundred takes {{ $value | humanizeDuration }} or more at {{ $labels.instance }}.'
+          summary: The Raft log's disk is slow.
+          description: 'The p99 fsync latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}.'
           runbook_url: docs/runbooks.md#quorumgatefsyncslow
 
       - alert: QuorumgateStateDatabaseDown
@@ -256,8 +256,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: A state database is out of use.
-          description: '{{ $labels.instance }} loses nothing, but its next start takes longer.'
+          summary: A state database is unusable.
+          description: '{{ $labels.instance }} loses no data, but its next start takes longer.'
           runbook_url: docs/runbooks.md#quorumgatestatedatabasedown
 
       - alert: QuorumgateCertificateExpiring
@@ -265,7 +265,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A certificate ends within two weeks, or has ended.
+          summary: A certificate expires within two weeks, or has expired.
           description: 'The {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left.'
           runbook_url: docs/runbooks.md#quorumgatecertificateexpiring
 
@@ -274,8 +274,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Changed files of settings are not in force.
-          description: '{{ $labels.instance }} goes on with its last good {{ $labels.config }} settings, and would not start again.'
+          summary: A configuration reload failed.
+          description: '{{ $labels.instance }} still uses its last valid {{ $labels.config }} configuration, and would fail to restart.'
           runbook_url: docs/runbooks.md#quorumgatereloadfailed
 
       - alert: QuorumgateAuditLogFailing
@@ -284,7 +284,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An audit log cannot be written.
-          description: 'The lines of {{ $labels.instance }} wait in memory, as far as they fit.'
+          description: '{{ $labels.instance }} keeps audit records in memory until its buffer is full.'
           runbook_url: docs/runbooks.md#quorumgateauditlogfailing
 
       - alert: QuorumgateAuditLinesLost

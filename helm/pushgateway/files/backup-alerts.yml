@@ -12,7 +12,7 @@ groups:
           description: 'The last successful backup of {{ $labels.backup }} was {{ $value | humanizeDuration }} ago.'
           runbook_url: docs/runbooks.md#quorumgatebackupoverdue
 
-      # It waits, since the first backup of a new cluster is not due yet.
+      # Delayed, because the first backup of a new cluster is not due yet.
       - alert: QuorumgateBackupMissing
         expr: absent(quorumgate_backup_last_success_timestamp_seconds{backup!=""})
         for: 25h

@@ -33,7 +33,7 @@ groups:
           runbook_url: docs/runbooks.md#batchjobdurationhigh
 
       # The newest group counts, since a job that pushes under the name of its pod leaves old ones behind.
-      # It waits, since a punctual push only shows at the next scrape.
+      # Delayed, because a punctual push only shows at the next scrape.
       - alert: BatchJobMissing
         expr: |-
           time() - max by (job) (push_time_seconds{job="my-cron-job"}) > 3600
@@ -45,7 +45,7 @@ groups:
           description: '{{ $labels.job }} has not pushed for an hour.'
           runbook_url: docs/runbooks.md#batchjobmissing
 
-      # It waits, since a run may take a little longer than that of the day before.
+      # Delayed, because a run may take a little longer than that of the day before.
       - alert: BatchJobNotRunning
         expr: |-
           time() - max by (job) (push_time_seconds{job="daily-backup"}) > 24 * 3600

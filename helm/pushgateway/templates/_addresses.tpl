@@ -45,7 +45,7 @@ If the flags are absent or hidden in an @FILE or a $(VARIABLE), it is what prece
 {{- join "," $names }}
 {{- end }}
 
-{{- /* Each replica by the name of its pod: the Service may lead to a login, which tools do not pass. */}}
+{{- /* Each replica's own address. The Service may route to a login proxy, for which tools have no credentials. */}}
 {{- define "pushgateway.endpoints" -}}
 {{- $port := include "pushgateway.behindProxy" . | empty | ternary (include "pushgateway.port" .) "9091" }}
 {{- $after := printf ".%s:%s%s" (include "pushgateway.headless" .) $port (include "pushgateway.routePrefix" .) }}

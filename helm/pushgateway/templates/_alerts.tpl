@@ -1,4 +1,4 @@
-{{- /* Alerts on series that nobody scrapes would fire for ever, and a misspelt name would change nothing. */}}
+{{- /* Rejects alerts on unscraped series, which would always fire, and overrides for unknown alerts. */}}
 {{- define "pushgateway.refuseAlerts" -}}
 {{- $values := .root.Values.prometheusRule }}
 {{- range $selector, $monitor := dict "gateway" "serviceMonitor" "replicas" "podMonitor" }}
@@ -10,12 +10,12 @@
 {{- range .groups }}{{ range .rules }}{{ $names = append $names .alert }}{{ end }}{{ end }}
 {{- range $name, $_ := $values.rules }}
 {{- if not (has $name $names) }}
-{{- fail (printf "\n\nprometheusRule.rules: there is no alert %s. There are %s.\n" $name (join ", " $names)) }}
+{{- fail (printf "\n\nprometheusRule.rules: there is no alert %s. The alerts are %s.\n" $name (join ", " $names)) }}
 {{- end }}
 {{- end }}
 {{- end }}
 
-{{- /* An expression of the plain files, with the labels that the operator gives this release's targets. */}}
+{{- /* Rewrites an expression from files/ with the labels that the operator gives this release's targets. */}}
 {{- define "pushgateway.alertExpression" -}}
 {{- $given := .root.Values.prometheusRule.selectors }}
 {{- $name := include "pushgateway.fullname" .root }}
@@ -32,7 +32,7 @@
 {{- end }}
 {{- end }}
 
-{{- /* What becomes of one rule, as a list in JSON: none, itself, or one for each job that must push. */}}
+{{- /* Expands one rule to a JSON list: empty, the rule itself, or one rule for each job that must push. */}}
 {{- define "pushgateway.alert" -}}
 {{- $values := .root.Values.prometheusRule }}
 {{- $rule := .rule }}

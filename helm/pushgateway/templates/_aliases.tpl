@@ -1,4 +1,4 @@
-{{- /* Lays the keys of other charts over this one's. Helm promises no order of files, so each that reads them calls this. */}}
+{{- /* Merges other charts' keys into this chart's values. Helm's rendering order is undefined, so every file that reads them calls this. */}}
 {{- define "pushgateway.aliases" -}}
 {{- $file := (.Values.pushgateway).persistence | default dict }}
 {{- range list (pick $file "enabled") (.Values.persistence | default dict) }}

@@ -1,4 +1,4 @@
-{{- /* How many replicas may be gone; of a single one, that one. */}}
+{{- /* How many replicas may be down at once; 1 for a single replica. */}}
 {{- define "pushgateway.minority" -}}
 {{ div (sub (int .Values.replicaCount) 1) 2 | max 1 }}
 {{- end }}
@@ -28,7 +28,7 @@
 {{- else }}1{{ end }}
 {{- end }}
 
-{{- /* A number, or a part in percent of a whole, which Kubernetes rounds up. */}}
+{{- /* Resolves a number or a percentage, which Kubernetes rounds up. */}}
 {{- define "pushgateway.share" -}}
 {{- $part := last . | toString }}
 {{- $percent := trimSuffix "%" $part }}

@@ -69,7 +69,7 @@ Where replicas listen for clients, as JSON:
 {{- if and $listener.loopback $sidecars (not (has "9091" (toStrings $listener.ports))) }}true{{ end }}
 {{- end }}
 
-{{- /* Not empty if the Service leads to the replicas themselves, and not to a sidecar. */}}
+{{- /* Not empty if the Service routes to the replicas themselves, and not to a sidecar. */}}
 {{- define "pushgateway.servesDirectly" -}}
 {{- $ports := (include "pushgateway.listener" . | fromJson).ports | toStrings }}
 {{- if has (include "pushgateway.targetPort" .) (append $ports (include "pushgateway.portName" .)) }}true{{ end }}
@@ -104,7 +104,7 @@ Where replicas listen for clients, as JSON:
 {{- $target := include "pushgateway.targetPort" . }}
 {{- $mayBeProxy := and $sidecars (eq $target (toString .Values.service.targetPort)) }}
 {{- if and (eq $target "9091") (not $mayBeProxy) (not (has $target (toStrings $listener.ports))) }}
-- The Service leads to port 9091, which is not in your --web.listen-address. Set service.targetPort to {{ $listener.port }}, unless a proxy listens on 9091.
+- The Service routes to port 9091, which is not in your --web.listen-address. Set service.targetPort to {{ $listener.port }}, unless a proxy listens on 9091.
 {{- end }}
 {{- $https := list ((.Values.liveness.probe).httpGet).scheme ((.Values.readiness.probe).httpGet).scheme .Values.serviceMonitor.scheme | toJson | lower | contains "https" }}
 {{- $ownWeb := or (include "pushgateway.flag" (dict "root" . "name" "web.config.file")) ((.Values.webConfiguration).existingSecret).name }}

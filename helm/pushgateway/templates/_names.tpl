@@ -13,7 +13,7 @@
 {{ include "pushgateway.fullname" . }}-headless
 {{- end }}
 
-{{- /* Values of the community's chart name it so. */}}
+{{- /* The community chart's name for this helper, which values files may use. */}}
 {{- define "pushgateway.portName" -}}
 {{ .Values.containerPortName | default "metrics" }}
 {{- end }}
@@ -52,7 +52,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" }}
 {{- end }}
 
-{{- /* Of an object. All but `root` are optional; `suffix` is appended to the release's name, `name` replaces it. */}}
+{{- /* An object's metadata. Only `root` is required; `suffix` is appended to the release's name, and `name` replaces it. */}}
 {{- define "pushgateway.metadata" -}}
 name: {{ default (include "pushgateway.fullname" .root) .name }}{{ .suffix }}
 namespace: {{ default (include "pushgateway.namespace" .root) .namespace }}

@@ -7,7 +7,7 @@
 {{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ end }}
 {{- end }}
 
-{{- /* What every container of the image has. */}}
+{{- /* Fields shared by all containers that run the image. */}}
 {{- define "pushgateway.container" -}}
 image: {{ include "pushgateway.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -17,7 +17,7 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{- /* What every pod of the release has. */}}
+{{- /* Fields shared by all pods of the release. */}}
 {{- define "pushgateway.podSpec" -}}
 enableServiceLinks: false
 {{- with concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
@@ -65,7 +65,7 @@ volumeMounts:
 
 {{- /*
 A pod with such a container: `args`, and optionally `volume`, which is mounted at /backup, and `resources`.
-It has the namespace's default account, since a hook can run before the chart's own is there.
+It uses the namespace's default service account, because a hook can run before the chart's account exists.
 */}}
 {{- define "pushgateway.toolPodSpec" -}}
 restartPolicy: Never
@@ -95,7 +95,7 @@ volumes:
 {{- toYaml $all }}
 {{- end }}
 
-{{- /* The same as the template of a job. */}}
+{{- /* The tool pod as a Job's template. */}}
 {{- define "pushgateway.toolPod" -}}
 metadata:
   labels:

@@ -1,4 +1,4 @@
-{{- /* The program refuses most flags when they are given twice, so those of extraArgs replace these. */}}
+{{- /* The server rejects most repeated flags, so flags in extraArgs replace these. */}}
 {{- define "pushgateway.args" -}}
 {{- $given := dict }}
 {{- range .Values.extraArgs }}

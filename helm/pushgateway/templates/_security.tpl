@@ -1,9 +1,9 @@
 {{- /*
-What follows from the values about security, as JSON:
+The security settings derived from the values, as JSON:
   secrets    the Secrets that are mounted, by the names of their volumes
-  login      how the chart lets its own pods and its monitor in: "token", "password", or not at all
+  login      how the chart's pods and monitor authenticate: "token", "password", or not at all
   lockedOut  whether its pods may be asked for credentials that they do not have, or cannot reach the replicas
-  mayPass    whether they get in all the same if a file in extraArgs, or a proxy on port 9091, requires no credentials
+  mayPass    whether they still have access if a file in extraArgs, or a proxy on port 9091, requires no credentials
   internal   the port of the internal listener, if there is one
 */}}
 {{- define "pushgateway.security" -}}
@@ -78,7 +78,7 @@ cluster.tls.allowed-name: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{- /* The replicas' flags for what the values switch on, as a list. */}}
+{{- /* The replicas' flags for the enabled security features, as a list. */}}
 {{- define "pushgateway.switchedArgs" -}}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- if get $security.secrets "web-config" }}
@@ -120,7 +120,7 @@ cluster.tls.allowed-name: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{- /* What lets `ctl` in, as a map of variables. They name files, which follow their Secrets. */}}
+{{- /* The credentials of `ctl`, as a map of variables. They name files, so that changes to the Secrets take effect. */}}
 {{- define "pushgateway.toolVariables" -}}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- if (.Values.webTLS).enabled }}
@@ -144,13 +144,13 @@ QUORUMGATE_{{ regexReplaceAll "[.-]" $flag "_" | upper }}: {{ quote $value }}
 {{- end }}
 {{- end }}
 
-{{- /* `volumes` and `mounts` of those files as JSON: for a replica, or for a `tool`, which gets what it needs only. */}}
+{{- /* `volumes` and `mounts` of those files as JSON: for a replica, or for a `tool`, which gets only the files it needs. */}}
 {{- define "pushgateway.files" -}}
 {{- $sources := dict }}
 {{- range $volume, $secret := (include "pushgateway.security" .root | fromJson).secrets }}
 {{- $source := dict "secretName" $secret }}
 {{- if $.tool }}
-{{- /* A hook runs before the Secrets of its own revision are there. */}}
+{{- /* A hook runs before the Secrets of its own revision exist. */}}
 {{- $_ := set $source "optional" true }}
 {{- if eq $volume "web-tls" }}{{ $_ = set $source "items" (list (dict "key" "ca.crt" "path" "ca.crt")) }}{{ end }}
 {{- end }}
@@ -168,7 +168,7 @@ QUORUMGATE_{{ regexReplaceAll "[.-]" $flag "_" | upper }}: {{ quote $value }}
 {{- $volumes := list }}
 {{- $mounts := list }}
 {{- range $volume, $source := $sources }}
-{{- /* The first is where the community's chart has it, and files in such a Secret may say so. */}}
+{{- /* The first path is the community chart's, because files in an existing Secret may refer to it. */}}
 {{- $path := eq $volume "web-config" | ternary "/etc/config" (printf "/etc/quorumgate/%s" $volume) }}
 {{- $volumes = append $volumes (set $source "name" $volume) }}
 {{- $mounts = append $mounts (dict "name" $volume "mountPath" $path "readOnly" true) }}

@@ -1,14 +1,14 @@
-{{- /* A list of what works, but perhaps not as expected. */}}
+{{- /* Warnings about values that are valid but may not work as expected, as a list. */}}
 {{- define "pushgateway.warnings" -}}
 {{- if eq (int .Values.replicaCount) 1 }}
-- With one replica, pushes fail while it restarts, and what is stored is on a single disk. Set replicaCount to 3.
+- With one replica, pushes fail while it restarts, and the data is on a single disk. Set replicaCount to 3.
 {{- end }}
 {{- if not .Values.persistentVolume.enabled }}
-- persistentVolume.enabled is off, so all that was pushed is lost when all pods are deleted at once. If most are, the gateway is down until you run `quorumgate ctl recover --force-new-cluster` in a surviving pod.
+- persistentVolume.enabled is off, so all pushed metrics are lost when all pods are deleted at once. If a majority is deleted, the gateway is down until you run `quorumgate ctl recover --force-new-cluster` in a surviving pod.
 {{- end }}
 {{- $memory := ((.Values.resources).limits).memory }}
 {{- if and $memory (lt (include "pushgateway.mebibytes" $memory | float64) 122.0) }}
-- resources.limits.memory is {{ $memory }}. A replica takes 22 MiB empty and 90 MiB with 300,000 series, and all replicas reach the limit together. Set at least 128Mi.
+- resources.limits.memory is {{ $memory }}. A replica uses 22 MiB empty and 90 MiB with 300,000 series, and all replicas reach the limit together. Set at least 128Mi.
 {{- end }}
 {{- $volume := .Values.persistentVolume }}
 {{- $size := $volume.enabled | ternary (and (not $volume.existingClaim) $volume.size) ($volume.emptyDir).sizeLimit }}
@@ -39,16 +39,16 @@
 {{- end }}
 {{- $evictable := include "pushgateway.evictable" . | int }}
 {{- if gt $evictable (include "pushgateway.minority" . | int) }}
-- podDisruptionBudget would let {{ $evictable }} of {{ .Values.replicaCount }} replicas be evicted at once, and the rest could store nothing. So it is one at a time; delete it from your values.
+- podDisruptionBudget would let {{ $evictable }} of {{ .Values.replicaCount }} replicas be evicted at once, which would lose the quorum. The chart allows one at a time instead. Delete podDisruptionBudget from your values.
 {{- end }}
 {{- if hasSuffix "/-/ready" ((.Values.liveness.probe.httpGet).path | default "") }}
-- liveness.probe asks /-/ready, which has replicas killed while they wait for each other. Let it ask /-/healthy.
+- liveness.probe checks /-/ready, so Kubernetes restarts replicas that are waiting for a quorum. Use /-/healthy.
 {{- end }}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- if (include "pushgateway.listener" . | fromJson).loopback }}
 - With --web.listen-address on a loopback address only, `helm test` checks only readiness, and a change of replicaCount may fail.
 {{- else if $security.lockedOut }}
-- Without tools.existingSecret, `helm test` only asks for readiness, and a change of replicaCount may fail.
+- Without tools.existingSecret, `helm test` checks only readiness, and a change of replicaCount may fail.
 {{- end }}
 {{- if and $security.lockedOut (not $security.secrets.tools) (or .Values.backup.enabled (.Values.cleanup).enabled) }}
 - Backups and the clean-up have no credentials, so they fail if your file or proxy requires any. In that case, set tools.existingSecret.
@@ -58,16 +58,16 @@
 - Egress is restricted. Unless another policy allows connections to the bucket, add it to networkPolicy.extraEgress.
 {{- end }}
 {{- if and (or $security.login $security.lockedOut $security.secrets.tools) (not (.Values.peerTLS).enabled) }}
-- The port between replicas asks for no credentials, and only a network policy closes it. Set peerTLS.enabled.
+- The peer port is unauthenticated, and only a network policy protects it. Set peerTLS.enabled.
 {{- end }}
 {{- if and (.Values.webTLS).enabled (or .Values.ingress.enabled ((.Values.route).main).enabled (.Values.istioGateway).enabled) }}
-- With webTLS, your ingress or gateway must speak TLS to the Service; each has its own setting for that.
+- With webTLS, your ingress or gateway must connect to the Service over TLS. Enable that in its settings.
 {{- end }}
 {{- include "pushgateway.flagWarnings" . }}
 {{- include "pushgateway.platformWarnings" . }}
 {{- $scrape := "prometheus.io/scrape" }}
 {{- if has "true" (list (get (.Values.podAnnotations | default dict) $scrape | toString) (get (.Values.serviceAnnotations | default dict) $scrape | toString)) }}
-- The annotation {{ $scrape }} has each replica scraped, and each has everything that was pushed. Delete it.
+- The annotation {{ $scrape }} makes Prometheus scrape each replica, which duplicates all pushed metrics. Delete it.
 {{- end }}
 {{- $ignored := dict
   "runAsStatefulSet" "there is always a StatefulSet"
@@ -80,7 +80,7 @@
 {{- end }}
 {{- range $key := list "caFile" "certFile" "keyFile" }}
 {{- if and (eq (include "pushgateway.monitorKind" $) "ScrapeConfig") (get ($.Values.serviceMonitor.tlsConfig | default dict) $key) }}
-- serviceMonitor.tlsConfig.{{ $key }} is ignored, since a ScrapeConfig names Secrets and no files of Prometheus.
+- serviceMonitor.tlsConfig.{{ $key }} is ignored, since a ScrapeConfig can refer to Secrets, but not to files in the Prometheus pod.
 {{- end }}
 {{- end }}
 {{- if .Values.serviceMonitor.relabelings | toJson | contains "__meta_kubernetes_" }}

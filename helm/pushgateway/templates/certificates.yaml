@@ -1,4 +1,4 @@
-{{- /* Each certificate that no existing Secret has: asked of cert-manager, or made once and then kept. */}}
+{{- /* Certificates without an existing Secret: requested from cert-manager, or generated once and then kept. */}}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- $name := include "pushgateway.fullname" . }}
 {{- $namespace := include "pushgateway.namespace" . }}

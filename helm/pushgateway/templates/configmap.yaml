@@ -1,4 +1,4 @@
-# Not in the pod template: a replica reads this when it starts, so that another number restarts none.
+# Read at startup. It is outside the pod template, so that a change of replicaCount restarts no replica.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,7 +9,7 @@ data:
   expect: {{ .Values.replicaCount | quote }}
 {{- with include "pushgateway.toolVariables" . | fromYaml }}
 ---
-# Not in the tools' pods: a hook meets the replicas as they are before its upgrade.
+# Outside the tools' pod templates, because a hook needs the settings that the replicas have before the upgrade.
 apiVersion: v1
 kind: ConfigMap
 metadata:

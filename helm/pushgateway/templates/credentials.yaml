@@ -1,4 +1,4 @@
-{{- /* The two files that say who gets in, with an entry each for the chart's own pods and for its monitor. */}}
+{{- /* The web and auth configuration files, with entries for the chart's own pods and its monitor. */}}
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- $monitor := .Values.serviceMonitor }}
 {{- $web := .Values.webConfiguration | default dict }}

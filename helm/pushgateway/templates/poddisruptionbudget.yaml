@@ -8,11 +8,11 @@ spec:
   selector:
     matchLabels:
       {{- include "pushgateway.selectorLabels" . | nindent 6 }}
-  # A pod that is not ready may go, unless its data would go with it.
+  # An unready pod may be evicted, unless that would delete its data.
   {{- $policy := .Values.persistentVolume.enabled | ternary "AlwaysAllow" "IfHealthyBudget" }}
   {{- $budget := include "pushgateway.budget" . | fromYaml }}
   {{- if include "pushgateway.evictable" . | int | lt (include "pushgateway.minority" . | int) }}
-  # podDisruptionBudget would let a majority go, and nothing be stored.
+  # Overrides podDisruptionBudget, which would allow a loss of quorum.
   {{- $budget = omit $budget "minAvailable" "maxUnavailable" }}
   {{- end }}
   {{- if not (or (hasKey $budget "minAvailable") (hasKey $budget "maxUnavailable")) }}

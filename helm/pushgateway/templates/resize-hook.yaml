@@ -1,7 +1,7 @@
 {{- /*
-Replicas that are to go must be no members any more when they stop, or 3 of which 2 go are left without a quorum.
-Those that come vote only if the cluster wants as many voters.
-Of an upgrade the cluster tells whether the number changes; a rollback runs this as it was rendered long before it.
+Surplus replicas must leave the cluster before they stop; otherwise scaling from 3 to 1 would lose the quorum.
+New replicas become voters only if the target voter count is raised.
+An upgrade can look up whether the count changes. A rollback cannot: it runs the hook as it was originally rendered.
 */}}
 {{- if .Values.resizeHook.enabled }}
 {{- $set := lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .) }}
@@ -9,7 +9,7 @@ Of an upgrade the cluster tells whether the number changes; a rollback runs this
 {{- $grows := false }}
 {{- if $set }}
 {{- $shrinks = gt (int $set.spec.replicas) (int .Values.replicaCount) }}
-{{- /* Of none, nobody is there to be told. */}}
+{{- /* A StatefulSet that is scaled to 0 has no replica to notify. */}}
 {{- $grows = and (gt (int $set.spec.replicas) 0) (lt (int $set.spec.replicas) (int .Values.replicaCount)) }}
 {{- end }}
 {{- /* A hook that may lack credentials runs only if the number is known to change. */}}
@@ -26,7 +26,7 @@ spec:
   template:
     {{- $keep := include "pushgateway.replicas" (dict "root" . "before" "" "after" "") }}
     {{- $args := list "member" "keep" $keep "--endpoint" (include "pushgateway.endpoints" .) }}
-    {{- /* Before the first sync nobody is there, and nothing must keep a release that is down from being mended. */}}
+    {{- /* No replica exists before the first sync, and the hook must not block the repair of a release that is down. */}}
     {{- if not (and $set $shrinks) }}{{ $args = append $args "--allow-absent" }}{{ end }}
     {{- include "pushgateway.toolPod" (dict "root" . "args" $args) | nindent 4 }}
 {{- end }}

@@ -1,11 +1,11 @@
-# Names for the replicas. No port has the name of the client Service's, or a ServiceMonitor could scrape each replica.
+# DNS names for the replicas. Port names differ from the client Service's, so that no ServiceMonitor scrapes each replica.
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "pushgateway.metadata" (dict "root" . "suffix" "-headless") | nindent 2 }}
 spec:
   clusterIP: None
-  # They must find each other before any of them is ready.
+  # Replicas must discover each other before they can become ready.
   publishNotReadyAddresses: true
   selector:
     {{- include "pushgateway.selectorLabels" . | nindent 4 }}

@@ -12,7 +12,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicaCount }}
   serviceName: {{ include "pushgateway.headless" . }}
-  # None is ready before the others are there.
+  # Pods must start together, because a replica is not ready until the cluster has formed.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:

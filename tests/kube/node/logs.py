@@ -21,7 +21,7 @@ def serve(nodes: Nodes, certificate: Path) -> None:
                 execute(self, found, parse_qs(url.query, keep_blank_values=True)["command"])
                 return
             try:
-                content = (nodes.pod(namespace, name).folder / f"{container}.log").read_bytes()
+                content = (nodes.pod(namespace, name).directory / f"{container}.log").read_bytes()
             except (LookupError, FileNotFoundError) as error:
                 self.send_error(404, str(error))
                 return

@@ -17,10 +17,10 @@ HEARTBEAT_SECONDS = 2
 class Nodes:
     """A set of nodes, each in its own zone. A node is Ready until `lose` is called for it."""
 
-    def __init__(self, api: Api, images: Images, folder: Path, count: int):
+    def __init__(self, api: Api, images: Images, directory: Path, count: int):
         self._api = api
         self._images = images
-        self._folder = folder
+        self._directory = directory
         self._names = [f"node-{number}" for number in range(count)]
         self._lost: set[str] = set()
         self._pods: dict[str, Pod] = {}
@@ -68,7 +68,7 @@ class Nodes:
                 if not node or node in self._lost:
                     continue
                 if uid not in self._pods:
-                    self._pods[uid] = Pod(self._api, self._images, manifest, self._pods_started, self._folder)
+                    self._pods[uid] = Pod(self._api, self._images, manifest, self._pods_started, self._directory)
                     self._pods_started += 1
                 if "deletionTimestamp" in manifest["metadata"]:
                     self._pods[uid].terminate(manifest["metadata"]["deletionGracePeriodSeconds"])

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 def script(container: "Container", program: str, image_path: str) -> str:
     """The bash script that sets up the container, then execs the command given in its arguments."""
     pod = container.pod
-    root = shlex.quote(str(pod.folder / f"{container.name}.root"))
+    root = shlex.quote(str(pod.directory / f"{container.name}.root"))
     user, group = container.security("runAsUser") or 0, container.security("runAsGroup") or 0
     if container.security("runAsNonRoot") and not user:
         return "echo 'container has runAsNonRoot and would run as root' >&2; exit 1"
@@ -24,7 +24,7 @@ def script(container: "Container", program: str, image_path: str) -> str:
         "for path in null zero full random urandom; do touch dev/$path; mount --bind /dev/$path dev/$path; done",
         "mount -t proc proc proc",
         "cp /etc/passwd /etc/group /etc/nsswitch.conf etc",
-        f"cp {pod.folder}/resolv.conf {pod.folder}/hosts etc",
+        f"cp {pod.directory}/resolv.conf {pod.directory}/hosts etc",
     ]
     if program != "/":
         lines.append(f"install -D {shlex.quote(program)} .{shlex.quote(image_path)}")

@@ -32,6 +32,6 @@ class DisksTest(unittest.TestCase):
             return {"metadata": metadata, "spec": spec, "status": {"phase": "Pending"}}
 
         api = Claims(claim("waits"), claim("needed", **{CHOSEN: "node-1"}))
-        with tempfile.TemporaryDirectory() as folder:
-            Disks(api, Path(folder)).update()
+        with tempfile.TemporaryDirectory() as directory:
+            Disks(api, Path(directory)).update()
         self.assertEqual([item["metadata"]["name"] for item in api.created], [STORAGE_CLASS, "disk-needed"])

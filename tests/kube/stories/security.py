@@ -37,8 +37,8 @@ def secured(gate: Gate, load: Load) -> str:
     gate.make_claim(f"{BACKUPS}-{SECOND}")
     try:
         run("helm", "install", *release)
-        with tempfile.TemporaryDirectory() as folder:
-            client = Client(gate, Path(folder))
+        with tempfile.TemporaryDirectory() as directory:
+            client = Client(gate, Path(directory))
             _use(client)
             run("helm", "test", SECOND)
             run("kubectl", "exec", f"{NAME}-0", "--", "quorumgate", "ctl", "status")
@@ -66,18 +66,18 @@ def _secret(gate: Gate, name: str) -> dict[str, str]:
 class Client:
     """Runs curl against the Service, with the CA and client certificate from the initial install."""
 
-    def __init__(self, gate: Gate, folder: Path):
+    def __init__(self, gate: Gate, directory: Path):
         for name, text in _secret(gate, "client-tls").items():
-            (folder / name).write_text(text)
+            (directory / name).write_text(text)
         self.monitor = "--oauth2-bearer", _secret(gate, "scrape")["token"]
-        self._folder = folder
+        self._directory = directory
         self._address = gate.get("service", NAME)["spec"]["clusterIP"]
 
     def request(self, path: str, *options: str, tls: str = "--cert tls.crt --key tls.key") -> str:
         """The response body followed by the status code, which is 000 without a response."""
         where = "--noproxy", "*", "--resolve", f"gate.example:9091:{self._address}", f"https://gate.example:9091{path}"
         command = ["curl", "-sm10", "-w%{http_code}", "--cacert", "ca.crt", *tls.split(), *options, *where]
-        return subprocess.run(command, cwd=self._folder, capture_output=True, text=True, check=False).stdout
+        return subprocess.run(command, cwd=self._directory, capture_output=True, text=True, check=False).stdout
 
     def status_error(self, status: str, path: str, *options: str) -> str:
         response = self.request(path, *options)

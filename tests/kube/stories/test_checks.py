@@ -49,7 +49,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self._respond(200, "")
 
     def do_GET(self) -> None:
-        shown = self.server.before if self.server.flaw == "shows old things" else self.server.stored
+        shown = self.server.before if self.server.flaw == "serves stale data" else self.server.stored
         lines = (f'pushed{{instance="",job="load",place="{place}"}} {number}' for place, number in dict(shown).items())
         self._respond(200, "\n".join(lines))
 
@@ -86,7 +86,7 @@ class LoadTest(unittest.TestCase):
     def test_flaws_are_noticed(self) -> None:
         for flaw, word in {
             "forgets": "stale response",
-            "shows old things": "stale response",
+            "serves stale data": "stale response",
             "refuses": "503",
             "hangs up": "RemoteDisconnected",
         }.items():

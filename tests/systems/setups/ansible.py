@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 
 import ingress
-from place import Gateway
+from gateway import Gateway
 from replicas import eventually
 from shell import has, refused, same, sh
 from stack import Stack

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from place import Gateway
+from gateway import Gateway
 from replicas import eventually
 from shell import has, same
 from watching import Prometheus, static_scrape

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import ingress
-from place import BEFORE, Gateway
+from gateway import BEFORE, Gateway
 from replicas import eventually
 from shell import has, same, sh
 from watching import Prometheus, static_scrape

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 import files
-from place import Gateway
+from gateway import Gateway
 from replicas import eventually
 from shell import apply, has, same, sh
 from stack import Stack
@@ -103,8 +103,8 @@ def secured(gateway: Gateway, stack: Stack) -> Iterator[str]:
     wanted = {("push", 401, "anonymous"), ("push", 200, "user:batch"), ("delete", 202, "user:batch")}
     eventually(lambda: same(audited(), wanted))
     run_now(gateway, "backup")
-    folder = gateway.get(f"pv {gateway.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
-    has(sh(f"quorumgate ctl snapshot inspect {folder}/*.snapshot | tr -s ' '"), "groups 1\n")
+    directory = gateway.get(f"pv {gateway.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
+    has(sh(f"quorumgate ctl snapshot inspect {directory}/*.snapshot | tr -s ' '"), "groups 1\n")
     run_now(gateway, "cleanup", week="1s")
     same(re.findall(r'push_time_seconds{.*job="(.*?)"', gateway.scrape()), ["quorumgate_backup"])
     gateway.access = ""

@@ -4,7 +4,7 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
-from place import Gateway
+from gateway import Gateway
 from replicas import eventually
 from shell import STAND_INS, has, refused, same, sh
 from stack import Stack

@@ -1,5 +1,5 @@
-# Pushes through the Service, and reads that from the Service and from every replica. A Service that leads to a
-# sidecar, such as a login, is left out.
+# Pushes through the Service, and reads the metric back from the Service and every replica. Skips a Service that
+# routes to a sidecar, such as a login proxy.
 apiVersion: v1
 kind: Pod
 metadata:

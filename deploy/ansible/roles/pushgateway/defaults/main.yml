@@ -20,6 +20,6 @@ pushgateway_values: {}
 pushgateway_release: prometheus-pushgateway
 pushgateway_namespace: monitoring
 pushgateway_timeout: 5m
-# Both on the machine that runs Ansible.
+# Both are on the Ansible control node.
 pushgateway_chart: "{{ role_path }}/../../../../helm/pushgateway"
 pushgateway_kubeconfig: "{{ lookup('env', 'KUBECONFIG') }}"

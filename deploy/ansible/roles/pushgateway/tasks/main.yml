@@ -13,7 +13,7 @@
       changed_when: false
       check_mode: false
 
-    - name: Read what is installed
+    - name: Read the installed release
       ansible.builtin.command: "{{ pushgateway_helm }} get manifest {{ pushgateway_release | quote }}"
       register: pushgateway_installed
       when: pushgateway_found != {}
@@ -24,7 +24,7 @@
       ansible.builtin.import_tasks: present.yml
       when: addon_pushgateway | bool
 
-    - name: Remove it, but for its volumes
+    - name: Uninstall the release and keep its volumes
       ansible.builtin.command: >-
         {{ pushgateway_helm }} uninstall {{ pushgateway_release | quote }} --wait --cascade=foreground
         {{ '--dry-run' if ansible_check_mode else '' }}

@@ -1,26 +1,26 @@
-- name: Leave the release of another chart alone
+- name: Fail if the release belongs to another chart
   ansible.builtin.fail:
     msg: >-
       {{ pushgateway_release }} is a release of {{ pushgateway_found.chart }}, which cannot be upgraded to this chart.
-      This removes it, with what it has stored: {{ pushgateway_helm }} uninstall {{ pushgateway_release }}
+      To remove it and its data: {{ pushgateway_helm }} uninstall {{ pushgateway_release }}
   when: pushgateway_found != {} and not pushgateway_is_ours | bool
 
-- name: Ask by which labels Prometheus selects monitors and rules
+- name: Read the labels by which Prometheus selects monitors and rules
   ansible.builtin.command: "{{ pushgateway_kubectl }} get prometheuses.monitoring.coreos.com --output json"
   register: pushgateway_stack
   when: addon_prometheus_stack | bool
   changed_when: false
   check_mode: false
 
-- name: Refuse a Prometheus that would scrape nothing
+- name: Fail if Prometheus would scrape nothing
   ansible.builtin.fail:
     msg: >-
       No Prometheus in {{ pushgateway_namespace }} has a scrapeConfigSelector.
       Install or upgrade the Prometheus stack first, or set addon_prometheus_stack to false.
   when: addon_prometheus_stack | bool and pushgateway_prometheus.spec.scrapeConfigSelector is not defined
 
-# Helm makes a revision of every upgrade, also of one that changes nothing.
-- name: Compare it with what is wanted
+# Helm creates a revision for every upgrade, even if nothing changes.
+- name: Compare the release with the desired state
   ansible.builtin.command:
     cmd: "{{ pushgateway_upgrade }} --dry-run=server --output json"
     stdin: "{{ pushgateway_wanted | to_json }}"
@@ -48,7 +48,7 @@
   when: pushgateway_plan is changed
   changed_when: true
 
-# A StatefulSet does not do this by itself; one at a time, so that each gets its data from the others.
+# The StatefulSet does not replace them. Replace one at a time, so that each replica gets its data from the others.
 - name: Replace the pods that have no volume yet
   ansible.builtin.shell: |
     set -e
