@@ -41,7 +41,7 @@ restore() { # N [FLAG...]
   "$Q" ctl snapshot restore "$D/backup" --storage.path "$D/$1" --cluster.name "${NAME:-gate-$1}" "${@:2}" > /dev/null
 }
 
-end_by() { # SIGNAL EXPECTED_STATUS N...
+stop_with() { # SIGNAL EXPECTED_STATUS N...
   local n status signal=$1 expected=$2; shift 2
   all_running
   for n in "$@"; do kill "-$signal" "${PID[$n]}"; done
@@ -52,8 +52,8 @@ end_by() { # SIGNAL EXPECTED_STATUS N...
     [ "$status" = "$expected" ] || fail "gate-$n exited with status $status after SIG$signal"
   done
 }
-stop() { end_by TERM 0 "$@"; }
-crash() { end_by KILL 137 "$@"; }
+stop() { stop_with TERM 0 "$@"; }
+crash() { stop_with KILL 137 "$@"; }
 # Stops these replicas and kills the rest. Any quorum can acknowledge a push, so wait until these have the last one.
 lose_all_but() { # N...
   local n
@@ -72,7 +72,7 @@ ready() { curl -s -m 2 -o /dev/null -w '%{http_code}' "$(url "$1")/-/ready" || t
 why() { curl -sS -m 12 "$(url "$1")/-/ready"; }
 scrape() { curl -fsS -m 12 "$(url "$1")/metrics"; }
 is_ready() { [ "$(ready "$1")" = 200 ]; }
-says() { grep -q -- "$2" <<< "$(why "$1")"; } # N PATTERN
+reports() { grep -q -- "$2" <<< "$(why "$1")"; } # N PATTERN
 shows() { grep -q "^m{.*job=\"$2\"" <<< "$(scrape "$1")"; } # N JOB
 lacks() { # N JOB
   local shown
@@ -80,7 +80,7 @@ lacks() { # N JOB
   if grep -q "^m{.*job=\"$2\"" <<< "$shown"; then fail "gate-$1 shows $2"; fi
 }
 self_metric() { curl -fsS -m 12 "$(url "$1")/-/metrics" | awk -v name="$2" 'index($1, name) == 1 { print $2 }'; } # N PREFIX
-sees_stranger() { [ "$(self_metric "$1" 'quorumgate_trouble{reason="foreign_replica"')" = 1 ]; }
+sees_foreign_replica() { [ "$(self_metric "$1" 'quorumgate_trouble{reason="foreign_replica"')" = 1 ]; }
 responds() { # PATTERN N...: whether the status of /-/ready matches at any of them
   local n pattern=$1; shift
   all_running
@@ -97,14 +97,14 @@ eventually() { # DESCRIPTION COMMAND...
 }
 until_ready() { local n; for n in "$@"; do eventually "gate-$n to be ready" responds 200 "$n"; done; }
 until_waiting() { local n; for n in "$@"; do eventually "gate-$n to wait" responds 503 "$n"; done; }
-until_answering() { local n; for n in "$@"; do eventually "gate-$n to respond" responds '200|503' "$n"; done; }
+until_responding() { local n; for n in "$@"; do eventually "gate-$n to respond" responds '200|503' "$n"; done; }
 until_any_ready() { eventually "one of $* to be ready" responds 200 "$@"; }
-until_says() { until_answering "$1"; eventually "gate-$1 to report: $2" says "$@"; } # N PATTERN
-until_seeing_stranger() { # N...: in its metric and in its log
+until_reports() { until_responding "$1"; eventually "gate-$1 to report: $2" reports "$@"; } # N PATTERN
+until_foreign_replica_seen() { # N...: in its metric and in its log
   local n
   for n in "$@"; do
-    until_answering "$n"
-    eventually "gate-$n to report a foreign replica" sees_stranger "$n"
+    until_responding "$n"
+    eventually "gate-$n to report a foreign replica" sees_foreign_replica "$n"
     eventually "gate-$n to log a foreign replica" grep -q 'belongs to another cluster' "$D/$n.log"
   done
 }
@@ -138,7 +138,7 @@ lead() { curl -fsS -m 12 -o /dev/null -X PUT "$(url 1)/api/v1/admin/leader/trans
 until_settled() { # N...
   local n _ now last='' same=0
   for _ in $(seq "$PATIENCE"); do
-    until_answering "$@"
+    until_responding "$@"
     now=$(for n in "$@"; do ready "$n"; done)
     if [ "$now" = "$last" ]; then same=$((same + 1)); else same=0; fi
     if [ "$same" = 6 ]; then return; fi
@@ -158,7 +158,7 @@ one_truth() { # serving|waiting N...
   if [ "$expect" = serving ] && [ "${#acknowledged[@]}" = "$before" ]; then fail "no replica accepts a push"; fi
   sleep 1
   for n in "$@"; do
-    until_answering "$n"
+    until_responding "$n"
     if ! is_ready "$n"; then echo "gate-$n waits: $(why "$n" | tr '\n' ' ' | cut -c1-600)"; continue; fi
     shown=$(scrape "$n")
     checked=$((checked + 1))

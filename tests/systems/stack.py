@@ -3,8 +3,8 @@
 import base64
 from typing import Any
 
-from operator_crds import GROUP, KINDS, definitions
 from gateway import Gateway
+from operator_crds import GROUP, KINDS, definitions
 from replicas import eventually
 from service_monitor import discovered, relabel_configs
 from shell import apply, sh
