@@ -146,8 +146,8 @@ fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {
     Step { at_ms, for_ms, fault }
 }
 
-fn aim(whom: Role) -> Selector {
-    Selector { whom, draw: 0 }
+fn aim(role: Role) -> Selector {
+    Selector { role, draw: 0 }
 }
 
 /// Cuts the power everywhere during slow fsyncs, while much data is not yet durable.

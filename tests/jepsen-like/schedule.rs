@@ -119,8 +119,8 @@ impl Schedule {
             Fault::PowerCutAt { place, .. } => Some(place.clone()),
             _ => None,
         };
-        let places: BTreeSet<String> = self.steps.iter().filter_map(place).collect();
-        places.into_iter().collect()
+        let failpoints: BTreeSet<String> = self.steps.iter().filter_map(place).collect();
+        failpoints.into_iter().collect()
     }
 
     pub(crate) fn write(&self, path: &Path) -> std::io::Result<()> {

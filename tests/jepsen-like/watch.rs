@@ -25,8 +25,8 @@ pub(crate) struct Watch {
 /// All samples, in chronological order.
 #[derive(Default)]
 pub(crate) struct Samples {
-    pub(crate) sightings: Vec<StatusSample>,
-    pub(crate) signs: Vec<HealthSample>,
+    pub(crate) status_samples: Vec<StatusSample>,
+    pub(crate) health_samples: Vec<HealthSample>,
 }
 
 #[derive(Clone)]
@@ -34,7 +34,7 @@ struct Watcher {
     number: usize,
     name: String,
     web: SocketAddr,
-    lives: Arc<Vec<Incarnation>>,
+    incarnations: Arc<Vec<Incarnation>>,
     epoch: Instant,
     /// Whether to sample readiness too.
     operated: bool,
@@ -48,7 +48,7 @@ impl Watch {
                 number,
                 name: world.name(number).to_owned(),
                 web: world.network.web(number),
-                lives: Arc::clone(&world.incarnations),
+                incarnations: Arc::clone(&world.incarnations),
                 epoch: world.epoch,
                 operated: world.operated,
             };
@@ -70,8 +70,8 @@ impl Watch {
             thread.join().unwrap();
         }
         let mut samples = std::mem::take(&mut *self.samples.lock().unwrap());
-        samples.sightings.sort_by_key(|sample| sample.at);
-        samples.signs.sort_by_key(|sample| sample.asked);
+        samples.status_samples.sort_by_key(|sample| sample.at);
+        samples.health_samples.sort_by_key(|sample| sample.called);
         samples
     }
 }
@@ -86,13 +86,13 @@ impl Drop for Watch {
 impl Watcher {
     fn watch(&self, stop: &AtomicBool, samples: &Mutex<Samples>) {
         while !stop.load(Ordering::Relaxed) {
-            let life = &self.lives[self.number];
-            let (disk, start) = life.read();
+            let incarnation = &self.incarnations[self.number];
+            let (disk, start) = incarnation.read();
             if let Ok(status) = Status::fetch(self.web) {
                 let ready = self.operated && status::ready(self.web).is_ok();
                 // Discard a response that raced with a restart or disk change, or that has no term yet.
-                if (disk, start) == life.read() && status.term > 0 {
-                    samples.lock().unwrap().sightings.push(StatusSample {
+                if (disk, start) == incarnation.read() && status.term > 0 {
+                    samples.lock().unwrap().status_samples.push(StatusSample {
                         at: nanos(self.epoch.elapsed()),
                         replica: self.name.clone(),
                         disk,
@@ -107,7 +107,7 @@ impl Watcher {
                         cluster: status.cluster,
                         votes: status.voter_id.map(|id| (id, status.voters.len())),
                         ready,
-                        knows: life.knows(),
+                        knows: incarnation.knows(),
                     });
                 }
             }
@@ -117,14 +117,15 @@ impl Watcher {
 
     fn poll_health(&self, stop: &AtomicBool, samples: &Mutex<Samples>) {
         while !stop.load(Ordering::Relaxed) {
-            for board in health::SIGNALS {
-                let (_, start) = self.lives[self.number].read();
-                let asked = nanos(self.epoch.elapsed());
-                let Some((light, reasons)) = health::read(self.web, board) else { continue };
-                let told = nanos(self.epoch.elapsed());
+            for signal in health::SIGNALS {
+                let (_, start) = self.incarnations[self.number].read();
+                let called = nanos(self.epoch.elapsed());
+                let Some((level, reasons)) = health::read(self.web, signal) else { continue };
+                let returned = nanos(self.epoch.elapsed());
                 let replica = self.name.clone();
-                let sample = HealthSample { replica, start, board, asked, told, light, reasons };
-                samples.lock().unwrap().signs.push(sample);
+                let sample =
+                    HealthSample { replica, start, signal, called, returned, level, reasons };
+                samples.lock().unwrap().health_samples.push(sample);
             }
             std::thread::sleep(HEALTH_PERIOD);
         }

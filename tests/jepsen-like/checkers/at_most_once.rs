@@ -31,6 +31,6 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 }
 
 fn values<'a>(read: &Read<'a>) -> BTreeSet<(u64, &'a Family)> {
-    let cells = read.picture.groups.values().flat_map(|previous| &previous.cells);
+    let cells = read.scraped.groups.values().flat_map(|previous| &previous.cells);
     cells.map(|(family, cell)| (cell.value, family)).collect()
 }

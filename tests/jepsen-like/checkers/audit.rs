@@ -72,7 +72,7 @@ pub(crate) struct View {
     pub(crate) tolerance: Option<usize>,
     /// The cause of each member that is down, according to `ctl status`.
     pub(crate) status: BTreeMap<String, String>,
-    /// The same according to `quorumgate_member_fault`.
+    /// The cause of each member that is down, according to `quorumgate_member_fault`.
     pub(crate) metric: BTreeMap<String, String>,
     /// The health conditions in `quorumgate_trouble`, which alerts use.
     pub(crate) alerts: Vec<String>,

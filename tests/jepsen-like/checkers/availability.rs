@@ -25,7 +25,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 }
 
 fn needless_election(case: &Case<'_>, audit: &Audit) -> Option<String> {
-    let samples = case.evidence.sightings.iter();
+    let samples = case.evidence.status_samples.iter();
     let during = samples.filter(|sample| (audit.from..audit.to).contains(&sample.at));
     let terms: BTreeSet<u64> = during.map(|sample| sample.term).collect();
     (matches!(audit.defect, Defect::SlowSync(_)) && terms.len() > 1)

@@ -12,12 +12,12 @@ use crate::history::{
 pub(super) struct Read<'a> {
     pub(super) op: &'a Op,
     pub(super) stamp: &'a LogPosition,
-    pub(super) picture: &'a ScrapeContents,
+    pub(super) scraped: &'a ScrapeContents,
 }
 
 impl<'a> Read<'a> {
     pub(super) fn shown(&self, group: &str) -> Option<&'a ScrapedGroup> {
-        self.picture.groups.get(group)
+        self.scraped.groups.get(group)
     }
 
     /// The group's state in this scrape, as the model represents it.
@@ -67,7 +67,7 @@ impl<'a> Case<'a> {
         let mut reads: Vec<Read<'a>> = history
             .ops
             .iter()
-            .filter_map(|op| op.read().map(|(stamp, picture)| Read { op, stamp, picture }))
+            .filter_map(|op| op.read().map(|(stamp, scraped)| Read { op, stamp, scraped }))
             .collect();
         reads.sort_by_key(|read| (read.stamp.index, read.op.called, read.op.id));
         let first_reads = first_reads(&reads);
@@ -85,7 +85,7 @@ impl<'a> Case<'a> {
     pub(super) fn describe_violation(&self, group: &Group, id: u64) -> String {
         let op = self.history.ops.iter().find(|op| op.id == id);
         let shown = match op.and_then(Op::read) {
-            Some((_, picture)) => match picture.groups.get(group) {
+            Some((_, scraped)) => match scraped.groups.get(group) {
                 Some(shown) => format!(", which shows {{{}}}", history::values(&shown.cells)),
                 None => ", which does not show it".to_owned(),
             },
@@ -97,27 +97,29 @@ impl<'a> Case<'a> {
 
     /// Whether an acknowledged write must survive to the end, unless another write replaces it.
     pub(super) fn must_survive(&self, request: &Request<'_>) -> bool {
-        let estate = self.evidence.estate.as_ref();
-        estate.is_none_or(|estate| estate.must_survive(request, &self.evidence.sightings))
+        let operator_log = self.evidence.operator_log.as_ref();
+        operator_log.is_none_or(|operator_log| {
+            operator_log.must_survive(request, &self.evidence.status_samples)
+        })
     }
 
     /// The latest time at which a write can have taken effect. A retried request may have taken
     /// effect once in each of several clusters.
     pub(super) fn done_by(&self, request: &Request<'_>) -> u64 {
-        let founded = self.evidence.estate.as_ref().is_some_and(OperatorLog::may_have_split);
+        let founded = self.evidence.operator_log.as_ref().is_some_and(OperatorLog::may_have_split);
         if founded && request.attempts > 1 { u64::MAX } else { request.returned }
     }
 
     /// Whether there was only ever one cluster, and all its acknowledged writes must survive.
     pub(super) fn is_single_lineage(&self) -> bool {
-        let Some(estate) = &self.evidence.estate else { return true };
+        let Some(operator_log) = &self.evidence.operator_log else { return true };
         let mut changed = self.requests.iter().filter(|request| request.index().is_some());
-        !estate.may_have_split() && changed.all(|request| self.must_survive(request))
+        !operator_log.may_have_split() && changed.all(|request| self.must_survive(request))
     }
 
     /// Every group that was written or read.
     pub(super) fn groups(&self) -> BTreeSet<&'a Group> {
-        let seen = self.reads.iter().flat_map(|read| read.picture.groups.keys());
+        let seen = self.reads.iter().flat_map(|read| read.scraped.groups.keys());
         self.by_group.keys().copied().chain(seen).collect()
     }
 
@@ -158,7 +160,7 @@ fn first_reads(reads: &[Read<'_>]) -> BTreeMap<u64, FirstRead> {
     let mut all: BTreeMap<u64, FirstRead> = BTreeMap::new();
     for read in reads {
         let new = FirstRead { index: read.stamp.index, returned: read.op.returned };
-        for cell in read.picture.groups.values().flat_map(|shown| shown.cells.values()) {
+        for cell in read.scraped.groups.values().flat_map(|shown| shown.cells.values()) {
             all.entry(cell.value).and_modify(|old| *old = old.min(new)).or_insert(new);
         }
     }

@@ -56,7 +56,7 @@ pub(super) fn scrapes<'a>(
         name: read.op.name(),
         started: read.op.called,
         ended: read.op.returned,
-        totals: totals(read.picture),
+        totals: totals(read.scraped),
     });
     scrapes.collect()
 }

@@ -24,7 +24,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         .collect();
     let scrapes: Vec<&Op> = case.reads.iter().map(|read| read.op).filter(|op| !op.last).collect();
     for (after, what, ops) in [
-        (due.goes_on_after, "write was acknowledged", &acknowledged),
+        (due.written_after, "write was acknowledged", &acknowledged),
         (due.scraped_after, "scrape succeeded", &scrapes),
     ] {
         let mut long = evidence.faults.iter().filter(|fault| fault.to - fault.from >= after);
@@ -35,8 +35,8 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         }
     }
     let longest_stall = longest_stall(case, &acknowledged);
-    if due.standstill_max > 0 && longest_stall > due.standstill_max {
-        let [took, max] = [longest_stall, due.standstill_max].map(Duration::from_nanos);
+    if due.stall_max > 0 && longest_stall > due.stall_max {
+        let [took, max] = [longest_stall, due.stall_max].map(Duration::from_nanos);
         let text =
             format!("no write was acknowledged for {took:?}; the faults explain at most {max:?}");
         return Finding::Fail(text);
@@ -71,8 +71,8 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         let mut names = evidence.faults.iter().map(|fault| fault.name.split(' ').next_back());
         names.any(|last| last == Some(failpoint))
     };
-    let missed: Vec<&str> =
-        due.places.iter().map(String::as_str).filter(|failpoint| !crashed_at(failpoint)).collect();
+    let required = due.failpoints.iter().map(String::as_str);
+    let missed: Vec<&str> = required.filter(|failpoint| !crashed_at(failpoint)).collect();
     if !missed.is_empty() {
         return Finding::Fail(format!("no replica crashed at {}", missed.join(", ")));
     }

@@ -44,10 +44,11 @@ pub(crate) struct Evidence {
     #[serde(default)]
     pub(crate) clocks_right_from: u64,
     /// The cluster status reported by the replicas during the run.
-    pub(crate) sightings: Vec<StatusSample>,
+    #[serde(rename = "sightings")]
+    pub(crate) status_samples: Vec<StatusSample>,
     /// The health signals read during the run, in chronological order for each replica.
-    #[serde(default)]
-    pub(crate) signs: Vec<HealthSample>,
+    #[serde(default, rename = "signs")]
+    pub(crate) health_samples: Vec<HealthSample>,
     /// The operations of the expiry and delete-by-selector clients.
     #[serde(default)]
     pub(crate) sweeps: Vec<SweepOp>,
@@ -60,8 +61,8 @@ pub(crate) struct Evidence {
     /// The coverage that the run needs to be meaningful.
     pub(crate) due: RequiredCoverage,
     /// Set in runs of the `operator` nemesis.
-    #[serde(default)]
-    pub(crate) estate: Option<OperatorLog>,
+    #[serde(default, rename = "estate")]
+    pub(crate) operator_log: Option<OperatorLog>,
     /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
     pub(crate) problems: Vec<String>,
@@ -189,10 +190,14 @@ pub(crate) struct HealthSample {
     pub(crate) replica: String,
     /// How often its process was started.
     pub(crate) start: u32,
-    pub(crate) board: HealthSignal,
-    pub(crate) asked: u64,
-    pub(crate) told: u64,
-    pub(crate) light: HealthLevel,
+    #[serde(rename = "board")]
+    pub(crate) signal: HealthSignal,
+    #[serde(rename = "asked")]
+    pub(crate) called: u64,
+    #[serde(rename = "told")]
+    pub(crate) returned: u64,
+    #[serde(rename = "light")]
+    pub(crate) level: HealthLevel,
     /// The reasons of all health issues; for `Ready`, the failing checks.
     pub(crate) reasons: Vec<String>,
 }
@@ -219,13 +224,13 @@ pub(crate) struct RequiredCoverage {
     #[serde(default)]
     pub(crate) additions: u64,
     /// Longest allowed time under load without an acknowledged write; 0 disables the check.
-    #[serde(default)]
-    pub(crate) standstill_max: u64,
+    #[serde(default, rename = "standstill_max")]
+    pub(crate) stall_max: u64,
     /// A fault that lasts this long must see an acknowledged write in its second half (an election
     /// may take the first); 0 disables the check.
-    #[serde(default)]
-    pub(crate) goes_on_after: u64,
-    /// Like `goes_on_after`, for successful scrapes.
+    #[serde(default, rename = "goes_on_after")]
+    pub(crate) written_after: u64,
+    /// Like `written_after`, for successful scrapes.
     #[serde(default)]
     pub(crate) scraped_after: u64,
     /// Minimum number of successful scrapes under load.
@@ -239,7 +244,8 @@ pub(crate) struct RequiredCoverage {
     pub(crate) leader_changes_max: Option<u64>,
     pub(crate) snapshots_installed: u64,
     /// Failpoints at each of which a replica must have crashed.
-    pub(crate) places: Vec<String>,
+    #[serde(rename = "places")]
+    pub(crate) failpoints: Vec<String>,
 }
 
 impl Evidence {

@@ -7,7 +7,7 @@ use crate::history::{Action, Op};
 
 pub(super) const NAME: &str = "failover";
 
-/// A fault is recorded once the process is gone, at most this long after its connections broke.
+/// A fault is recorded once the process has exited, at most this long after its connections broke.
 const KILL_DURATION: u64 = 1_000_000_000;
 
 pub(super) fn check(case: &Case<'_>) -> Finding {

@@ -9,7 +9,7 @@ pub(super) const NAME: &str = "no_lost_push";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let reads: Vec<&Read<'_>> = case.final_reads().collect();
-    if reads.is_empty() && case.evidence.estate.is_some() {
+    if reads.is_empty() && case.evidence.operator_log.is_some() {
         return Finding::Skipped("no replica is ready after the operator's actions".to_owned());
     }
     if reads.is_empty() {

@@ -11,7 +11,7 @@ pub(super) const NAME: &str = "no_phantom";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     for read in &case.reads {
-        for (group, shown) in &read.picture.groups {
+        for (group, shown) in &read.scraped.groups {
             for (family, cell) in &shown.cells {
                 if let Some(why) = violation(case, read, group, family, *cell) {
                     let name = read.op.name();

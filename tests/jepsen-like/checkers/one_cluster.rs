@@ -15,7 +15,7 @@ const NOTICED_WITHIN: u64 = 12_000_000_000;
 const FRESH: u64 = 2_000_000_000;
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let Some(estate) = &case.evidence.estate else {
+    let Some(operator_log) = &case.evidence.operator_log else {
         return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
     // The replica's bit in the `knows` mask.
@@ -23,7 +23,9 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     let mut last: BTreeMap<u32, &StatusSample> = BTreeMap::new();
     let mut since: BTreeMap<(u32, u32), u64> = BTreeMap::new();
     let mut clusters: BTreeSet<&str> = BTreeSet::new();
-    for now in case.evidence.sightings.iter().filter(|sample| sample.at < estate.put_right) {
+    for now in
+        case.evidence.status_samples.iter().filter(|sample| sample.at < operator_log.restored_at)
+    {
         let Some(me) = number(&now.replica) else { continue };
         last.insert(me, now);
         let is_new = now.ready && clusters.insert(&now.cluster);

@@ -10,10 +10,11 @@ use super::{FinalState, Finding, OperatorLog, StatusSample};
 pub(super) const NAME: &str = "one_truth";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let Some(operator_log) = &case.evidence.estate else {
+    let Some(operator_log) = &case.evidence.operator_log else {
         return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
-    let ready: Vec<&FinalState> = operator_log.stands.iter().filter(|state| state.ready).collect();
+    let ready: Vec<&FinalState> =
+        operator_log.final_states.iter().filter(|state| state.ready).collect();
     for one in &ready {
         let is_elsewhere = |name: &&String| {
             ready.iter().any(|other| other.replica == **name && other.cluster != one.cluster)
@@ -30,10 +31,10 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
             return Finding::Fail(format!("{a} and {b} are ready but serve different data"));
         }
     }
-    if operator_log.stands.iter().any(|state| state.takes) {
+    if operator_log.final_states.iter().any(|state| state.accepts_pushes) {
         return Finding::Pass;
     }
-    match count_intact(operator_log, &case.evidence.sightings) {
+    match count_intact(operator_log, &case.evidence.status_samples) {
         Some((intact, voters)) if intact * 2 > voters => Finding::Fail(format!(
             "no replica accepts a push, though {intact} of {voters} disks of the last cluster are intact"
         )),
@@ -48,8 +49,8 @@ fn count_intact(operator_log: &OperatorLog, samples: &[StatusSample]) -> Option<
     let newest: BTreeMap<&str, &StatusSample> =
         members.map(|sample| (&*sample.replica, sample)).collect();
     let is_intact = |sample: &&&StatusSample| {
-        let mut stands = operator_log.stands.iter();
-        stands.any(|state| state.replica == sample.replica && state.disk == sample.disk)
+        let mut final_states = operator_log.final_states.iter();
+        final_states.any(|state| state.replica == sample.replica && state.disk == sample.disk)
     };
     // A disk and its copy are one voter.
     let nodes: BTreeSet<&str> = newest

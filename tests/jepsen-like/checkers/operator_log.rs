@@ -51,12 +51,14 @@ pub(crate) struct FinalState {
     pub(crate) replica: String,
     pub(crate) ready: bool,
     /// Why it is not ready.
-    pub(crate) says: String,
+    #[serde(rename = "says")]
+    pub(crate) reason: String,
     pub(crate) cluster: String,
     /// How often its disk was replaced.
     pub(crate) disk: u32,
     /// Whether it accepted a test push.
-    pub(crate) takes: bool,
+    #[serde(rename = "takes")]
+    pub(crate) accepts_pushes: bool,
     /// A hash of its scrape body.
     pub(crate) bytes: u64,
     /// The replicas whose accepted test push is missing from its scrape.
@@ -68,31 +70,36 @@ pub(crate) struct FinalState {
 pub(crate) struct OperatorLog {
     pub(crate) founders: usize,
     /// In chronological order.
-    pub(crate) deeds: Vec<OperatorEvent>,
+    #[serde(rename = "deeds")]
+    pub(crate) events: Vec<OperatorEvent>,
     /// When the correct flags were restored and all replicas were started.
-    pub(crate) put_right: u64,
-    pub(crate) stands: Vec<FinalState>,
+    #[serde(rename = "put_right")]
+    pub(crate) restored_at: u64,
+    #[serde(rename = "stands")]
+    pub(crate) final_states: Vec<FinalState>,
 }
 
 impl OperatorLog {
     /// The cluster id of the replicas that are ready at the end, if they agree on one.
     fn survivor(&self) -> Option<&str> {
-        let ready = self.stands.iter().filter(|state| state.ready);
+        let ready = self.final_states.iter().filter(|state| state.ready);
         let clusters: BTreeSet<&str> = ready.map(|state| state.cluster.as_str()).collect();
         clusters.first().copied().filter(|_| clusters.len() == 1)
     }
 
     /// Whether a second cluster may have existed.
     pub(super) fn may_have_split(&self) -> bool {
-        self.deeds.iter().any(|event| matches!(event.what, EventKind::Founded | EventKind::Emptied))
+        self.events
+            .iter()
+            .any(|event| matches!(event.what, EventKind::Founded | EventKind::Emptied))
     }
 
     /// Whether the surviving cluster was settled before this write, and no disk or flag changed since.
     fn is_settled(&self, request: &Request<'_>) -> bool {
         let settled =
             |event: &OperatorEvent| event.what == EventKind::Settled && event.at <= request.called;
-        let Some(at) = self.deeds.iter().rposition(settled) else { return false };
-        let mut since = self.deeds.iter().skip(at);
+        let Some(at) = self.events.iter().rposition(settled) else { return false };
+        let mut since = self.events.iter().skip(at);
         since.all(|event| matches!(event.what, EventKind::Settled | EventKind::Level))
             && request.attempts == 1
     }
@@ -111,11 +118,11 @@ impl OperatorLog {
         let is_copy =
             |event: &&OperatorEvent| event.what == EventKind::Copied && event.at < request.called;
         let mut copied: BTreeSet<&str> =
-            self.deeds.iter().filter(is_copy).map(|event| event.replica.as_str()).collect();
+            self.events.iter().filter(is_copy).map(|event| event.replica.as_str()).collect();
         let (mut held_by_all, mut tainted) = (false, copied.clone());
         let since =
             |event: &&OperatorEvent| event.at >= request.called && !event.what.is_harmless();
-        for event in self.deeds.iter().filter(since) {
+        for event in self.events.iter().filter(since) {
             if event.what == EventKind::Level {
                 if Some(event.replica.as_str()) == cluster && event.at >= request.returned {
                     held_by_all = true;

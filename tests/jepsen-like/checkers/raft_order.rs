@@ -13,7 +13,7 @@ use super::{Finding, LogIndexes, StatusSample};
 pub(super) const NAME: &str = "raft_order";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let mut samples: Vec<&StatusSample> = case.evidence.sightings.iter().collect();
+    let mut samples: Vec<&StatusSample> = case.evidence.status_samples.iter().collect();
     if samples.is_empty() {
         return Finding::Skipped("there are no status samples".to_owned());
     }
@@ -71,7 +71,7 @@ impl<'a> Process<'a> {
             "" => self.followed,
             _ => std::mem::replace(&mut self.followed, now),
         };
-        if decreases(before, now) || self.purges_too_much(now) {
+        if decreases(before, now) || self.compacts_too_much(now) {
             return Some(before);
         }
         // Votes are ordered by term, then by node id.
@@ -81,7 +81,7 @@ impl<'a> Process<'a> {
 
     /// Whether the process compacted its log beyond its newest snapshot. That is allowed at startup:
     /// the newest snapshot may have been corrupt, with the state database holding the rest.
-    fn purges_too_much(&self, now: &StatusSample) -> bool {
+    fn compacts_too_much(&self, now: &StatusSample) -> bool {
         self.first
             .log
             .zip(now.log)

@@ -13,7 +13,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     for read in &case.reads {
         let other = *first.entry(read.stamp.index).or_insert(read);
         compared += usize::from(other.op.id != read.op.id);
-        if other.picture.bytes != read.picture.bytes {
+        if other.scraped.bytes != read.scraped.bytes {
             return Finding::Fail(format!("{} and {} differ", other.op.name(), read.op.name()));
         }
     }

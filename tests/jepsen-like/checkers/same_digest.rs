@@ -41,7 +41,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 /// Describes two samples from the run that have different digests at one index.
 fn fork(case: &Case<'_>) -> Option<String> {
     let mut known: BTreeMap<u64, (&str, &str)> = BTreeMap::new();
-    for sample in &case.evidence.sightings {
+    for sample in &case.evidence.status_samples {
         let checkpoint =
             sample.checkpoint.as_ref().map(|(index, digest)| (*index, digest.as_str()));
         let digests = [(sample.applied, sample.digest.as_str())].into_iter().chain(checkpoint);

@@ -94,14 +94,14 @@ fn is_push(op: &Op) -> bool {
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let mut by_replica: BTreeMap<&str, Vec<&HealthSample>> = BTreeMap::new();
-    for sample in &case.evidence.signs {
+    for sample in &case.evidence.health_samples {
         by_replica.entry(&sample.replica).or_default().push(sample);
     }
     let mut checked = 0;
     for (replica, samples) in by_replica {
         let clients = PushOutcomes::new(replica, case);
-        for board in [HealthSignal::Alert, HealthSignal::Status, HealthSignal::Ready] {
-            let own = samples.iter().copied().filter(|sample| sample.board == board);
+        for signal in [HealthSignal::Alert, HealthSignal::Status, HealthSignal::Ready] {
+            let own = samples.iter().copied().filter(|sample| sample.signal == signal);
             match check_signal(case, &clients, own) {
                 Ok(count) => checked += count,
                 Err(why) => return Finding::Fail(why),
@@ -132,29 +132,29 @@ fn check_signal<'a>(
     for sample in samples {
         // After a restart or a gap in its responses, the replica needs time to notice an outage.
         let is_continuous = |last: &HealthSample| {
-            last.start == sample.start && sample.asked <= last.told.saturating_add(SILENCE_MAX)
+            last.start == sample.start && sample.called <= last.returned.saturating_add(SILENCE_MAX)
         };
         if !last.is_some_and(is_continuous) {
-            since = sample.told;
+            since = sample.returned;
         }
         last = Some(sample);
         // A quorum may return too briefly for a push to succeed; the grace period then restarts.
-        if sample.light == HealthLevel::Red {
-            last_red = sample.told;
+        if sample.level == HealthLevel::Red {
+            last_red = sample.returned;
         }
         // A leader change leaves a few milliseconds without a leader, during which pushes wait.
         unhealthy_since =
-            unhealthy_since.or(Some(sample.asked)).filter(|_| sample.light != HealthLevel::Green);
-        let is_unhealthy = unhealthy_since.is_some_and(|start| sample.asked >= start + SECOND);
+            unhealthy_since.or(Some(sample.called)).filter(|_| sample.level != HealthLevel::Green);
+        let is_unhealthy = unhealthy_since.is_some_and(|start| sample.called >= start + SECOND);
         let within = |spans: &[Span], grace: u64| {
-            let asked = sample.asked.saturating_sub(grace);
-            asked >= since && spans.iter().any(|span| span.has(asked, sample.told + AHEAD))
+            let from = sample.called.saturating_sub(grace);
+            from >= since && spans.iter().any(|span| span.has(from, sample.returned + AHEAD))
         };
         let grace =
-            if sample.board == HealthSignal::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
+            if sample.signal == HealthSignal::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
         if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
             checked += 1;
-            if sample.light != HealthLevel::Red && sample.asked >= last_red + grace {
+            if sample.level != HealthLevel::Red && sample.called >= last_red + grace {
                 return Err(describe("pushes fail", sample));
             }
         } else if within(&clients.working, CLEARED_WITHIN) {
@@ -168,18 +168,19 @@ fn check_signal<'a>(
 }
 
 fn describe(clients: &str, sample: &HealthSample) -> String {
-    let (at, reasons) = (Duration::from_nanos(sample.asked), sample.reasons.join(", "));
-    let HealthSample { replica, board, light, .. } = sample;
-    format!("at {at:.1?} {clients} at {replica}, and its {board:?} is {light:?} ({reasons})")
+    let (at, reasons) = (Duration::from_nanos(sample.called), sample.reasons.join(", "));
+    let HealthSample { replica, signal, level, .. } = sample;
+    format!("at {at:.1?} {clients} at {replica}, and its {signal:?} is {level:?} ({reasons})")
 }
 
 /// Whether scrapes still succeed at the replica and no other replica accepts pushes either, so that
 /// taking it out of service would gain nothing.
 fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
-    if sample.board != HealthSignal::Ready {
+    if sample.signal != HealthSignal::Ready {
         return false;
     }
-    let is_recent = |op: &&Op| op.returned + RECENT >= sample.asked && op.called <= sample.told;
+    let is_recent =
+        |op: &&Op| op.returned + RECENT >= sample.called && op.called <= sample.returned;
     let ops: Vec<&Op> = case.history.ops.iter().filter(is_recent).collect();
     let is_accepted =
         |op: &&Op| op.replica != sample.replica && is_push(op) && op.position().is_some();
@@ -191,24 +192,23 @@ fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
 
 fn is_diverting(sample: &HealthSample) -> bool {
     let mut reasons = sample.reasons.iter().map(String::as_str);
-    sample.board == HealthSignal::Ready && reasons.all(|reason| DIVERTING_CHECKS.contains(&reason))
+    sample.signal == HealthSignal::Ready && reasons.all(|reason| DIVERTING_CHECKS.contains(&reason))
 }
 
 /// Finds a replica that stays ready while it reports lagging, or a full disk while others have space.
 fn ready_despite_local_issue(samples: &[&HealthSample]) -> Option<String> {
     let has_local_issue =
         |sample: &HealthSample| sample.reasons.iter().any(|r| LOCAL_ISSUES.contains(&r.as_str()));
-    let status = samples.iter().filter(|sample| sample.board == HealthSignal::Status);
-    let spans = true_spans(
-        status
-            .map(|sample| (Span { from: sample.asked, to: sample.told }, has_local_issue(sample))),
-    );
+    let status = samples.iter().filter(|sample| sample.signal == HealthSignal::Status);
+    let spans = true_spans(status.map(|sample| {
+        (Span { from: sample.called, to: sample.returned }, has_local_issue(sample))
+    }));
     let is_late = |sample: &&&HealthSample| {
-        let asked = sample.asked.saturating_sub(CLEARED_WITHIN);
-        spans.iter().any(|span| span.has(asked, sample.told))
+        let from = sample.called.saturating_sub(CLEARED_WITHIN);
+        spans.iter().any(|span| span.has(from, sample.returned))
     };
     let ready = |sample: &&&HealthSample| {
-        sample.board == HealthSignal::Ready && sample.light == HealthLevel::Green
+        sample.signal == HealthSignal::Ready && sample.level == HealthLevel::Green
     };
     let sample = samples.iter().filter(ready).find(is_late)?;
     Some(describe("the status reports a local health issue", sample))

@@ -11,7 +11,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     if case.evidence.guarantee != Some(Guarantee::StableTerm) {
         return Finding::Skipped("the nemesis may cause elections".to_owned());
     }
-    let samples = &case.evidence.sightings;
+    let samples = &case.evidence.status_samples;
     let Some(first) = samples.first() else {
         return Finding::Undecided("there are no status samples".to_owned());
     };

@@ -46,7 +46,7 @@ impl<'a> Model<'a> {
         let slack = is_sure.then(|| CLOCKS_APART.min(2 * evidence.clock_skew));
         let mut model = Model { slack, ..Model::default() };
         for op in &evidence.sweeps {
-            match op.deed {
+            match op.action {
                 SweepAction::Push(group, ttl) => {
                     model.pushes.entry(group).or_default().push(op);
                     model.ttls.extend(ttl.map(|ttl| (group, ttl)));
@@ -71,7 +71,7 @@ impl<'a> Model<'a> {
             self.lists.iter().flat_map(|list| list.1).any(|it| self.ttls.contains_key(it));
         let deleted =
             self.deletes.values().flat_map(|op| &op.listed).any(|deleted| deleted.len() > 1);
-        let ended = self.lists.iter().any(|(op, _)| op.deed == SweepAction::LastList);
+        let ended = self.lists.iter().any(|(op, _)| op.action == SweepAction::LastList);
         ensure(expired && deleted && ended, || {
             "too few operations succeeded to prove anything".to_owned()
         })
@@ -118,7 +118,7 @@ impl<'a> Model<'a> {
                 ensure(delete.is_some() || !self.is_alive(group, op), || wrong("expired early"))?;
                 continue;
             }
-            let is_due = op.deed == SweepAction::LastList
+            let is_due = op.action == SweepAction::LastList
                 && self.slack.is_some()
                 && self.ttls.contains_key(&group);
             ensure(!is_due, || wrong("has still not expired"))?;

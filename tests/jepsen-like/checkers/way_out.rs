@@ -12,14 +12,14 @@ const STEPS: [&str; 10] = [
 ];
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let Some(operator_log) = &case.evidence.estate else {
+    let Some(operator_log) = &case.evidence.operator_log else {
         return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
     let has_remedy = |reason: &str| STEPS.iter().any(|step| reason.contains(step));
-    let waiting = operator_log.stands.iter().filter(|state| !state.ready);
-    match waiting.into_iter().find(|state| !has_remedy(&state.says)) {
+    let waiting = operator_log.final_states.iter().filter(|state| !state.ready);
+    match waiting.into_iter().find(|state| !has_remedy(&state.reason)) {
         Some(state) => {
-            let reason = state.says.trim().replace('\n', "; ");
+            let reason = state.reason.trim().replace('\n', "; ");
             Finding::Fail(format!(
                 "{} is not ready and suggests no remedy: {reason}",
                 state.replica

@@ -112,7 +112,7 @@ fn classify(
             return (Outcome::Ok(LogPosition { is_uncounted, ..stamp }), None);
         }
         return match scrape::parse(&response.body, job) {
-            Ok(picture) => (Outcome::Ok(stamp), Some(Arc::new(picture))),
+            Ok(scraped) => (Outcome::Ok(stamp), Some(Arc::new(scraped))),
             Err(text) => (Outcome::Unknown(error(text)), None),
         };
     }

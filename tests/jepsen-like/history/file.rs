@@ -11,7 +11,8 @@ use super::{History, Op};
 #[derive(Serialize, Deserialize)]
 struct Head {
     started: u64,
-    patience: u64,
+    #[serde(rename = "patience")]
+    timeout: u64,
     job: String,
 }
 
@@ -20,8 +21,8 @@ impl History {
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(path)?);
         let mut line = |text: serde_json::Result<String>| writeln!(file, "{}", text?);
-        let History { started, timeout: patience, job, .. } = self;
-        let head = Head { started: *started, patience: *patience, job: job.clone() };
+        let History { started, timeout, job, .. } = self;
+        let head = Head { started: *started, timeout: *timeout, job: job.clone() };
         line(serde_json::to_string(&head))?;
         for op in self.ops.iter().chain(&self.additions) {
             line(serde_json::to_string(op))?;
@@ -33,11 +34,11 @@ impl History {
     pub(crate) fn read(path: &Path) -> io::Result<History> {
         let mut lines = BufReader::new(File::open(path)?).lines();
         let first = lines.next().transpose()?.unwrap_or_default();
-        let Head { started, patience, job } = serde_json::from_str(&first)?;
+        let Head { started, timeout, job } = serde_json::from_str(&first)?;
         let ops: io::Result<Vec<Op>> =
             lines.map(|line| Ok(serde_json::from_str(&line?)?)).collect();
         let (additions, ops) = ops?.into_iter().partition(Op::is_addition);
-        Ok(History { started, timeout: patience, job, ops, additions })
+        Ok(History { started, timeout, job, ops, additions })
     }
 }
 

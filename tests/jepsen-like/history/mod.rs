@@ -160,7 +160,8 @@ pub(crate) struct Op {
     pub(crate) key: Option<String>,
     pub(crate) outcome: Outcome,
     /// The contents of a successful scrape.
-    pub(crate) picture: Option<Arc<ScrapeContents>>,
+    #[serde(rename = "picture")]
+    pub(crate) scraped: Option<Arc<ScrapeContents>>,
     /// Whether this is a final read, made at each replica after the workload.
     pub(crate) last: bool,
 }
@@ -176,7 +177,7 @@ impl Op {
 
     /// The log position and contents, if this is a successful scrape.
     pub(crate) fn read(&self) -> Option<(&LogPosition, &ScrapeContents)> {
-        Some((self.position()?, self.picture.as_deref()?))
+        Some((self.position()?, self.scraped.as_deref()?))
     }
 
     pub(crate) fn is_addition(&self) -> bool {

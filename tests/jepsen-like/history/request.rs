@@ -74,12 +74,12 @@ pub(crate) fn merge_attempts(ops: &[Op]) -> Vec<Request<'_>> {
 }
 
 fn single(op: &Op) -> Request<'_> {
-    let (returned, fate) = match &op.outcome {
+    let (returned, outcome) = match &op.outcome {
         Outcome::Ok(stamp) => (op.returned, RequestOutcome::Ok { index: stamp.index }),
         Outcome::Rejected(_) => (u64::MAX, RequestOutcome::Rejected),
         Outcome::Unknown(_) => (u64::MAX, RequestOutcome::Unknown),
     };
-    Request { op, attempts: 1, called: op.called, returned, outcome: fate }
+    Request { op, attempts: 1, called: op.called, returned, outcome }
 }
 
 /// Adds a retry to a request, which takes effect once, at the lowest reported index.

@@ -21,7 +21,8 @@ pub(crate) enum SweepAction {
 /// One operation of these clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SweepOp {
-    pub(crate) deed: SweepAction,
+    #[serde(rename = "deed")]
+    pub(crate) action: SweepAction,
     pub(crate) called: u64,
     pub(crate) returned: u64,
     /// The log index; `None` if the operation did not succeed and may take effect at any time.

@@ -13,12 +13,12 @@ const CHANGE_LIMIT: Duration = Duration::from_secs(15);
 /// Removes a member, and only then kills its process, which a majority may need until then.
 fn remove(world: &mut World, holder: StepId, number: usize) -> Result<(), String> {
     let mut response = String::new();
-    let gone = eventually(CHANGE_LIMIT, || {
+    let removed = eventually(CHANGE_LIMIT, || {
         world.poll();
         response = world.request_removal(number)?;
         world.agrees(number, false).then_some(())
     });
-    gone.ok_or_else(|| format!("{} was not removed: {response}", world.name(number)))?;
+    removed.ok_or_else(|| format!("{} was not removed: {response}", world.name(number)))?;
     world.kill(holder, &[number]);
     Ok(())
 }
@@ -139,13 +139,13 @@ impl Replace {
 impl Nemesis for Replace {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         self.hit.resolve(world)?;
-        let (spare, gone) = (free_spare(world)?, self.hit.on[0]);
+        let (spare, removed) = (free_spare(world)?, self.hit.on[0]);
         // The replica will rejoin with an empty disk.
         world.await_full_redundancy()?;
-        world.kill(self.hit.holder, &[gone]);
+        world.kill(self.hit.holder, &[removed]);
         join(world, self.hit.holder, spare)?;
-        remove(world, self.hit.holder, gone)?;
-        Ok(Affected::on(vec![gone, spare]))
+        remove(world, self.hit.holder, removed)?;
+        Ok(Affected::on(vec![removed, spare]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -153,8 +153,8 @@ impl Nemesis for Replace {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        let (spare, gone) = (spare(world), self.hit.on[0]);
-        let joined = join(world, self.hit.holder, gone);
+        let (spare, removed) = (spare(world), self.hit.on[0]);
+        let joined = join(world, self.hit.holder, removed);
         remove_spare(world, self.hit.holder, spare).and(joined)
     }
 }

@@ -148,7 +148,7 @@ pub(crate) struct Affected {
 }
 
 impl Affected {
-    /// For replicas that are down. The running ones are cut off if they are no majority.
+    /// For replicas that are down. The running ones are cut off unless they are a majority.
     pub(crate) fn down(on: Vec<usize>, world: &World) -> Affected {
         let left = (0..world.founders).filter(|number| world.replicas[*number].is_running());
         let left: Vec<usize> = left.collect();
@@ -268,7 +268,7 @@ impl Fault {
             Fault::HungSync { .. } | Fault::HungDisk { .. } => Defect::HungSync,
             Fault::HungReads { .. } => Defect::HungReads,
             Fault::FullDisk { .. } => Defect::FullDisk,
-            Fault::Mtu { aim } if aim.whom == Role::TwoFollowers => Defect::FollowerLink,
+            Fault::Mtu { aim } if aim.role == Role::TwoFollowers => Defect::FollowerLink,
             Fault::Mtu { .. } => Defect::Links,
             Fault::DnsError { .. } | Fault::HungDns { .. } => Defect::Dns,
             _ => return None,

@@ -67,7 +67,7 @@ impl Operator {
         )
     }
 
-    fn manner(&self, world: &World, number: usize) -> FlagOverrides {
+    fn flag_overrides(&self, world: &World, number: usize) -> FlagOverrides {
         let one_of = |count: u64| usize::try_from(self.draw % count).unwrap();
         let default = FlagOverrides::default();
         match self.act {
@@ -171,7 +171,7 @@ impl Nemesis for Operator {
         }
         if self.changes_flags() {
             for number in &self.on {
-                world.replicas[*number].overrides = self.manner(world, *number);
+                world.replicas[*number].overrides = self.flag_overrides(world, *number);
             }
             world.record(EventKind::Flags, self.on[0]);
             world.revive(self.holder, &self.on);

@@ -41,8 +41,8 @@ impl Partition {
         Partition { split, draw, holder }
     }
 
-    fn aim(&self, whom: Role, world: &World) -> Result<usize, InjectError> {
-        Ok(Selector { whom, draw: self.draw }.resolve(world)?[0])
+    fn aim(&self, role: Role, world: &World) -> Result<usize, InjectError> {
+        Ok(Selector { role, draw: self.draw }.resolve(world)?[0])
     }
 
     fn cuts(&self, world: &World) -> Result<Vec<Cut>, InjectError> {

@@ -31,7 +31,8 @@ pub(crate) enum Role {
 /// Selects replicas by role; `draw` seeds the choice among replicas with that role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Selector {
-    pub(crate) whom: Role,
+    #[serde(rename = "whom")]
+    pub(crate) role: Role,
     pub(crate) draw: u64,
 }
 
@@ -44,7 +45,7 @@ impl Selector {
             return Err(InjectError::NoTarget);
         }
         let founders = world.founders;
-        let leader = match self.whom {
+        let leader = match self.role {
             Role::Leader | Role::Follower | Role::TwoFollowers | Role::Majority => {
                 world.await_leader(LEADER_WAIT)
             }
@@ -53,7 +54,7 @@ impl Selector {
         let leader = leader.filter(|number| *number < founders);
         // The order depends only on `draw`.
         Random::new(self.draw).shuffle(&mut running);
-        let chosen = match self.whom {
+        let chosen = match self.role {
             Role::Leader => leader.into_iter().collect(),
             Role::Follower => {
                 running.into_iter().filter(|number| Some(*number) != leader).take(1).collect()

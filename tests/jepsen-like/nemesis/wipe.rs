@@ -20,7 +20,7 @@ impl Nemesis for Wipe {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         self.hit.resolve(world)?;
         // A schedule that names a replica wipes it even if other replicas are down.
-        if !matches!(self.hit.selector.whom, Role::Number(_)) {
+        if !matches!(self.hit.selector.role, Role::Number(_)) {
             world.await_full_redundancy()?;
         }
         world.kill(self.hit.holder, &self.hit.on);

@@ -26,7 +26,7 @@ pub(crate) const NETWORK_VAR: &str = "QUORUMGATE_PLACE";
 
 /// Whether loopback is requested even if namespaces are available.
 pub(crate) fn wants_loopback() -> bool {
-    std::env::var(NETWORK_VAR).is_ok_and(|place| place == "loopback")
+    std::env::var(NETWORK_VAR).is_ok_and(|network| network == "loopback")
 }
 
 /// A blocked direction of traffic.

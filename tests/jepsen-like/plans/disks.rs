@@ -57,8 +57,8 @@ pub(super) const ALL: &[Plan] = &[
         description: "a disk stays full, whatever is freed, while another replica is down",
         hold_ms: (8000, 12_000),
         fault: |r, round| {
-            let whom = if round.is_multiple_of(2) { Role::Leader } else { Role::Follower };
-            Fault::FullForGood { aim: aim(r, whom) }
+            let role = if round.is_multiple_of(2) { Role::Leader } else { Role::Follower };
+            Fault::FullForGood { aim: aim(r, role) }
         },
         stays_available: false,
         ..DEFAULTS
@@ -77,8 +77,8 @@ pub(super) const ALL: &[Plan] = &[
         description: "kill -9 of one replica or all, and a read of the log that fails once at the next start",
         hold_ms: (0, 1500),
         fault: |r, round| {
-            let whom = if round.is_multiple_of(2) { Role::All } else { Role::Any };
-            Fault::ReadError { aim: aim(r, whom), after: r.between(0, 7) }
+            let role = if round.is_multiple_of(2) { Role::All } else { Role::Any };
+            Fault::ReadError { aim: aim(r, role), after: r.between(0, 7) }
         },
         stays_available: false,
         ..DEFAULTS

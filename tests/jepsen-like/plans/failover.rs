@@ -59,7 +59,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "failover-sidecar",
-        description: "the same behind a proxy that still accepts connections for the dead process",
+        description: "kill -9 of the leader behind a proxy that still accepts connections for the dead process",
         fault: |r, _| Fault::KillBehindProxy { aim: aim(r, Role::Leader) },
         ..FAILOVER
     },

@@ -11,8 +11,8 @@ pub(super) const ALL: &[Plan] = &[
         description: "a member is removed, and joins again with an empty disk",
         gap_ms: (2000, 3000),
         fault: |r, round| {
-            let whom = if round.is_multiple_of(2) { Role::Leader } else { Role::Any };
-            Fault::Remove { aim: aim(r, whom) }
+            let role = if round.is_multiple_of(2) { Role::Leader } else { Role::Any };
+            Fault::Remove { aim: aim(r, role) }
         },
         sends_snapshot: true,
         ..DEFAULTS
@@ -52,7 +52,7 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (0, 1000),
         fault: |r, round| {
             let (place, empty_disk) = failpoints::ALL[round % failpoints::ALL.len()];
-            let whom = match place {
+            let role = match place {
                 // A restarted leader saves a vote when it follows its successor.
                 "vote-save-before" | "vote-save-after" => Role::Leader,
                 // Only a follower forwards, and a restarted leader may be reelected at once.
@@ -61,7 +61,7 @@ pub(super) const ALL: &[Plan] = &[
                 "respond" => Role::All,
                 _ => Role::Any,
             };
-            Fault::PowerCutAt { aim: aim(r, whom), place: place.to_owned(), empty_disk }
+            Fault::PowerCutAt { aim: aim(r, role), place: place.to_owned(), empty_disk }
         },
         stays_available: false,
         ..DEFAULTS

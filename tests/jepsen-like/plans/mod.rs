@@ -66,16 +66,16 @@ const DEFAULTS: Plan = Plan {
     guarantee: None,
 };
 
-fn aim(random: &mut Random, whom: Role) -> Selector {
-    Selector { whom, draw: random.next() >> 32 }
+fn aim(random: &mut Random, role: Role) -> Selector {
+    Selector { role, draw: random.next() >> 32 }
 }
 
 fn split(random: &mut Random, split: Split) -> Fault {
     Fault::Partition { split, draw: random.next() >> 32 }
 }
 
-fn degrade(random: &mut Random, whom: Role, shape: Shape) -> Fault {
-    Fault::Network { aim: aim(random, whom), shape }
+fn degrade(random: &mut Random, role: Role, shape: Shape) -> Fault {
+    Fault::Network { aim: aim(random, role), shape }
 }
 
 fn damage(random: &mut Random, part: Part, round: usize) -> Fault {

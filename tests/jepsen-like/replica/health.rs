@@ -53,9 +53,9 @@ fn alert(response: &Response) -> Option<(HealthLevel, Vec<String>)> {
 fn status(response: &Response) -> Option<(HealthLevel, Vec<String>)> {
     let json: Value = serde_json::from_slice(&response.body).ok()?;
     let data = &json["data"];
-    let troubles = data["troubles"].as_array().cloned().unwrap_or_default();
-    let is_critical = troubles.iter().any(|trouble| trouble["severity"] == "critical");
-    let reasons = troubles.iter().filter_map(|trouble| trouble["reason"].as_str());
+    let issues = data["troubles"].as_array().cloned().unwrap_or_default();
+    let is_critical = issues.iter().any(|issue| issue["severity"] == "critical");
+    let reasons = issues.iter().filter_map(|issue| issue["reason"].as_str());
     Some((level(is_critical, data["healthy"] == true), reasons.map(str::to_owned).collect()))
 }
 

@@ -115,15 +115,15 @@ fn keep_all_data(world: &mut World, dir: &Path) {
 struct Observations {
     /// The founders' resource usage before the faults.
     before: Vec<Option<Usage>>,
-    conduct: NemesisReport,
+    injected: NemesisReport,
     service: Result<Service, String>,
     /// Each founder's index and digest, once the indexes were equal.
-    level: Result<Vec<(u64, String)>, String>,
+    converged: Result<Vec<(u64, String)>, String>,
     /// How long reaching the same index took without load.
     converged_after: Duration,
     /// The status and health samples taken during the run.
     samples: watch::Samples,
-    estate: Option<OperatorLog>,
+    operator_log: Option<OperatorLog>,
     sweeps: Vec<SweepOp>,
 }
 
@@ -164,8 +164,15 @@ impl Trial<'_> {
             let (replicas, observed) = (self.world.founders, watch.stop());
             let why = "no push was acknowledged".to_owned();
             let problems = vec![why.clone()];
-            let (sightings, signs) = (observed.sightings, observed.signs);
-            let evidence = Evidence { replicas, sightings, signs, problems, ..Evidence::default() };
+            let (status_samples, health_samples) =
+                (observed.status_samples, observed.health_samples);
+            let evidence = Evidence {
+                replicas,
+                status_samples,
+                health_samples,
+                problems,
+                ..Evidence::default()
+            };
             write_artifacts(dir, &running.stop(), &evidence)?;
             return Err(why);
         }
@@ -175,20 +182,20 @@ impl Trial<'_> {
         std::thread::sleep(FAULT_FREE);
         let before = usage(self.world);
         let start = self.world.now().saturating_sub(FAULT_FREE);
-        let conduct = NemesisRunner::new(self.schedule, start).run(self.world);
+        let injected = NemesisRunner::new(self.schedule, start).run(self.world);
 
         self.world.heal();
         if self.world.operated {
             // Check only the main workload, since the operator may have left no replica serving.
             drop(sweepers);
-            return self.finish_operator_run(dir, running, watch, (before, conduct));
+            return self.finish_operator_run(dir, running, watch, (before, injected));
         }
         let service = self.world.await_service(HEAL_LIMIT);
         std::thread::sleep(FAULT_FREE);
         let sweeps = sweepers.map(ExpiryClients::stop).unwrap_or_default();
         let mut history = running.stop();
         let quiet = self.world.now();
-        let level = self.world.await_converged(CONVERGE_LIMIT);
+        let converged = self.world.await_converged(CONVERGE_LIMIT);
         let converged_after = self.world.now().saturating_sub(quiet);
         let samples = watch.stop();
         workload::final_reads(&mut history, &targets, self.world.epoch);
@@ -198,12 +205,12 @@ impl Trial<'_> {
             &history,
             Observations {
                 before,
-                conduct,
+                injected,
                 service,
-                level,
+                converged,
                 converged_after,
                 samples,
-                estate: None,
+                operator_log: None,
                 sweeps,
             },
         )
@@ -215,34 +222,35 @@ impl Trial<'_> {
         dir: &Path,
         running: Running,
         watch: Watch,
-        (before, conduct): (Vec<Option<Usage>>, NemesisReport),
+        (before, injected): (Vec<Option<Usage>>, NemesisReport),
     ) -> Result<Report, String> {
-        let put_right = nanos(self.world.now());
+        let restored_at = nanos(self.world.now());
         self.world.settle(SETTLE);
         self.world.record_if_replicated();
         let mut history = running.stop();
-        let stands = self.world.final_states();
-        for state in stands.iter().filter(|state| !state.ready) {
-            let reason = state.says.trim().replace('\n', "; ");
+        let final_states = self.world.final_states();
+        for state in final_states.iter().filter(|state| !state.ready) {
+            let reason = state.reason.trim().replace('\n', "; ");
             print_line(&format!("  {} is not ready: {reason}", state.replica));
         }
         let samples = watch.stop();
-        let ready =
-            |target: &Target| stands.iter().any(|one| one.ready && one.replica == target.name);
+        let ready = |target: &Target| {
+            final_states.iter().any(|one| one.ready && one.replica == target.name)
+        };
         let targets: Vec<Target> = self.targets().into_iter().filter(ready).collect();
         workload::final_reads(&mut history, &targets, self.world.epoch);
         self.world.poll();
         let by = targets.into_iter().map(|target| target.name).collect();
-        let (founders, deeds) = (self.world.founders, self.world.operator_events.clone());
+        let (founders, events) = (self.world.founders, self.world.operator_events.clone());
         let observed = Observations {
             before,
-            conduct,
+            injected,
             service: Ok(Service { after: SETTLE, by }),
-            level: Ok(Vec::new()),
+            converged: Ok(Vec::new()),
             converged_after: Duration::ZERO,
             samples,
             sweeps: Vec::new(),
-            estate: Some(OperatorLog { founders, deeds, put_right, stands }),
+            operator_log: Some(OperatorLog { founders, events, restored_at, final_states }),
         };
         self.judge(dir, &history, observed)
     }
@@ -255,30 +263,31 @@ impl Trial<'_> {
     ) -> Result<Report, String> {
         let Observations {
             before,
-            conduct,
+            injected,
             service,
-            level,
+            converged,
             converged_after,
             samples,
-            estate,
+            operator_log,
             sweeps,
         } = observed;
         let mut report = Report::new(self.schedule, self.world.no_namespaces().map(str::to_owned));
         report.count(history);
-        report.leader_changes = watch::leader_changes(&samples.sightings);
+        report.leader_changes = watch::leader_changes(&samples.status_samples);
         report.healed = service.as_ref().map(|service| service.after).map_err(Clone::clone);
-        report.problems = self.problems(&conduct);
+        report.problems = self.problems(&injected);
         report.problems.extend(report.healed.clone().err());
-        report.violations = self.misdeeds();
-        report.faults = [conduct.faults.len(), conduct.possible()];
+        report.violations = self.violations();
+        report.faults = [injected.faults.len(), injected.possible()];
         // Resource usage is not comparable after a disk was lost.
-        let resources = if estate.is_some() { Vec::new() } else { resources(self.world, &before) };
-        if estate.is_none() && service.is_ok() && resources.len() < self.world.founders {
+        let resources =
+            if operator_log.is_some() { Vec::new() } else { resources(self.world, &before) };
+        if operator_log.is_none() && service.is_ok() && resources.len() < self.world.founders {
             report.problems.push("cannot measure the resource usage of every replica".to_owned());
         }
 
-        let healed = service.as_ref().ok().filter(|_| level.is_ok());
-        let digests = level.unwrap_or_default().into_iter().enumerate();
+        let healed = service.as_ref().ok().filter(|_| converged.is_ok());
+        let digests = converged.unwrap_or_default().into_iter().enumerate();
         let digests = digests.map(|(number, (index, digest))| Digest {
             replica: self.world.name(number).to_owned(),
             index,
@@ -287,36 +296,37 @@ impl Trial<'_> {
         let evidence = Evidence {
             replicas: self.world.founders,
             digests: digests.collect(),
-            healed_after: healed.map(|s| nanos(conduct.last_heal_time + s.after + converged_after)),
+            healed_after: healed
+                .map(|s| nanos(injected.last_heal_time + s.after + converged_after)),
             served: service.as_ref().map(|service| service.by.clone()).unwrap_or_default(),
-            heal_tried: estate.is_none(),
+            heal_tried: operator_log.is_none(),
             guarantee: self.schedule.guarantee(),
-            due: self.due(&conduct),
-            faults: conduct.faults.clone(),
-            audits: conduct.audits.clone(),
-            cut_off: conduct.cut_off.clone(),
+            due: self.due(&injected),
+            faults: injected.faults.clone(),
+            audits: injected.audits.clone(),
+            cut_off: injected.cut_off.clone(),
             resources,
             leader_changes: report.leader_changes,
             snapshots_installed: snapshots_installed(self.world),
             deadline: nanos(settings::timeouts(self.schedule, self.kind).replica),
-            clock_skew: conduct.clock_skew,
-            clocks_right_from: nanos(conduct.clocks_right_from),
-            sightings: samples.sightings,
-            signs: samples.signs,
-            estate,
+            clock_skew: injected.clock_skew,
+            clocks_right_from: nanos(injected.clocks_right_from),
+            status_samples: samples.status_samples,
+            health_samples: samples.health_samples,
+            operator_log,
             sweeps,
             has_other_version: self.has_other_version(),
             problems: report.problems.iter().chain(&report.violations).cloned().collect(),
         };
         write_artifacts(dir, history, &evidence)?;
         report.verdicts = checkers::check_all(history, &evidence);
-        let skipped = conduct.is_unsupported();
-        report.missing = conduct.missing;
+        let skipped = injected.is_unsupported();
+        report.missing = injected.missing;
         Ok(if skipped { report.skipped() } else { report })
     }
 
     /// The coverage that the run must reach.
-    fn due(&self, conduct: &NemesisReport) -> RequiredCoverage {
+    fn due(&self, injected: &NemesisReport) -> RequiredCoverage {
         let operations = self.schedule.seconds * u64::from(self.schedule.operations_per_second);
         // A small share of the attempts, since most may fail during faults.
         let acknowledged = operations / if self.kind == Kind::Reads { 200 } else { 20 };
@@ -328,16 +338,16 @@ impl Trial<'_> {
             }
         };
         let failed_pushes = if self.kind == Kind::Inconsistent { operations / 80 } else { 0 };
-        let longest = conduct.faults.iter().map(|fault| fault.to - fault.from).max();
+        let longest = injected.faults.iter().map(|fault| fault.to - fault.from).max();
         let calm = RequiredCoverage {
             acknowledged,
             additions: if self.has_other_version() { 0 } else { acknowledged.div_ceil(30) },
-            standstill_max: nanos(STALL_LIMIT) + longest.unwrap_or(0),
+            stall_max: nanos(STALL_LIMIT) + longest.unwrap_or(0),
             scrapes: scrapes.div_ceil(20),
             failed_pushes,
             ..RequiredCoverage::default()
         };
-        if conduct.is_unsupported() {
+        if injected.is_unsupported() {
             return calm;
         }
         if self.world.operated {
@@ -351,9 +361,9 @@ impl Trial<'_> {
             return RequiredCoverage { faults: 1, ..calm };
         };
         // Half of the faults must take effect, or a quarter if they overlap.
-        let faults = conduct.possible().div_ceil(if plan.lanes == 1 { 2 } else { 4 }).max(1);
+        let faults = injected.possible().div_ceil(if plan.lanes == 1 { 2 } else { 4 }).max(1);
         RequiredCoverage {
-            goes_on_after: if plan.stays_available && self.is_small() { LONG } else { 0 },
+            written_after: if plan.stays_available && self.is_small() { LONG } else { 0 },
             scraped_after: if plan.stays_available && self.is_read_often() { LONG } else { 0 },
             faults: faults as u64,
             leader_changes: u64::from(plan.changes_leader),
@@ -361,7 +371,7 @@ impl Trial<'_> {
             leader_changes_max: plan.leader_changes_max.filter(|_| self.kind != Kind::Large),
             // With few writes, the log may still hold all entries.
             snapshots_installed: u64::from(plan.sends_snapshot && self.kind != Kind::Reads),
-            places: if self.must_reach_failpoints(plan) {
+            failpoints: if self.must_reach_failpoints(plan) {
                 self.schedule.failpoints()
             } else {
                 Vec::new()
@@ -387,9 +397,9 @@ impl Trial<'_> {
     }
 
     /// The problems with the machine or the nemesis.
-    fn problems(&self, conduct: &NemesisReport) -> Vec<String> {
-        let mut problems = conduct.problems.clone();
-        let lacking = conduct.missing.iter().map(String::as_str).chain(self.world.no_namespaces());
+    fn problems(&self, injected: &NemesisReport) -> Vec<String> {
+        let mut problems = injected.problems.clone();
+        let lacking = injected.missing.iter().map(String::as_str).chain(self.world.no_namespaces());
         // These two depend on the invocation, not on the machine.
         let lacking =
             lacking.filter(|what| ![failpoints::FEATURE, mixed::OTHER_BINARY].contains(what));
@@ -401,18 +411,18 @@ impl Trial<'_> {
     }
 
     /// The replicas' misbehavior that the runner found, independently of the history.
-    fn misdeeds(&self) -> Vec<String> {
-        let mut misdeeds = self.world.violations.clone();
+    fn violations(&self) -> Vec<String> {
+        let mut violations = self.world.violations.clone();
         for exit in self.world.exits.iter().filter(|exit| !exit.excused) {
             let (name, at) = (self.world.name(exit.replica), exit.at.as_secs_f64());
-            misdeeds.push(format!("{name} exited unexpectedly at {at:.1} s: {}", exit.status));
+            violations.push(format!("{name} exited unexpectedly at {at:.1} s: {}", exit.status));
         }
         for replica in &self.world.replicas {
             let log = replica.log_output();
             let panics = replica::panics(&log).take(3);
-            misdeeds.extend(panics.map(|line| format!("{}: {line}", replica.name)));
+            violations.extend(panics.map(|line| format!("{}: {line}", replica.name)));
         }
-        misdeeds
+        violations
     }
 }
 

@@ -76,8 +76,8 @@ impl<'a> NemesisRunner<'a> {
         let ends = schedule.steps.iter().map(|step| step.at_ms + step.for_ms);
         let begins = schedule.steps.iter().skip(1).map(|step| step.at_ms);
         let overlapping = ends.zip(begins).any(|(end, begin)| begin < end);
-        let conduct = NemesisReport { steps: schedule.steps.len(), ..NemesisReport::default() };
-        NemesisRunner { schedule, start, active: Vec::new(), report: conduct, overlapping }
+        let report = NemesisReport { steps: schedule.steps.len(), ..NemesisReport::default() };
+        NemesisRunner { schedule, start, active: Vec::new(), report, overlapping }
     }
 
     pub(super) fn run(mut self, world: &mut World) -> NemesisReport {
@@ -141,8 +141,8 @@ impl<'a> NemesisRunner<'a> {
     fn inject(&mut self, world: &mut World, step: usize, fault: &Fault, duration: Duration) {
         let mut nemesis = fault.nemesis(step);
         match nemesis.inject(world) {
-            Ok(struck) => {
-                let targets = world.names(&struck.on);
+            Ok(affected) => {
+                let targets = world.names(&affected.on);
                 log(
                     world,
                     &format!("{}, on {targets}, for {} ms", name(fault), duration.as_millis()),
@@ -153,7 +153,7 @@ impl<'a> NemesisRunner<'a> {
                 }
                 let since = world.now();
                 let until = since + duration;
-                self.active.push(Active { step, until, since, nemesis, affected: struck });
+                self.active.push(Active { step, until, since, nemesis, affected });
             }
             Err(error) => {
                 self.report.last_heal_time = Duration::ZERO;
@@ -233,8 +233,8 @@ impl<'a> NemesisRunner<'a> {
 fn name(fault: &Fault) -> String {
     let json = serde_json::to_value(fault).unwrap();
     let targets = json["aim"]["whom"].as_str().or_else(|| json["split"].as_str());
-    let place = ["place", "part", "act"].iter().find_map(|key| json[key].as_str());
-    let words = [json["kind"].as_str(), targets, place];
+    let detail = ["place", "part", "act"].iter().find_map(|key| json[key].as_str());
+    let words = [json["kind"].as_str(), targets, detail];
     words.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 

@@ -110,9 +110,10 @@ pub(super) fn each_violation_is_caught() -> Result<(), Failed> {
     for (number, (valid, change, caught_by)) in ROWS.iter().enumerate() {
         let mut record = valid();
         change(&mut record);
-        let sightings = record.terms.map(|term| StatusSample { term, ..StatusSample::default() });
-        let (audits, sightings) = (vec![record.audit], sightings.into());
-        let evidence = Evidence { audits, sightings, ..Evidence::default() };
+        let status_samples =
+            record.terms.map(|term| StatusSample { term, ..StatusSample::default() });
+        let (audits, status_samples) = (vec![record.audit], status_samples.into());
+        let evidence = Evidence { audits, status_samples, ..Evidence::default() };
         let history = History { ops: record.ops, ..History::default() };
         for checker in BOTH {
             match (verdict_of(&history, &evidence, checker), caught_by.contains(checker)) {

@@ -78,11 +78,11 @@ pub(super) fn history(steps: &[Step]) -> History {
     let op = |(step, id): (&Step, u64)| {
         let (action, outcome) = perform(*step, id);
         let key = if let Action::Add { increment } = action { Some(increment) } else { None };
-        let picture = if let Scrape(counted) = step { Some(contents(counted)) } else { None };
-        let last = picture.is_some() && id == steps.len() as u64;
+        let scraped = if let Scrape(counted) = step { Some(contents(counted)) } else { None };
+        let last = scraped.is_some() && id == steps.len() as u64;
         let (replica, key) = ("a".to_owned(), key.map(|key| key.to_string()));
         let (called, returned) = (10 * id, 10 * id + 1);
-        Op { id, client: id, replica, called, returned, action, key, outcome, picture, last }
+        Op { id, client: id, replica, called, returned, action, key, outcome, scraped, last }
     };
     let (additions, ops) = steps.iter().zip(1..).map(op).partition(Op::is_addition);
     History { ops, additions, ..History::default() }
@@ -145,7 +145,7 @@ pub(super) fn legal() -> Result<(), Failed> {
     require(&verdict_of(&written, &Evidence::default(), "counters"), None)
 }
 
-/// Beside another version an addition may get 404 or 409, and must then not count.
+/// In a mixed-version cluster an addition may get 404 or 409, and must then not count.
 pub(super) fn mixed_versions() -> Result<(), Failed> {
     let evidence = Evidence { has_other_version: true, ..Evidence::default() };
     let counted = history(&[Rejected(0, 404), Rejected(1, 409), Scrape(&[1])]);

@@ -32,11 +32,11 @@ pub(super) fn no_push_after_healing((history, evidence): &Run) -> Option<Run> {
 }
 
 /// A replica does not respond to its final read.
-pub(super) fn silent_in_the_end((history, evidence): &Run) -> Option<Run> {
+pub(super) fn no_final_read((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
     read.outcome = Outcome::Unknown(OpError { status: None, detail: "no response".to_owned() });
-    read.picture = None;
+    read.scraped = None;
     Some((history, evidence.clone()))
 }
 
@@ -49,7 +49,7 @@ pub(super) fn success_without_majority((history, evidence): &Run) -> Option<Run>
 }
 
 /// A response that no fault excuses.
-pub(super) fn odd_answer((history, evidence): &Run) -> Option<Run> {
+pub(super) fn unexpected_response((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let op = history.ops.iter_mut().find(|op| op.position().is_none())?;
     let error = OpError { status: Some(200), detail: "no headers".to_owned() };
@@ -64,19 +64,19 @@ pub(super) fn hanging_without_majority(run: &Run) -> Option<Run> {
 }
 
 /// A cut-off replica returns another status than 503.
-pub(super) fn wrong_refusal_without_majority(run: &Run) -> Option<Run> {
+pub(super) fn wrong_status_without_majority(run: &Run) -> Option<Run> {
     let error = OpError { status: Some(500), detail: "internal error".to_owned() };
     cut_off(run, Outcome::Unknown(error), SECOND / 2)
 }
 
 /// A cut-off replica returns its 503 too late.
-pub(super) fn late_refusal_without_majority(run: &Run) -> Option<Run> {
+pub(super) fn late_error_without_majority(run: &Run) -> Option<Run> {
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     cut_off(run, Outcome::Rejected(error), 2 * SECOND)
 }
 
 /// A replica that is cut off and only ever breaks connections.
-pub(super) fn speechless_without_majority(run: &Run) -> Option<Run> {
+pub(super) fn no_response_without_majority(run: &Run) -> Option<Run> {
     let error = || OpError { status: None, detail: "connection reset".to_owned() };
     let mut broken = cut_off(run, Outcome::Unknown(error()), SECOND / 2)?;
     let one = broken.0.ops.last()?.clone();
@@ -98,7 +98,7 @@ fn cut_off((history, evidence): &Run, outcome: Outcome, took: u64) -> Option<Run
         action: Action::Scrape,
         key: None,
         outcome,
-        picture: None,
+        scraped: None,
         last: false,
     });
     evidence.cut_off.push(CutOff { replica: "a".to_owned(), from: called, to: returned });
@@ -121,12 +121,12 @@ fn sample(at: u64, replica: &str, term: u64, applied: u64, leader: &str) -> Stat
     StatusSample { at, replica, term, applied, leader, ..StatusSample::default() }
 }
 
-fn with_samples((history, evidence): &Run, sightings: Vec<StatusSample>) -> Option<Run> {
-    Some((history.clone(), Evidence { sightings, ..evidence.clone() }))
+fn with_samples((history, evidence): &Run, status_samples: Vec<StatusSample>) -> Option<Run> {
+    Some((history.clone(), Evidence { status_samples, ..evidence.clone() }))
 }
 
 /// A replica returns to an earlier leader of the same term, which has a lower vote.
-pub(super) fn leader_goes_back(run: &Run) -> Option<Run> {
+pub(super) fn vote_regresses(run: &Run) -> Option<Run> {
     let led_by = |at, leader: &str, leader_id: &str| StatusSample {
         leader_id: leader_id.to_owned(),
         ..sample(at, "a", 3, 10, leader)
@@ -144,7 +144,7 @@ pub(super) fn applied_falls(run: &Run) -> Option<Run> {
 }
 
 /// Two replicas diverge temporarily.
-pub(super) fn passing_fork(run: &Run) -> Option<Run> {
+pub(super) fn temporary_fork(run: &Run) -> Option<Run> {
     let at_64 = |digest: &str| Some((64, digest.to_owned()));
     let first = StatusSample { checkpoint: at_64("x"), ..sample(1, "a", 3, 70, "a") };
     let other = StatusSample { checkpoint: at_64("y"), ..sample(2, "b", 3, 80, "a") };
@@ -160,12 +160,12 @@ fn with_log(log: LogIndexes) -> StatusSample {
 }
 
 /// The log was compacted beyond the newest snapshot.
-pub(super) fn purged_too_far(run: &Run) -> Option<Run> {
+pub(super) fn compacted_too_far(run: &Run) -> Option<Run> {
     with_samples(run, vec![with_log(LOG), with_log(LogIndexes { purged: 9, ..LOG })])
 }
 
 /// The log was compacted beyond the applied index.
-pub(super) fn purged_and_not_applied(run: &Run) -> Option<Run> {
+pub(super) fn compacted_but_not_applied(run: &Run) -> Option<Run> {
     with_samples(run, vec![with_log(LogIndexes { purged: 11, ..LOG })])
 }
 
@@ -205,7 +205,7 @@ pub(super) fn snapshot_falls(run: &Run) -> Option<Run> {
 }
 
 /// A replica got no request during a long cut-off.
-pub(super) fn unasked((history, evidence): &Run) -> Option<Run> {
+pub(super) fn cut_off_without_requests((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let from = 1_000 * SECOND;
     evidence.cut_off.push(CutOff { replica: "a".to_owned(), from, to: from + 9 * SECOND });
@@ -221,24 +221,24 @@ pub(super) fn flapping((history, evidence): &Run) -> Option<Run> {
 }
 
 /// No replica reached one of the scheduled failpoints.
-pub(super) fn missed_place((history, evidence): &Run) -> Option<Run> {
+pub(super) fn missed_failpoint((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let name = "power-cut-at any respond".to_owned();
     evidence.faults = vec![Fault { name, on: Vec::new(), from: 0, to: SECOND }];
-    let places = ["respond", "vote-save-after"].map(str::to_owned).to_vec();
-    evidence.due = RequiredCoverage { faults: 1, places, ..RequiredCoverage::default() };
+    let failpoints = ["respond", "vote-save-after"].map(str::to_owned).to_vec();
+    evidence.due = RequiredCoverage { faults: 1, failpoints, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
 /// The cluster stalls during a fault that leaves a majority.
-pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
+pub(super) fn stall_with_a_majority((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let long_after = 1_000 * SECOND;
     let name = "kill leader".to_owned();
     evidence.faults =
         vec![Fault { name, on: Vec::new(), from: long_after, to: long_after + 3 * SECOND }];
     evidence.due =
-        RequiredCoverage { faults: 1, goes_on_after: 2 * SECOND, ..RequiredCoverage::default() };
+        RequiredCoverage { faults: 1, written_after: 2 * SECOND, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
@@ -246,14 +246,14 @@ pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
 pub(super) fn stuck(run: &Run) -> Option<Run> {
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let (history, mut evidence) = cut_off(run, Outcome::Rejected(error), SECOND / 2)?;
-    evidence.due = RequiredCoverage { standstill_max: 40 * SECOND, ..RequiredCoverage::default() };
+    evidence.due = RequiredCoverage { stall_max: 40 * SECOND, ..RequiredCoverage::default() };
     Some((history, evidence))
 }
 
 /// No scrape succeeds during a fault that leaves a majority.
 pub(super) fn unreadable(run: &Run) -> Option<Run> {
-    let (history, mut evidence) = standing_still(run)?;
-    evidence.due = RequiredCoverage { goes_on_after: 0, scraped_after: 2 * SECOND, ..evidence.due };
+    let (history, mut evidence) = stall_with_a_majority(run)?;
+    evidence.due = RequiredCoverage { written_after: 0, scraped_after: 2 * SECOND, ..evidence.due };
     Some((history, evidence))
 }
 

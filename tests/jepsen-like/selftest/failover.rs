@@ -16,9 +16,10 @@ fn expect(finding: &Finding, passes: bool, case: &str) -> Result<(), Failed> {
 /// Any new term fails, even one without a leader.
 pub(super) fn terms() -> Result<(), Failed> {
     for (terms, passes) in [([2, 2, 2], true), ([2, 2, 3], false), ([2, 3, 2], false)] {
-        let sightings = terms.map(|term| StatusSample { term, ..StatusSample::default() }).to_vec();
+        let status_samples =
+            terms.map(|term| StatusSample { term, ..StatusSample::default() }).to_vec();
         let guarantee = Some(Guarantee::StableTerm);
-        let evidence = Evidence { sightings, guarantee, ..Evidence::default() };
+        let evidence = Evidence { status_samples, guarantee, ..Evidence::default() };
         let finding = verdict_of(&History::default(), &evidence, "stable_term");
         expect(&finding, passes, &format!("{terms:?}"))?;
     }
@@ -55,7 +56,7 @@ pub(super) fn writes() -> Result<(), Failed> {
             action: Action::Delete { group: "g".into() },
             key: None,
             outcome: Outcome::Unknown(OpError { status: Some(503), detail: String::new() }),
-            picture: None,
+            scraped: None,
             last: false,
         };
         let history = History { ops: vec![op], ..History::default() };

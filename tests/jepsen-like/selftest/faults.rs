@@ -84,7 +84,7 @@ pub(super) fn checksums() -> Result<(), Failed> {
 }
 
 /// `Part::LogEnd` corrupts only the last used bytes of the newest file, and never an empty file.
-pub(super) fn damage() -> Result<(), Failed> {
+pub(super) fn corruption() -> Result<(), Failed> {
     let dir = tempfile::tempdir().map_err(|err| err.to_string())?;
     let log = dir.path().join("raft-log");
     std::fs::create_dir(&log).map_err(|err| err.to_string())?;
@@ -132,11 +132,11 @@ pub(super) fn panics() -> Result<(), Failed> {
 }
 
 /// A replica that rejects its disk must log why and exit with 1, unless another fault keeps it down.
-pub(super) fn refusals() -> Result<(), Failed> {
-    let (refused, killed) = (ExitStatus::from_raw(1 << 8), ExitStatus::from_raw(9));
+pub(super) fn disk_rejections() -> Result<(), Failed> {
+    let (rejected, killed) = (ExitStatus::from_raw(1 << 8), ExitStatus::from_raw(9));
     for (kept_down, output, ended, expected) in [
-        (false, "level=error", refused, 0),
-        (false, "level=info", refused, 1),
+        (false, "level=error", rejected, 0),
+        (false, "level=info", rejected, 1),
         (false, "level=error", killed, 1),
         (true, "", killed, 0),
     ] {
@@ -149,12 +149,12 @@ pub(super) fn refusals() -> Result<(), Failed> {
 /// A reelection in a later term counts as a leader change; a leaderless term does not.
 pub(super) fn leaders() -> Result<(), Failed> {
     let seen = |led: &[(u64, &str)]| {
-        let sighting = |&(term, leader): &(u64, &str)| StatusSample {
+        let sample = |&(term, leader): &(u64, &str)| StatusSample {
             term,
             leader: leader.to_owned(),
             ..StatusSample::default()
         };
-        leader_changes(&led.iter().map(sighting).collect::<Vec<_>>())
+        leader_changes(&led.iter().map(sample).collect::<Vec<_>>())
     };
     for (led, expected) in [
         (&[][..], 0),

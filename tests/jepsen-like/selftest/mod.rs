@@ -73,7 +73,7 @@ fn legal(style: Style) -> Result<(), Failed> {
 
 fn passes(script: &Script) -> Result<(), Failed> {
     let (history, evidence) = simulate(script);
-    let evidence = Evidence { sightings: evidence::valid_samples(), ..evidence };
+    let evidence = Evidence { status_samples: evidence::valid_samples(), ..evidence };
     let verdicts = checkers::check_all(&history, &evidence);
     let bad: Vec<String> =
         verdicts.iter().filter(|verdict| verdict.is_bad()).map(Verdict::to_string).collect();
@@ -158,9 +158,14 @@ static BROKEN: [Broken; 66] = [
     ),
     broken("phantom", Style::Mix, mutate::phantom, &["no_phantom", "order_by_index"]),
     broken("torn", Style::Mix, mutate::torn, &["no_phantom"]),
-    broken("refused_but_done", Style::Puts, mutate::refused_but_done, &["no_phantom"]),
+    broken("rejected_but_applied", Style::Puts, mutate::rejected_but_applied, &["no_phantom"]),
     broken("forked_bytes", Style::Mix, mutate::forked, &["same_bytes"]),
-    broken("going_back", Style::Mix, mutate::going_back, &["monotone_reads", "order_by_index"]),
+    broken(
+        "read_index_decreases",
+        Style::Mix,
+        mutate::read_index_decreases,
+        &["monotone_reads", "order_by_index"],
+    ),
     broken("reordered", Style::Mix, mutate::reordered, &["order_by_index"]),
     broken("half_applied", Style::Mix, mutate::half_applied, &["order_by_index", BLACK_BOX]),
     broken("half_wiped", Style::Wipes, mutate::half_wiped, &["order_by_index", BLACK_BOX]),
@@ -172,7 +177,7 @@ static BROKEN: [Broken; 66] = [
     broken("other_digest", Style::Puts, evidence::other_digest, &["same_digest"]),
     broken("slow_healing", Style::Puts, evidence::slow_healing, &["heals"]),
     broken("no_push_after_healing", Style::Puts, evidence::no_push_after_healing, &["heals"]),
-    broken("silent_in_the_end", Style::Puts, evidence::silent_in_the_end, &["heals"]),
+    broken("no_final_read", Style::Puts, evidence::no_final_read, &["heals"]),
     broken(
         "success_without_majority",
         Style::Puts,
@@ -186,21 +191,21 @@ static BROKEN: [Broken; 66] = [
         &["minority"],
     ),
     broken(
-        "wrong_refusal_without_majority",
+        "wrong_status_without_majority",
         Style::Puts,
-        evidence::wrong_refusal_without_majority,
+        evidence::wrong_status_without_majority,
         &["minority"],
     ),
     broken(
-        "late_refusal_without_majority",
+        "late_error_without_majority",
         Style::Puts,
-        evidence::late_refusal_without_majority,
+        evidence::late_error_without_majority,
         &["minority"],
     ),
     broken(
-        "speechless_without_majority",
+        "no_response_without_majority",
         Style::Puts,
-        evidence::speechless_without_majority,
+        evidence::no_response_without_majority,
         &["minority"],
     ),
     broken(
@@ -227,40 +232,45 @@ static BROKEN: [Broken; 66] = [
         |run| evidence::leak(run, |used| used.log_bytes *= 200),
         &["resources"],
     ),
-    broken("leader_goes_back", Style::Puts, evidence::leader_goes_back, &["raft_order"]),
+    broken("vote_regresses", Style::Puts, evidence::vote_regresses, &["raft_order"]),
     broken("applied_falls", Style::Puts, evidence::applied_falls, &["raft_order"]),
-    broken("purged_too_far", Style::Puts, evidence::purged_too_far, &["raft_order"]),
+    broken("compacted_too_far", Style::Puts, evidence::compacted_too_far, &["raft_order"]),
     broken(
-        "purged_and_not_applied",
+        "compacted_but_not_applied",
         Style::Puts,
-        evidence::purged_and_not_applied,
+        evidence::compacted_but_not_applied,
         &["raft_order"],
     ),
     broken("forgotten_vote", Style::Puts, evidence::forgotten_vote, &["raft_order"]),
     broken("committed_and_missing", Style::Puts, evidence::committed_and_missing, &["raft_order"]),
     broken("snapshot_falls", Style::Puts, evidence::snapshot_falls, &["raft_order"]),
-    broken("passing_fork", Style::Puts, evidence::passing_fork, &["same_digest"]),
-    broken("unasked", Style::Puts, evidence::unasked, &["coverage"]),
+    broken("temporary_fork", Style::Puts, evidence::temporary_fork, &["same_digest"]),
+    broken(
+        "cut_off_without_requests",
+        Style::Puts,
+        evidence::cut_off_without_requests,
+        &["coverage"],
+    ),
     broken("flapping", Style::Puts, evidence::flapping, &["coverage"]),
-    broken("missed_place", Style::Puts, evidence::missed_place, &["coverage"]),
-    broken("standing_still", Style::Puts, evidence::standing_still, &["coverage"]),
+    broken("missed_failpoint", Style::Puts, evidence::missed_failpoint, &["coverage"]),
+    broken("stall_with_a_majority", Style::Puts, evidence::stall_with_a_majority, &["coverage"]),
     broken("stuck", Style::Puts, evidence::stuck, &["coverage"]),
     broken("unreadable", Style::Puts, evidence::unreadable, &["coverage"]),
     broken("unrecorded", Style::Puts, evidence::unrecorded, &["coverage"]),
-    broken("odd_answer", Style::Mix, evidence::odd_answer, &["answers"]),
+    broken("unexpected_response", Style::Mix, evidence::unexpected_response, &["answers"]),
     broken("idle", Style::Puts, evidence::idle, &["coverage"]),
     broken("silent_alert", Style::Puts, signs::silent_alert, &["signs"]),
     broken("silent_status", Style::Puts, signs::silent_status, &["signs"]),
-    broken("ready_for_nothing", Style::Puts, signs::ready_for_nothing, &["signs"]),
+    broken("ready_while_pushes_fail", Style::Puts, signs::ready_while_pushes_fail, &["signs"]),
     broken("ready_without_a_quorum", Style::Puts, signs::ready_without_a_quorum, &["signs"]),
     broken("lasting_alert", Style::Puts, signs::lasting_alert, &["signs"]),
     broken("never_ready_again", Style::Puts, signs::never_ready_again, &["signs"]),
     broken("ready_with_a_full_disk", Style::Puts, signs::ready_with_a_full_disk, &["signs"]),
-    broken("different_ends", Style::Puts, operator::different_ends, &["one_truth"]),
+    broken("different_final_states", Style::Puts, operator::different_final_states, &["one_truth"]),
     broken("one_sided_push", Style::Puts, operator::one_sided_push, &["one_truth"]),
-    broken("whole_and_idle", Style::Puts, operator::whole_and_idle, &["one_truth"]),
-    broken("side_by_side", Style::Puts, operator::side_by_side, &["one_cluster"]),
-    broken("no_way_out", Style::Puts, operator::no_way_out, &["way_out"]),
+    broken("intact_but_unavailable", Style::Puts, operator::intact_but_unavailable, &["one_truth"]),
+    broken("split_brain", Style::Puts, operator::split_brain, &["one_cluster"]),
+    broken("no_remedy", Style::Puts, operator::no_remedy, &["way_out"]),
     broken("lost_with_one_disk", Style::Puts, operator::lost_with_one_disk, &["no_lost_push"]),
 ];
 
@@ -329,15 +339,15 @@ fn all() -> Vec<Test> {
         test("faults::minorities", faults::minorities),
         test("faults::checksums", faults::checksums),
         test("faults::leaders", faults::leaders),
-        test("faults::damage", faults::damage),
+        test("faults::corruption", faults::corruption),
         test("faults::panics", faults::panics),
-        test("faults::refusals", faults::refusals),
+        test("faults::disk_rejections", faults::disk_rejections),
         test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
         test("audits::each_violation_is_caught", audits::each_violation_is_caught),
         test("failover::terms", failover::terms),
         test("failover::writes", failover::writes),
-        test("signs::right", signs::valid),
-        test("estate::excused", || {
+        test("signs::valid", signs::valid),
+        test("operator::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)
         }),
     ];

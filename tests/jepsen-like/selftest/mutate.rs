@@ -32,8 +32,8 @@ fn overwritten(history: &History) -> Vec<Overwritten> {
     let all = requests(history);
     let mut found = Vec::new();
     for read in &history.ops {
-        let Some((stamp, picture)) = read.read() else { continue };
-        for (group, shown) in &picture.groups {
+        let Some((stamp, scraped)) = read.read() else { continue };
+        for (group, shown) in &scraped.groups {
             let Some(seen) = acknowledged_by(&all, shown) else { continue };
             let replaces = |request: &&Request<'_>| replaces_all(request.action(), group);
             for newer in all.iter().filter(replaces).filter(|newer| newer.called > seen) {
@@ -75,8 +75,8 @@ fn replaces_all(action: &Action, group: &Group) -> bool {
 
 /// Changes what one read shows.
 fn edit_read(op: &mut Op, change: impl FnOnce(&mut ScrapeContents)) {
-    if let Some(picture) = &mut op.picture {
-        change(Arc::make_mut(picture));
+    if let Some(scraped) = &mut op.scraped {
+        change(Arc::make_mut(scraped));
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn stale_read((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let stale = overwritten(&history).into_iter().find_map(|case| {
         let read = read_after(&mut history, case.acknowledged, case.index)?;
-        edit_read(read, |picture| drop(picture.groups.insert(case.group, case.old)));
+        edit_read(read, |scraped| drop(scraped.groups.insert(case.group, case.old)));
         Some(())
     });
     stale.map(|()| (history, evidence.clone()))
@@ -107,11 +107,11 @@ pub(super) fn old_read((history, evidence): &Run) -> Option<Run> {
         history.ops.iter().any(later)
     })?;
     let old = history.ops.iter().find(|op| {
-        op.position().is_some_and(|s| s.index == case.old_index) && op.picture.is_some()
+        op.position().is_some_and(|s| s.index == case.old_index) && op.scraped.is_some()
     })?;
-    let picture = old.picture.clone();
+    let scraped = old.scraped.clone();
     let read = read_after(&mut history, case.acknowledged, case.index)?;
-    read.picture = picture;
+    read.scraped = scraped;
     if let Outcome::Ok(stamp) = &mut read.outcome {
         stamp.index = case.old_index;
     }
@@ -123,18 +123,18 @@ pub(super) fn lost_push((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let case = overwritten(&history).into_iter().next_back()?;
     for read in history.ops.iter_mut().filter(|op| op.last) {
-        edit_read(read, |picture| {
-            drop(picture.groups.insert(case.group.clone(), case.old.clone()));
+        edit_read(read, |scraped| {
+            drop(scraped.groups.insert(case.group.clone(), case.old.clone()));
         });
     }
     Some((history, evidence.clone()))
 }
 
-/// A group that was pushed and never removed is gone at one replica in the end.
+/// A group that was pushed and never removed is missing from one replica's final read.
 pub(super) fn lost_group((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let all = requests(&history);
-    let mut groups = history.ops.iter().rfind(|op| op.last)?.picture.as_ref()?.groups.iter();
+    let mut groups = history.ops.iter().rfind(|op| op.last)?.scraped.as_ref()?.groups.iter();
     let removed = |group: &Group, at: u64| {
         all.iter().any(|request| {
             matches!(request.action(), Action::Delete { .. } | Action::Wipe)
@@ -152,7 +152,7 @@ pub(super) fn lost_group((history, evidence): &Run) -> Option<Run> {
         (writer.index().is_some() && !removed(group, writer.called)).then(|| group.clone())
     })?;
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    edit_read(read, |picture| drop(picture.groups.remove(&lost)));
+    edit_read(read, |scraped| drop(scraped.groups.remove(&lost)));
     Some((history, evidence.clone()))
 }
 
@@ -161,8 +161,8 @@ pub(super) fn resurrected((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let back = overwritten(&history).into_iter().find_map(|case| {
         let old = case.old.cells.values().next()?.value;
-        let between = history.ops.iter().filter_map(Op::read).filter_map(|(stamp, picture)| {
-            let now = picture.groups.get(&case.group);
+        let between = history.ops.iter().filter_map(Op::read).filter_map(|(stamp, scraped)| {
+            let now = scraped.groups.get(&case.group);
             let gone = !now.is_some_and(|shown| shown.cells.values().any(|c| c.value == old));
             (gone && stamp.index >= case.index).then_some(stamp.index)
         });
@@ -171,7 +171,7 @@ pub(super) fn resurrected((history, evidence): &Run) -> Option<Run> {
             op.called > case.acknowledged
                 && op.read().is_some_and(|(stamp, _)| stamp.index > seen_gone)
         })?;
-        edit_read(read, |picture| drop(picture.groups.insert(case.group, case.old)));
+        edit_read(read, |scraped| drop(scraped.groups.insert(case.group, case.old)));
         Some(())
     });
     back.map(|()| (history, evidence.clone()))
@@ -184,8 +184,8 @@ fn with_value((history, evidence): &Run, value: u64) -> Option<Run> {
         op.read().is_some_and(|(_, p)| p.groups.values().any(|shown| !shown.cells.is_empty()))
     };
     let read = history.ops.iter_mut().find(shows)?;
-    edit_read(read, |picture| {
-        if let Some(cell) = picture.groups.values_mut().flat_map(|s| s.cells.values_mut()).next() {
+    edit_read(read, |scraped| {
+        if let Some(cell) = scraped.groups.values_mut().flat_map(|s| s.cells.values_mut()).next() {
             cell.value = value;
         }
     });
@@ -203,9 +203,9 @@ pub(super) fn torn(run: &Run) -> Option<Run> {
 }
 
 /// A rejected push is visible.
-pub(super) fn refused_but_done((history, evidence): &Run) -> Option<Run> {
+pub(super) fn rejected_but_applied((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
-    let last = history.ops.iter().rfind(|op| op.last)?.picture.clone()?;
+    let last = history.ops.iter().rfind(|op| op.last)?.scraped.clone()?;
     let value = last.groups.values().flat_map(|shown| shown.cells.values()).next()?.value;
     for op in &mut history.ops {
         if op.action.cells().is_some_and(|cells| cells.values().any(|c| c.value == value)) {
@@ -220,12 +220,12 @@ pub(super) fn refused_but_done((history, evidence): &Run) -> Option<Run> {
 pub(super) fn forked((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    edit_read(read, |picture| picture.bytes ^= 1);
+    edit_read(read, |scraped| scraped.bytes ^= 1);
     Some((history, evidence.clone()))
 }
 
 /// A client reads a lower index than it has seen before.
-pub(super) fn going_back((history, evidence): &Run) -> Option<Run> {
+pub(super) fn read_index_decreases((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let seen: Vec<(u64, u64, u64)> = history
         .ops
@@ -283,8 +283,8 @@ pub(super) fn half_applied((history, evidence): &Run) -> Option<Run> {
         };
         let read = history.ops.iter().position(|op| {
             op.called > case.acknowledged
-                && op.read().is_some_and(|(stamp, picture)| {
-                    let shown = picture.groups.get(&case.group);
+                && op.read().is_some_and(|(stamp, scraped)| {
+                    let shown = scraped.groups.get(&case.group);
                     let both =
                         shown.is_some_and(|s| s.cells.len() == 2 && s.cells.values().all(is_new));
                     stamp.index >= case.index && both
@@ -293,8 +293,8 @@ pub(super) fn half_applied((history, evidence): &Run) -> Option<Run> {
         Some((read, case.group, *old))
     });
     let (read, group, old) = half?;
-    edit_read(history.ops.get_mut(read)?, |picture| {
-        if let Some(cell) = picture.groups.get_mut(&group).and_then(|s| s.cells.get_mut("b")) {
+    edit_read(history.ops.get_mut(read)?, |scraped| {
+        if let Some(cell) = scraped.groups.get_mut(&group).and_then(|s| s.cells.get_mut("b")) {
             *cell = old;
         }
     });
@@ -312,8 +312,8 @@ pub(super) fn half_wiped((history, evidence): &Run) -> Option<Run> {
             .iter()
             .filter(|op| op.returned < wipe.called)
             .filter_map(Op::read)
-            .find_map(|(_, picture)| {
-                let (group, shown) = picture.groups.iter().next()?;
+            .find_map(|(_, scraped)| {
+                let (group, shown) = scraped.groups.iter().next()?;
                 acknowledged_by(&all, shown).filter(|at| *at < wipe.called)?;
                 Some((group.clone(), shown.clone()))
             })?;
@@ -321,7 +321,7 @@ pub(super) fn half_wiped((history, evidence): &Run) -> Option<Run> {
     });
     let (returned, index, group, shown) = wipe?;
     let read = read_after(&mut history, returned, index)?;
-    edit_read(read, |picture| drop(picture.groups.insert(group, shown)));
+    edit_read(read, |scraped| drop(scraped.groups.insert(group, shown)));
     Some((history, evidence.clone()))
 }
 
@@ -330,8 +330,8 @@ pub(super) fn own_time((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
     let mut changed = false;
-    edit_read(read, |picture| {
-        for shown in picture.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
+    edit_read(read, |scraped| {
+        for shown in scraped.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
             (shown.pushed, changed) = (shown.pushed + 0.003, true);
         }
     });
@@ -343,8 +343,8 @@ pub(super) fn wrong_clock((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let mut changed = false;
     for op in &mut history.ops {
-        edit_read(op, |picture| {
-            for shown in picture.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
+        edit_read(op, |scraped| {
+            for shown in scraped.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
                 (shown.pushed, changed) = (shown.pushed - 3600.0, true);
             }
         });
@@ -366,8 +366,8 @@ pub(super) fn forgotten_failure((history, evidence): &Run) -> Option<Run> {
         |op: &Op| matches!(op.action, Action::Inconsistent { .. }) && op.position().is_some();
     let group = history.ops.iter().find(|op| failed(op))?.action.group()?.clone();
     for op in history.ops.iter_mut().filter(|op| op.last) {
-        edit_read(op, |picture| {
-            if let Some(shown) = picture.groups.get_mut(&group) {
+        edit_read(op, |scraped| {
+            if let Some(shown) = scraped.groups.get_mut(&group) {
                 shown.failed = 0.0;
             }
         });
@@ -380,12 +380,12 @@ pub(super) fn two_terms((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let op =
         history.ops.iter_mut().find(|op| op.action != Action::Scrape && op.position().is_some())?;
-    let mut twin = op.clone();
-    (twin.id, twin.client, twin.key) = (1 << 50, 1 << 50, None);
-    twin.action = Action::Delete { group: Arc::from("elsewhere") };
-    if let Outcome::Ok(stamp) = &mut twin.outcome {
+    let mut duplicate = op.clone();
+    (duplicate.id, duplicate.client, duplicate.key) = (1 << 50, 1 << 50, None);
+    duplicate.action = Action::Delete { group: Arc::from("elsewhere") };
+    if let Outcome::Ok(stamp) = &mut duplicate.outcome {
         stamp.term += 1;
     }
-    history.ops.push(twin);
+    history.ops.push(duplicate);
     Some((history, evidence.clone()))
 }

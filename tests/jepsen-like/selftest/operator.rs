@@ -15,10 +15,10 @@ const LATE: u64 = 1 << 62;
 
 fn final_state(replica: &str) -> FinalState {
     let (replica, cluster) = (replica.to_owned(), "c".to_owned());
-    FinalState { replica, ready: true, cluster, takes: true, ..FinalState::default() }
+    FinalState { replica, ready: true, cluster, accepts_pushes: true, ..FinalState::default() }
 }
 
-fn sighting(at: u64, replica: &str, cluster: &str) -> StatusSample {
+fn sample(at: u64, replica: &str, cluster: &str) -> StatusSample {
     StatusSample {
         at,
         replica: replica.to_owned(),
@@ -31,61 +31,65 @@ fn sighting(at: u64, replica: &str, cluster: &str) -> StatusSample {
 }
 
 /// Adds these operator events and a healthy final state to a run.
-pub(super) fn operated((history, evidence): &Run, deeds: &[(EventKind, &str)]) -> Run {
-    let deed = |(what, replica): &(EventKind, &str)| OperatorEvent {
+pub(super) fn operated((history, evidence): &Run, events: &[(EventKind, &str)]) -> Run {
+    let event = |(what, replica): &(EventKind, &str)| OperatorEvent {
         at: LATE - 1,
         what: *what,
         replica: (*replica).to_owned(),
     };
-    let estate = OperatorLog {
+    let operator_log = OperatorLog {
         founders: REPLICAS.len(),
-        deeds: deeds.iter().map(deed).collect(),
-        put_right: LATE,
-        stands: REPLICAS.map(final_state).to_vec(),
+        events: events.iter().map(event).collect(),
+        restored_at: LATE,
+        final_states: REPLICAS.map(final_state).to_vec(),
     };
-    let seen = [0, LATE].map(|at| REPLICAS.map(|replica| sighting(at, replica, "c")));
-    let evidence = Evidence { estate: Some(estate), sightings: seen.concat(), ..evidence.clone() };
+    let seen = [0, LATE].map(|at| REPLICAS.map(|replica| sample(at, replica, "c")));
+    let evidence = Evidence {
+        operator_log: Some(operator_log),
+        status_samples: seen.concat(),
+        ..evidence.clone()
+    };
     (history.clone(), evidence)
 }
 
 fn with_final_states(run: &Run, change: fn(&mut [FinalState])) -> Option<Run> {
     let (history, mut evidence) = operated(run, &[]);
-    change(&mut evidence.estate.as_mut()?.stands);
+    change(&mut evidence.operator_log.as_mut()?.final_states);
     Some((history, evidence))
 }
 
 /// Two ready replicas serve different data.
-pub(super) fn different_ends(run: &Run) -> Option<Run> {
-    with_final_states(run, |stands| stands[0].bytes = 1)
+pub(super) fn different_final_states(run: &Run) -> Option<Run> {
+    with_final_states(run, |final_states| final_states[0].bytes = 1)
 }
 
 /// A replica lacks a push that another accepted.
 pub(super) fn one_sided_push(run: &Run) -> Option<Run> {
-    with_final_states(run, |stands| stands[1].lacks = vec!["a".to_owned()])
+    with_final_states(run, |final_states| final_states[1].lacks = vec!["a".to_owned()])
 }
 
 /// No replica accepts a push, though all disks are intact.
-pub(super) fn whole_and_idle(run: &Run) -> Option<Run> {
-    with_final_states(run, |stands| {
-        for state in stands {
-            state.takes = false;
+pub(super) fn intact_but_unavailable(run: &Run) -> Option<Run> {
+    with_final_states(run, |final_states| {
+        for state in final_states {
+            state.accepts_pushes = false;
         }
     })
 }
 
 /// A replica is not ready and suggests no remedy.
-pub(super) fn no_way_out(run: &Run) -> Option<Run> {
-    with_final_states(run, |stands| {
-        stands[2].ready = false;
-        "leader: failed: none for 17 s".clone_into(&mut stands[2].says);
+pub(super) fn no_remedy(run: &Run) -> Option<Run> {
+    with_final_states(run, |final_states| {
+        final_states[2].ready = false;
+        "leader: failed: none for 17 s".clone_into(&mut final_states[2].reason);
     })
 }
 
 /// Split brain: two replicas that list each other stay ready in different clusters.
-pub(super) fn side_by_side(run: &Run) -> Option<Run> {
+pub(super) fn split_brain(run: &Run) -> Option<Run> {
     let (history, mut evidence) = operated(run, &[]);
-    let seen = |second| [("g1", "c"), ("g2", "d")].map(|(g, id)| sighting(second * SECOND, g, id));
-    evidence.sightings = (0..20).flat_map(seen).collect();
+    let seen = |second| [("g1", "c"), ("g2", "d")].map(|(g, id)| sample(second * SECOND, g, id));
+    evidence.status_samples = (0..20).flat_map(seen).collect();
     Some((history, evidence))
 }
 
@@ -99,11 +103,11 @@ pub(super) fn excused(script: &Script) -> Result<(), Failed> {
     let Some(lost) = mutate::lost_push(&simulate(script)) else { return Ok(()) };
     let (level, one, other) =
         ((EventKind::Level, "c"), (EventKind::Emptied, "a"), (EventKind::Emptied, "b"));
-    for deeds in [&[level, one, other][..], &[one], &[(EventKind::Copied, "a"), level, other]] {
-        let (history, evidence) = operated(&lost, deeds);
+    for events in [&[level, one, other][..], &[one], &[(EventKind::Copied, "a"), level, other]] {
+        let (history, evidence) = operated(&lost, events);
         let found = verdict_of(&history, &evidence, "no_lost_push");
         if found != Finding::Pass {
-            return Err(format!("{deeds:?} should excuse the loss: {found:?}"));
+            return Err(format!("{events:?} should excuse the loss: {found:?}"));
         }
     }
     Ok(())

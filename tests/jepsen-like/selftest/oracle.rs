@@ -72,7 +72,7 @@ fn history(sketch: &Sketch) -> History {
         let state: Option<Cells> = states.get(*steps % states.len()).cloned().flatten();
         let shown = state.map(|cells| (group(), ScrapedGroup { cells, ..ScrapedGroup::default() }));
         let groups: BTreeMap<Group, ScrapedGroup> = shown.into_iter().collect();
-        read.picture = Some(Arc::new(ScrapeContents { groups, ..ScrapeContents::default() }));
+        read.scraped = Some(Arc::new(ScrapeContents { groups, ..ScrapeContents::default() }));
         ops.push(read);
     }
     History { ops, ..History::default() }
@@ -85,8 +85,8 @@ fn op(id: u64, called: u64, returned: u64, action: Action, unknown: bool) -> Op 
         Outcome::Ok(LogPosition::new(0, 1, "a"))
     };
     let replica = "a".to_owned();
-    let (client, key, picture, last) = (id, None, None, false);
-    Op { id, client, replica, called, returned, action, key, outcome, picture, last }
+    let (client, key, scraped, last) = (id, None, None, false);
+    Op { id, client, replica, called, returned, action, key, outcome, scraped, last }
 }
 
 /// An independent, minimal copy of the model.
@@ -110,8 +110,8 @@ fn explains(left: &[&Op], state: Option<&Cells>) -> bool {
         return true;
     }
     left.iter().enumerate().filter(|(_, op)| op.called <= first_end).any(|(at, op)| {
-        if let Some((_, picture)) = op.read()
-            && picture.groups.get(&group()).map(|shown| &shown.cells) != state
+        if let Some((_, scraped)) = op.read()
+            && scraped.groups.get(&group()).map(|shown| &shown.cells) != state
         {
             return false;
         }

@@ -70,8 +70,8 @@ fn perform_on_mock(action: &Action, response: &str) -> Result<Performed, Failed>
     });
     let result = perform(address, action, Some("key"), "job-1", Duration::from_millis(500));
     server.join().map_err(|_| "the server panicked".to_owned())?.map_err(text)?;
-    let cells = result.1.map(|picture| {
-        let cells = picture.groups.values().flat_map(|shown| shown.cells.values());
+    let cells = result.1.map(|scraped| {
+        let cells = scraped.groups.values().flat_map(|shown| shown.cells.values());
         cells.map(|cell| (cell.value, cell.series)).collect()
     });
     Ok((result.0, cells))

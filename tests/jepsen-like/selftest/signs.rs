@@ -32,17 +32,17 @@ struct Scenario<'a> {
 const DEFAULT: Scenario<'static> =
     Scenario { fail: (0, 0), scrapes_work: false, others_accept: true, signals: &[], restart: 99 };
 
-const fn all(board: HealthSignal, light: HealthLevel, reason: &'static str) -> Signal {
-    (board, (0, 30), light, reason)
+const fn all(signal: HealthSignal, level: HealthLevel, reason: &'static str) -> Signal {
+    (signal, (0, 30), level, reason)
 }
 
 pub(super) fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
     let stamp = LogPosition::new(at, 1, replica);
     let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(error) };
-    let (replica, key, picture) = (replica.to_owned(), None, None);
+    let (replica, key, scraped) = (replica.to_owned(), None, None);
     let (id, client, called, returned) = (at, at, at, at + SECOND / 100);
-    Op { id, client, replica, called, returned, action, key, outcome, picture, last: false }
+    Op { id, client, replica, called, returned, action, key, outcome, scraped, last: false }
 }
 
 impl Scenario<'_> {
@@ -57,17 +57,17 @@ impl Scenario<'_> {
                 op(at + 1, "b", push(), self.others_accept),
                 op(at + 2, "a", Action::Scrape, !fails || self.scrapes_work),
             ]);
-            for &(board, (from, to), light, reason) in self.signals {
+            for &(signal, (from, to), level, reason) in self.signals {
                 let lasts = from <= second && second < to;
-                let (light, reason) =
-                    if lasts { (light, reason) } else { (HealthLevel::Green, "") };
-                evidence.signs.push(HealthSample {
+                let (level, reason) =
+                    if lasts { (level, reason) } else { (HealthLevel::Green, "") };
+                evidence.health_samples.push(HealthSample {
                     replica: "a".to_owned(),
                     start: u32::from(second >= self.restart),
-                    board,
-                    asked: at,
-                    told: at + SECOND / 100,
-                    light,
+                    signal,
+                    called: at,
+                    returned: at + SECOND / 100,
+                    level,
                     reasons: vec![reason.to_owned()],
                 });
             }
@@ -151,7 +151,7 @@ pub(super) fn silent_status(run: &Run) -> Option<Run> {
 }
 
 /// The replica stays ready while its pushes fail and other replicas accept theirs.
-pub(super) fn ready_for_nothing(run: &Run) -> Option<Run> {
+pub(super) fn ready_while_pushes_fail(run: &Run) -> Option<Run> {
     let signals = &[all(HealthSignal::Ready, HealthLevel::Green, "")];
     Some(Scenario { fail: (5, 20), scrapes_work: true, signals, ..DEFAULT }.append_to(run))
 }

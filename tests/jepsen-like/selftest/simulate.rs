@@ -114,9 +114,9 @@ pub(super) fn simulate(script: &Script) -> (History, Evidence) {
 impl Simulation {
     /// All operations of one client, one after the other.
     fn client(&mut self, number: u64) {
-        let (mut at, mut life) = (MS * self.random.between(1, 20), 0);
+        let (mut at, mut incarnation) = (MS * self.random.between(1, 20), 0);
         for _ in 0..self.script.ops_per_client {
-            let client = number + life * self.script.clients;
+            let client = number + incarnation * self.script.clients;
             let action = self.action();
             let changes = action != Action::Scrape;
             at += MS * self.random.between(0, 6);
@@ -125,7 +125,7 @@ impl Simulation {
             } else if changes && self.random.percent(self.script.unknown) {
                 self.unknown(client, at, action, None);
                 at += CLIENT_TIMEOUT;
-                life += 1;
+                incarnation += 1;
             } else {
                 let end = at + MS * self.random.between(1, 25);
                 let effect = self.random.between(at, end);
@@ -202,7 +202,7 @@ impl Simulation {
             action,
             key,
             outcome: Outcome::Ok(LogPosition::new(0, 1, replica)),
-            picture: None,
+            scraped: None,
             last: false,
         });
         id
@@ -261,7 +261,7 @@ impl Simulation {
                     log.apply(&op.action, at);
                 }
             } else {
-                op.picture = Some(Arc::new(log.picture()));
+                op.scraped = Some(Arc::new(log.scrape()));
                 log.entry_open = false;
             }
             if let Outcome::Ok(stamp) = &mut op.outcome {
@@ -278,7 +278,7 @@ impl Simulation {
         let digest = |replica: &&str| Digest {
             replica: (*replica).to_owned(),
             index: log.index,
-            digest: format!("{:x}", log.picture().bytes),
+            digest: format!("{:x}", log.scrape().bytes),
         };
         let evidence = Evidence {
             replicas: REPLICAS.len(),
@@ -339,7 +339,7 @@ impl Log {
         }
     }
 
-    fn picture(&self) -> ScrapeContents {
+    fn scrape(&self) -> ScrapeContents {
         let mut hasher = DefaultHasher::new();
         for (group, shown) in &self.groups {
             (group, &shown.cells, shown.pushed.to_bits(), shown.failed.to_bits()).hash(&mut hasher);

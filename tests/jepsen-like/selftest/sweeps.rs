@@ -37,9 +37,9 @@ const BROKEN: [(&str, Break); 9] = [
 ];
 
 fn verdict(change: Break) -> Finding {
-    let op = |((deed, listed), at): (&(SweepAction, &[GroupId]), u64)| {
+    let op = |((action, listed), at): (&(SweepAction, &[GroupId]), u64)| {
         let listed = Some(listed.iter().copied().collect());
-        SweepOp { deed: *deed, called: 10 * at, returned: 10 * at + 1, index: Some(at), listed }
+        SweepOp { action: *action, called: 10 * at, returned: 10 * at + 1, index: Some(at), listed }
     };
     let mut sweeps: Vec<_> = VALID.iter().zip(0..).map(op).collect();
     change(&mut sweeps);

@@ -110,8 +110,8 @@ fn send(shared: &Shared, attempt: &Attempt, id: u64) -> Op {
     let target = &shared.targets[attempt.replica % shared.targets.len()];
     let (action, key) = (attempt.action.clone(), attempt.key.clone());
     let called = shared.now();
-    let (outcome, picture) =
+    let (outcome, scraped) =
         perform(target.web, &action, key.as_deref(), &shared.job, shared.timeout);
     let (replica, returned) = (target.name.clone(), shared.now());
-    Op { id, client: id, replica, called, returned, action, key, outcome, picture, last: false }
+    Op { id, client: id, replica, called, returned, action, key, outcome, scraped, last: false }
 }

@@ -83,7 +83,7 @@ impl Client {
         let target = self.target(turn);
         let shared = &self.shared;
         let called = shared.now();
-        let (outcome, picture) =
+        let (outcome, scraped) =
             perform(target.web, action, key.as_deref(), &shared.job, shared.timeout);
         let returned = shared.now();
         if matches!(outcome, Outcome::Ok(_)) && *action != Action::Scrape {
@@ -100,7 +100,7 @@ impl Client {
             action: action.clone(),
             key,
             outcome,
-            picture,
+            scraped,
             last: false,
         });
         self.generation += u64::from(unknown);

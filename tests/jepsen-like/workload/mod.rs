@@ -93,8 +93,8 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
             std::thread::spawn(move || source.run())
         })
         .collect();
-    let patience = nanos(load.timeout);
-    let history = History { started: wall_at(epoch), timeout: patience, job, ..History::default() };
+    let timeout = nanos(load.timeout);
+    let history = History { started: wall_at(epoch), timeout, job, ..History::default() };
     let adders = adders::start(&load, &shared);
     Running { history, shared, sources, adders }
 }
@@ -150,7 +150,7 @@ fn last_read(target: &Target, id: u64, job: &str, epoch: Instant) -> Op {
         let called = nanos(epoch.elapsed());
         let result =
             crate::client::perform(target.web, &Action::Scrape, None, job, LAST_READ_TIMEOUT);
-        let (outcome, picture) = result;
+        let (outcome, scraped) = result;
         if matches!(outcome, Outcome::Ok(_)) || start.elapsed() > LAST_READ_MAX {
             return Op {
                 id,
@@ -161,7 +161,7 @@ fn last_read(target: &Target, id: u64, job: &str, epoch: Instant) -> Op {
                 action: Action::Scrape,
                 key: None,
                 outcome,
-                picture,
+                scraped,
                 last: true,
             };
         }

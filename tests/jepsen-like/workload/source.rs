@@ -118,8 +118,8 @@ impl Source {
         if index == CLIENTS_MAX {
             return index;
         }
-        let (crew, sources) = (index as u64, u64::from(self.load.clients));
-        let number = crew * sources + self.number;
+        let (cohort, sources) = (index as u64, u64::from(self.load.clients));
+        let number = cohort * sources + self.number;
         let client = Client {
             shared: Arc::clone(&self.shared),
             plan: Generator {
@@ -127,7 +127,7 @@ impl Source {
                 random: Random::stream(self.load.seed, 3 * self.load.stream(number)),
                 number,
                 clients: sources * CLIENTS_MAX as u64,
-                cohort: crew,
+                cohort,
                 ops_per_second: u64::from(self.load.ops_per_second),
                 pushed: 0,
             },

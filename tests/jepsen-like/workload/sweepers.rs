@@ -112,5 +112,5 @@ fn perform(target: &Target, action: SweepAction, epoch: Instant) -> SweepOp {
         let member = |group| number(group, "batch").zip(number(group, "place"));
         document["data"]["groups"].as_array()?.iter().map(member).collect()
     });
-    SweepOp { deed: action, called, returned, index, listed }
+    SweepOp { action, called, returned, index, listed }
 }

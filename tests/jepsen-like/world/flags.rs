@@ -16,17 +16,17 @@ const NEW_FLAGS: [&str; 2] = ["--add.writer-retention", "--limits.writer-series"
 impl World {
     /// All flags except those for the client address and the data directory.
     pub(super) fn cluster_flags(&self, number: usize) -> Vec<String> {
-        let (replica, life) = (&self.replicas[number], &self.incarnations[number]);
+        let (replica, incarnation) = (&self.replicas[number], &self.incarnations[number]);
         let overrides = &replica.overrides;
         if overrides.standalone {
-            life.knows.store(0, Ordering::Relaxed);
+            incarnation.knows.store(0, Ordering::Relaxed);
             let flags = self.flags.iter().filter(|flag| !flag.starts_with(CLUSTER_PREFIX));
             return flags.cloned().collect();
         }
         let founders: Vec<usize> = (0..self.founders).collect();
         let others = overrides.join.as_ref().unwrap_or(&founders);
         let bits = others.iter().fold(0, |bits, other| bits | 1 << other);
-        life.knows.store(if overrides.moved { 0 } else { bits }, Ordering::Relaxed);
+        incarnation.knows.store(if overrides.moved { 0 } else { bits }, Ordering::Relaxed);
         let (listen, peer) = (self.network.peer_listen(number), self.network.peer(number));
         // A moved replica bypasses the proxies of its old address.
         let (listen, peer) =

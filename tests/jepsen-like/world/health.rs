@@ -245,13 +245,13 @@ impl World {
     /// Waits until all founders have the same applied index, and returns each one's index and digest.
     pub(crate) fn await_converged(&self, limit: Duration) -> Result<Vec<(u64, String)>, String> {
         let mut last = Vec::new();
-        let level = eventually(limit, || {
+        let converged = eventually(limit, || {
             let views = (0..self.founders).map(|number| self.status(number));
             let views: Vec<_> = views.collect::<Result<_, _>>().ok()?;
             last = views.into_iter().map(|view| (view.applied, view.digest)).collect();
             last.iter().all(|(index, _)| *index == last[0].0).then_some(())
         });
-        level
+        converged
             .map(|()| last.clone())
             .ok_or_else(|| format!("replicas stay at different indexes: {last:?}"))
     }

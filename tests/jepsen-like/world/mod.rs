@@ -124,22 +124,22 @@ impl World {
     /// Sets up the network and the disks, and starts the founders.
     pub(crate) fn new(setup: &Setup, logs: &Path) -> Result<World, String> {
         let pid = std::process::id();
-        let folder = cleanup::work_dir(pid);
-        std::fs::create_dir_all(&folder).map_err(|err| err.to_string())?;
+        let dir = cleanup::work_dir(pid);
+        std::fs::create_dir_all(&dir).map_err(|err| err.to_string())?;
         let all = setup.replicas + setup.spares;
         let no_disks = Disk::can_mount().err();
-        let (place, no_namespaces) = if setup.proxies {
+        let (network, no_namespaces) = if setup.proxies {
             (Network::behind_proxies(all), None)
         } else {
             Network::new(&cleanup::run_name(pid), all)
         };
-        let shim = if setup.shim { sync::build_library(&folder).ok() } else { None };
+        let shim = if setup.shim { sync::build_library(&dir).ok() } else { None };
         let clock_library = if setup.clock { find_clock_library() } else { None };
-        let certificates = setup.mutual_tls.then(|| Certificates::new(folder.join("pki"), all));
+        let certificates = setup.mutual_tls.then(|| Certificates::new(dir.join("pki"), all));
         let mut world = World {
             certificates: certificates.transpose()?,
             replicas: Vec::new(),
-            network: place,
+            network,
             founders: setup.replicas,
             epoch: Instant::now(),
             no_namespaces,
@@ -148,7 +148,7 @@ impl World {
             has_dns: setup.dns && shim.is_some(),
             switches: Vec::new(),
             clock_library,
-            dir: folder,
+            dir,
             flags: setup.flags.clone(),
             cuts: BTreeMap::new(),
             shapes: BTreeMap::new(),
@@ -176,9 +176,9 @@ impl World {
             world.replicas.push(replica);
         }
         let founders: Vec<usize> = (0..world.founders).collect();
-        if let Some(place) = &setup.first_crash {
+        if let Some(failpoint) = &setup.first_crash {
             world.first_crash =
-                power::crash_at(&mut world, FIRST_CRASH, &founders, place, |_| Ok(()))?;
+                power::crash_at(&mut world, FIRST_CRASH, &founders, failpoint, |_| Ok(()))?;
             for replica in &mut world.replicas {
                 replica.down.remove(&FIRST_CRASH);
             }
@@ -391,6 +391,6 @@ fn seconds(milliseconds: i64) -> f64 {
 fn find_clock_library() -> Option<PathBuf> {
     let lib = Path::new("/usr/lib");
     let dirs = std::fs::read_dir(lib).ok()?.flatten().map(|entry| entry.path());
-    let mut candidates = dirs.chain([lib.to_owned()]).map(|folder| folder.join(CLOCK_LIBRARY));
+    let mut candidates = dirs.chain([lib.to_owned()]).map(|dir| dir.join(CLOCK_LIBRARY));
     candidates.find(|library| library.exists())
 }

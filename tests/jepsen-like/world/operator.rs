@@ -186,15 +186,17 @@ impl World {
             .filter(|number| self.accepts_push(**number))
             .map(|n| self.name(*n).to_owned())
             .collect();
-        let mut stands = Vec::new();
+        let mut final_states = Vec::new();
         eventually(CONVERGE_LIMIT, || {
-            stands = expected.iter().map(|number| self.final_state(*number, &accepted)).collect();
-            let ready = || stands.iter().filter(|final_state: &&FinalState| final_state.ready);
+            final_states =
+                expected.iter().map(|number| self.final_state(*number, &accepted)).collect();
+            let ready =
+                || final_states.iter().filter(|final_state: &&FinalState| final_state.ready);
             let agree =
                 |a: &FinalState, b: &FinalState| a.cluster != b.cluster || a.bytes == b.bytes;
             ready().all(|a| ready().all(|b| agree(a, b))).then_some(())
         });
-        stands
+        final_states
     }
 
     fn accepts_push(&self, number: usize) -> bool {
@@ -221,10 +223,10 @@ impl World {
         body.hash(&mut hasher);
         FinalState {
             ready: reason.is_empty(),
-            says: reason,
+            reason,
             cluster: self.status(number).map(|status| status.cluster).unwrap_or_default(),
             disk: self.incarnations[number].read().0,
-            takes: accepted.contains(&replica),
+            accepts_pushes: accepted.contains(&replica),
             lacks: accepted.iter().filter(lacks).cloned().collect(),
             bytes: hasher.finish(),
             replica,
