@@ -6,7 +6,7 @@ use std::io::Read;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_LENGTH, TRANSFER_ENCODING};
+use http::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use super::IDEMPOTENCY_KEY;
@@ -35,7 +35,7 @@ pub(crate) fn attach(
     if let Some(value) = authorization(&flags.client, &merged, environment)? {
         headers.entry(AUTHORIZATION).or_insert(value);
     }
-    let has_login = headers.contains_key(AUTHORIZATION);
+    let may_have_secret = headers.keys().any(|name| name != HOST);
     let peer_credentials = match flags.peer_flags(environment)?.validate() {
         // Beside the server, the variables may be only the part that its flags lack.
         Err(_)
@@ -51,7 +51,7 @@ pub(crate) fn attach(
     for endpoint in &mut *endpoints {
         choose_scheme(endpoint, &merged, environment, server)?;
         let is_remote = server.is_none() && !endpoint.is_loopback();
-        if endpoint.scheme == Scheme::Unspecified && has_login && is_remote {
+        if endpoint.scheme == Scheme::Unspecified && may_have_secret && is_remote {
             return Err(SetupError::NoScheme(endpoint.authority.clone()));
         }
     }

@@ -16,7 +16,7 @@ pub(crate) enum SetupError {
     #[error("{0}")]
     InvalidUrl(String),
     #[error(
-        "{0}: the URL has no scheme; use https://, or http:// to send the password or token unencrypted"
+        "{0}: the URL has no scheme; use https://, or http:// to send the password, token or --header unencrypted"
     )]
     NoScheme(String),
     #[error(

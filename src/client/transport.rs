@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +30,8 @@ use crate::tls::client::{ClientTls, explain_with_hint};
 
 /// Caps the time for connecting, after the DNS lookup, if there may be another endpoint or route.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// After this time, a second attempt joins, in which all addresses share as much time again.
+const SLOW_CONNECT: Duration = Duration::from_millis(500);
 
 pub(super) type Connector<Io = BoxedIo> = BoxCloneSyncService<Uri, TokioIo<Io>, BoxError>;
 
@@ -147,7 +149,7 @@ pub(super) fn host_and_port(authority: &Authority, default_port: u16) -> Option<
     Some(format!("{}:{port}", authority.host()))
 }
 
-/// Opens the connection below TLS. The addresses of a name share the time.
+/// Opens the connection below TLS. hyper-util tries a name's addresses in turn, and divides the time.
 fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>> {
     if let Some(proxy) = route.proxy {
         return proxy.oneshot(uri).map_ok(TokioIo::into_inner).boxed();
@@ -156,8 +158,16 @@ fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>>
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
+    tcp.set_connect_timeout(Some(SLOW_CONNECT));
+    let quick = tcp.clone().oneshot(uri.clone());
     tcp.set_connect_timeout(route.timeout.left().map(|left| left.min(cap)));
-    tcp.oneshot(uri).map_ok(|io| Box::new(io.into_inner()) as BoxedIo).err_into().boxed()
+    let first = async move {
+        tokio::select! {
+            result = tcp.oneshot(uri) => result,
+            Ok(io) = sleep(SLOW_CONNECT).then(|()| quick) => Ok(io),
+        }
+    };
+    first.map_ok(|io| Box::new(io.into_inner()) as BoxedIo).err_into().boxed()
 }
 
 pub(super) async fn connect(

@@ -33,6 +33,28 @@ fn the_next_address_is_tried_if_the_first_is_silent() {
     let connect = || TcpStream::connect_timeout(&first, Duration::from_millis(500)).ok();
     let _backlog: Vec<_> = std::iter::from_fn(connect).take(10).collect();
     host.assert_tools_work("", &by_name(first));
+    // The next address gets its turn before the next endpoint does. A stalled attempt may not.
+    let other = Recorder::start(|_| ACCEPTED);
+    let endpoints = format!("{},{}", by_name(first), other.addr);
+    assert!((0..5).any(|_| host.run("", &endpoints, PUSH).is_ok() && other.take().is_empty()));
+}
+
+#[test]
+fn an_extra_header_is_sent_unencrypted_only_to_an_explicit_http_url() {
+    let Some(host) = Host::new("127.0.0.1 gate.test") else { return };
+    let gateway = Recorder::start(|_| ACCEPTED);
+    let bare = format!("gate.test:{}", gateway.addr.port());
+    let secret = "QUORUMGATE_HEADER=X-Key:hunter2";
+    for words in TOOLS {
+        let err = host.run(secret, &bare, words).unwrap_err();
+        assert!(err.contains("has no scheme") && !err.contains("hunter2"), "{err}");
+    }
+    assert_eq!(gateway.take(), "");
+    host.run("QUORUMGATE_HEADER=Host:other", &bare, PUSH).unwrap();
+    for endpoint in [by_name(gateway.addr), gateway.addr.to_string()] {
+        host.run(secret, &endpoint, PUSH).unwrap();
+        assert!(gateway.take().contains("hunter2"));
+    }
 }
 
 #[test]
