@@ -7,6 +7,8 @@ use crate::exposition::goquote::quote;
 /// Bounds on a warning, because each one is logged.
 const NAMES_MAX: usize = 20;
 const NAME_BYTES_MAX: usize = 200;
+pub(crate) const IS_TOTAL: &str =
+    "was not stored, because it would overwrite added totals; rename it, or push it below /add";
 
 /// A way in which a scrape shows a metric differently than it was pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -72,6 +74,12 @@ pub(crate) enum Alteration {
          timestamp; use _ in names"
     )]
     SplitName,
+}
+
+/// Whether a gateway's warning reports samples that it has not stored.
+pub(crate) fn reports_skipped(warning: &str) -> bool {
+    let skips = [Alteration::SampleWithoutBound, Alteration::NotFinite];
+    warning.contains(IS_TOTAL) || skips.iter().any(|it| warning.ends_with(&it.to_string()))
 }
 
 /// The altered metrics of one push.

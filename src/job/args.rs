@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::{Args, CommandFactory as _, Parser, ValueEnum, ValueHint, value_parser};
 use serde::{Deserialize, Serialize};
@@ -107,8 +107,8 @@ impl PushArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
     Ordinary,
-    /// The ordinary path, for the result of a run.
-    Run,
+    /// The ordinary path, for the result of a run that ended at this time.
+    Run(Instant),
     /// For the spooled result of a run that ended at this time. Older gateways lack the path.
     Late(UnixNanos),
     Add,
@@ -214,9 +214,7 @@ fn with_empty_values(line: &[OsString]) -> Vec<OsString> {
     let mut filled = line.to_vec();
     for (word, next) in filled.iter_mut().zip(line.iter().skip(1).take_while(|it| *it != "--")) {
         let text = word.to_string_lossy();
-        // The name of a job or user may look like a flag.
-        let is_kept =
-            text.contains('=') || matches!(&*text, "--job" | "--user" | "--fail-on-push-error");
+        let is_kept = text.contains('=') || text == "--fail-on-push-error";
         if is_flag(&text) && !is_kept && is_flag(&next.to_string_lossy()) {
             word.push("=");
         }

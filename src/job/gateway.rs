@@ -21,20 +21,18 @@ use crate::client::{
     AGENT, Client, EXPECT_EVERY, Endpoint, IDEMPOTENCY_KEY, RequestError, Response, SetupError, TTL,
 };
 use crate::ctl::one_line;
+use crate::exposition::alterations::reports_skipped;
 use crate::exposition::name::path_label_name;
 use crate::time::clock::Clock;
 use crate::time::period;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
-/// Makes a push keep what additions have stored in its group. Older gateways ignore it.
+/// Makes a push keep what additions and newer runs have stored. Older gateways ignore it.
 const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
 const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";
 const MAY_BE_STORED: &str =
     "the push was rejected, but another attempt has an unknown outcome and may have stored it";
-/// The phrases of the warnings about samples that the gateway has not stored.
-const SKIPPED: [&str; 3] =
-    ["was not stored, because", "is skipped, because", "a sample is dropped"];
 /// How much of an error response is shown.
 const ERROR_CHARS_MAX: usize = 1000;
 const ESCAPED_IN_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
@@ -79,7 +77,7 @@ impl<'a> Gateway<'a> {
         }
         let labels = group.labels.iter().map(|(name, value)| path_segments(name, value));
         let prefix = match mode {
-            Mode::Ordinary | Mode::Run => "/metrics",
+            Mode::Ordinary | Mode::Run(_) => "/metrics",
             Mode::Late(_) => "/late/metrics",
             Mode::Add => "/add/metrics",
             Mode::Set => "/set/metrics",
@@ -136,7 +134,7 @@ impl<'a> Gateway<'a> {
         let warnings =
             warnings.filter(|it| !it.starts_with("an earlier request had this Idempotency-Key"));
         for warning in warnings {
-            self.has_skipped |= SKIPPED.iter().any(|phrase| warning.contains(phrase));
+            self.has_skipped |= reports_skipped(warning);
             self.context.warn(warning);
         }
         Ok(())
@@ -145,7 +143,7 @@ impl<'a> Gateway<'a> {
     /// The error if the gateway lacks the mode. An ordinary push would overwrite totals or newer results.
     fn unsupported(&self, response: &Response) -> Option<String> {
         let flag = match self.mode {
-            Mode::Ordinary | Mode::Run => return None,
+            Mode::Ordinary | Mode::Run(_) => return None,
             Mode::Late(_) => "--spool",
             Mode::Add => "--add",
             Mode::Set => "--set",
@@ -178,9 +176,11 @@ impl<'a> Gateway<'a> {
         // The attempts that may still take effect, including those that are abandoned.
         let undecided = Cell::new(0_u32);
         let attempt = async |mut client: Client, until| {
+            let now = Clock::System.now();
             let run = match self.mode {
-                Mode::Late(ended) => Some(format!("{}-{}", ended.0, Clock::System.now().0)),
-                mode => (mode == Mode::Run).then(|| "true".to_owned()),
+                Mode::Late(ended) => Some(format!("{}-{}", ended.0, now.0)),
+                Mode::Run(ended) => Some(format!("{}-{}", now.minus(ended.elapsed()).0, now.0)),
+                _ => None,
             };
             let mut headers = headers.clone();
             headers.extend(run.as_deref().map(|value| (RUN_RESULT, value)));

@@ -47,13 +47,17 @@ pub fn run(
     pid1_cmdline: Vec<u8>,
     environment: Environment,
 ) -> Exit {
-    let mut args = args.peekable();
+    let args: Vec<_> = args.collect();
     let context =
         Arc::new(context::Context { pid1_cmdline, environment, warnings: Mutex::default() });
-    let exit = if args.peek().is_some_and(|first| first == "run") {
-        Job::parse(&args.collect::<Vec<_>>()).and_then(|job| run::run(job, &context))
+    let job = args.iter().take_while(|it| *it != "--").skip_while(|it| *it != "--job").nth(1);
+    if job.is_some_and(|it| it.as_encoded_bytes().starts_with(b"--")) {
+        context.warn("the name after --job looks like a flag; check for an empty shell variable");
+    }
+    let exit = if args.first().is_some_and(|first| first == "run") {
+        Job::parse(&args).and_then(|job| run::run(job, &context))
     } else {
-        usage::parse(args).and_then(|args| push::push(&args, &context)).map(Exit::from)
+        usage::parse(args.into_iter()).and_then(|args| push::push(&args, &context)).map(Exit::from)
     };
     let mut exit = exit.unwrap_or_else(Exit::from);
     exit.answer.err.insert_str(0, &context.warnings.lock().concat());

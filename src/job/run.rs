@@ -83,7 +83,8 @@ pub(super) fn run(job: Job, context: &Arc<Context>) -> Result<Exit, Answer> {
     let pushed = args.map_err(|err| NoResult(err.into())).and_then(|args| {
         let (group, code, untyped) = (args.group.clone(), exit.answer.code, BTreeSet::new());
         let report = Report { group, code, is_success, duration, ended_nanos, untyped };
-        deliver(&mut supervisor, Delivery { args, context: Arc::clone(context), report, custom })
+        let (context, ended) = (Arc::clone(context), start + duration);
+        deliver(&mut supervisor, Delivery { args, context, report, custom, ended })
     });
     errors.extend(unread.map(|err| if pushed.is_ok() { OnlyResult(err.into()) } else { err }));
     errors.extend(pushed.err());
@@ -117,13 +118,14 @@ struct Delivery {
     context: Arc<Context>,
     report: Report,
     custom: Body,
+    ended: Instant,
 }
 
 impl Delivery {
     /// Credentials are read only now, because a token may be rotated during a long job.
     fn push(&self) -> Result<(), PushError> {
         let RunArgs { gateway: args, group, .. } = &self.args;
-        let mut gateway = Gateway::new(args, group, Mode::Run, &self.context)?;
+        let mut gateway = Gateway::new(args, group, Mode::Run(self.ended), &self.context)?;
         block_on(self.report.clone().push(&mut gateway, &self.custom, args.timeout))
     }
 

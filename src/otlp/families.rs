@@ -129,6 +129,7 @@ impl<'a> Families<'a> {
         // `Add` protects the totals from ordinary pushes.
         let is_added = rules.iter().any(|rule| matches!(rule, Rule::Sum | Rule::Cumulative));
         Ok(Addition {
+            age_ms: 0,
             key: key.clone(),
             mode: if is_added { AddMode::Add } else { AddMode::Set },
             families: packer.finish(),

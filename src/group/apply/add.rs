@@ -2,9 +2,9 @@
 //!
 //! The merged families pass the same consistency check and limits as those of an ordinary push.
 
-use crate::group::apply::overdue;
 use crate::group::apply::push::malformed;
 use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, is_between_runs};
+use crate::group::apply::{late, overdue};
 use crate::group::change::{AddMode, Addition, BatchHeader};
 use crate::group::check::{
     Effects, MergeError, MergeSettings, Merger, NEVER, Plan, Planner, Pushed, Room,
@@ -14,6 +14,7 @@ use crate::group::model::{
     BatchFormat, Deadlines, GroupGauge, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Rule,
     StoredFamily, is_time_family,
 };
+use crate::group::sanitize::is_run_result;
 use crate::group::state::GroupStore;
 
 impl GroupStore {
@@ -100,12 +101,18 @@ impl GroupStore {
         let planner = Planner::new(self, plan.key, &plan.hasher);
         let mut merger = Merger::new(planner, plan.group.as_deref(), addition, settings);
         plan.pushed.reserve_exact(families.len() + usize::from(overdue_gauge.is_some()));
+        let is_success = settings.format >= BatchFormat::V5
+            && families.iter().any(|it| it.family.shape.name == RUN_LAST_SUCCESS.as_bytes());
+        let is_newer = |it: &_| late::has_overtaken(it, settings.context.at, addition.age_ms);
         let mut deleted = Vec::new();
         let mut before = &[][..];
         for pushed in families {
             let name = pushed.family.shape.name;
             if name <= std::mem::replace(&mut before, name) || is_time_family(name) {
                 return Err(MergeError::Malformed);
+            }
+            if is_success && is_run_result(name) && plan.stored_named(name).is_some_and(is_newer) {
+                continue;
             }
             if pushed.rules.contains(&Rule::Delete) {
                 deleted.push(name);

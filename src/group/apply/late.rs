@@ -21,17 +21,21 @@ const IS_NEWER: &str = "is from a newer run, so the late result is ignored; if t
                         correct the client's clock";
 
 impl GroupStore {
-    /// Applies a shared push that has a delay; `None` if it is malformed.
+    /// Applies a shared push that was spooled, or overtaken by a newer run; `None` if it is malformed.
     pub(super) fn push_late(
         &mut self,
         header: BatchHeader,
         change: &Change,
         remarks: &mut Remarks,
     ) -> Option<Outcome> {
-        let Change::SharedPush { key, mode, families, .. } = change else { return None };
-        let ended = end_of_run(change.delay()?, header.at);
+        let Change::SharedPush { key, mode, families, delay, age_ms, .. } = change else {
+            return None;
+        };
+        let ended = delay
+            .as_ref()
+            .map_or_else(|| end_by_age(header.at, *age_ms), |it| end_of_run(it, header.at));
         let group = self.groups.get(key).map(|group| &**group);
-        let older = arrival_of_older_success(group, change.delay()?.start);
+        let older = delay.as_ref().and_then(|it| arrival_of_older_success(group, it.start));
         let is_newer = |it: &StoredFamily| {
             it.pushed_at() > ended && Some(it.pushed_at()) != older && it.name() != PUSH_OVERDUE
         };
@@ -43,7 +47,9 @@ impl GroupStore {
             families.iter().any(|it| it.shape.name == RUN_LAST_SUCCESS.as_bytes());
         let has_run_since = has_newer(RUN_SUCCESS.as_bytes());
         if has_run_since && !is_last_success {
-            remarks.add(RemarkKind::Other, 1, RUN_SUCCESS.as_bytes(), IS_NEWER);
+            if delay.is_some() {
+                remarks.add(RemarkKind::Other, 1, RUN_SUCCESS.as_bytes(), IS_NEWER);
+            }
             return Some(Outcome::Applied);
         }
         let schedule = change.schedule().copied().unwrap_or_default();
@@ -62,6 +68,16 @@ impl GroupStore {
         });
         Some(Outcome::Applied)
     }
+}
+
+/// The latest time at which a run can have ended, whatever its client's clock shows.
+pub(super) fn end_by_age(now: UnixNanos, age_ms: u64) -> UnixNanos {
+    now.minus(Duration::from_millis(age_ms))
+}
+
+/// Whether the family was pushed while a result of this age was being retried.
+pub(super) fn has_overtaken(family: &StoredFamily, now: UnixNanos, age_ms: u64) -> bool {
+    end_by_age(now, age_ms) < family.pushed_at() && family.pushed_at() <= now
 }
 
 /// When the stored success arrived, if it ended before `ended` by the clients' clocks. Retries may

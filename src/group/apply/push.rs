@@ -1,7 +1,7 @@
 //! Dispatches each kind of change, and applies successful and failed pushes.
 
 use crate::group::apply::usage::truncate_reason;
-use crate::group::apply::{overdue, shared};
+use crate::group::apply::{late, overdue, shared};
 use crate::group::change::{BatchHeader, Change, Mutation, PushMode};
 use crate::group::check::{Checker, Growth, Plan};
 use crate::group::model::{
@@ -90,9 +90,21 @@ impl GroupStore {
     ) -> Option<Outcome> {
         let schedule = &change.schedule().copied().unwrap_or_default();
         let families = change.packed_families()?;
-        let is_shared =
-            matches!(change, Change::SharedPush { .. }) && header.format >= BatchFormat::V5;
-        let before = match self.groups.get(key) {
+        let (is_shared, age_ms) = match *change {
+            Change::SharedPush { age_ms: ms, .. } if header.format >= BatchFormat::V5 => (true, ms),
+            _ => (false, 0),
+        };
+        let group = self.groups.get(key);
+        let last_run =
+            group.filter(|_| is_shared).and_then(|it| it.family(shared::RUN_SUCCESS.as_bytes()));
+        let is_overtaken = last_run.is_some_and(|it| late::has_overtaken(it, header.at, age_ms));
+        let at = match (is_overtaken, mode) {
+            (false, _) => late::end_by_age(header.at, age_ms),
+            (true, PushMode::Replace) => return self.push_late(header, change, remarks),
+            // A failure is always stored: an age omits the time in transit, so the order is uncertain.
+            (true, PushMode::Merge) => header.at,
+        };
+        let before = match group {
             Some(group) if group.is_aggregated() && !is_shared => {
                 return Some(self.record_failure(header, key, schedule, AGGREGATED.to_owned()));
             }
@@ -101,7 +113,7 @@ impl GroupStore {
         let deadlines = before.after_success(schedule, header.agreed_at.unwrap_or(header.at));
         let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
         let families = overdue::add_to_push(families.list()?, not_overdue.as_ref());
-        let mut plan = self.plan(key, mode, families, header.at)?;
+        let mut plan = self.plan(key, mode, families, at)?;
         if is_shared {
             shared::keep_added(&mut plan, remarks);
         }

@@ -1,5 +1,6 @@
 //! Lets the results of `quorumgate run` share a group with additions.
 
+use crate::exposition::alterations::IS_TOTAL;
 use crate::group::change::Addition;
 use crate::group::check::Plan;
 use crate::group::model::{Group, Note, RemarkKind, Remarks, StoredFamily};
@@ -8,9 +9,6 @@ use crate::pb::client::MetricType::{Counter, Histogram, Summary};
 /// Every run pushes the first metric, but only a successful one the second.
 pub(super) const RUN_SUCCESS: &str = "batch_job_success";
 pub(super) const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
-
-const IS_TOTAL: &str =
-    "was not stored, because it would overwrite added totals; rename it, or push it below /add";
 
 /// Whether the group has the result of a run, and the addition is not the next one.
 pub(super) fn is_between_runs(group: &Group, addition: &Addition) -> bool {

@@ -39,6 +39,8 @@ pub struct Addition {
     pub(crate) schedule: Schedule,
     /// Set for `/sum` and OTLP. Needs log format 5.
     pub(crate) sources: Option<Sources>,
+    /// For the result of a run: how long ago the command ended.
+    pub(crate) age_ms: u64,
 }
 
 impl Addition {

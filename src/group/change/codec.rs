@@ -152,12 +152,15 @@ fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
         }
         Change::PackedPush { key, mode, families, schedule }
         | Change::SharedPush { key, mode, families, schedule, .. } => {
-            let shared = matches!(mutation.change, Change::SharedPush { .. });
             let schedule = schedule.as_deref().copied().unwrap_or_default();
             let mut push = encode_packed(key, families, &schedule);
-            push.ended_at_nanos = mutation.change.delay().map(|it| it.start.0);
-            push.sent_at_nanos = mutation.change.delay().map(|it| it.end.0);
-            Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), shared, ..push })
+            if let Change::SharedPush { delay, age_ms, .. } = &mutation.change {
+                push.shared = true;
+                push.age_ms = *age_ms;
+                push.ended_at_nanos = delay.as_ref().map(|it| it.start.0);
+                push.sent_at_nanos = delay.as_ref().map(|it| it.end.0);
+            }
+            Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), ..push })
         }
         Change::Addition(addition) => Encoded::Addition(encode_addition(addition)),
         Change::FailedPush { key, reason, schedule } => {
@@ -200,16 +203,12 @@ fn encode_packed(
     key.write_canonical(&mut canonical);
     v1::PackedPush {
         key: canonical.into(),
-        mode: 0,
-        shared: false,
-        ended_at_nanos: None,
-        sent_at_nanos: None,
         shapes: families.shapes.clone(),
-        shapes_of: None,
         values: families.values.clone(),
         ttl_ms: schedule.ttl.map(millis),
         ttl_by_rule_ms: millis(schedule.ttl_by_rule),
         expect_every_ms: schedule.expect_every.map(millis),
+        ..v1::PackedPush::default()
     }
 }
 
@@ -225,13 +224,13 @@ fn decode_packed(
 }
 
 fn encode_addition(addition: &Addition) -> v1::Addition {
-    let Addition { key, mode, families, rules, limits, schedule, sources } = addition;
+    let Addition { key, mode, families, rules, limits, schedule, sources, age_ms } = addition;
     let mode = match mode {
         AddMode::Add => v1::AddMode::Add,
         AddMode::Set => v1::AddMode::Set,
     };
     v1::Addition {
-        push: Some(encode_packed(key, families, schedule)),
+        push: Some(v1::PackedPush { age_ms: *age_ms, ..encode_packed(key, families, schedule) }),
         mode: mode.into(),
         rules: rules.iter().map(|rule| rule.number()).collect(),
         family_series_max: limits.family_series,
@@ -241,8 +240,9 @@ fn encode_addition(addition: &Addition) -> v1::Addition {
 }
 
 fn decode_addition(addition: v1::Addition) -> Result<Addition, DecodeError> {
-    let (key, families, schedule) =
-        decode_packed(addition.push.ok_or(DecodeError::Malformed("addition"))?)?;
+    let push = addition.push.ok_or(DecodeError::Malformed("addition"))?;
+    let age_ms = push.age_ms;
+    let (key, families, schedule) = decode_packed(push)?;
     let mode = match v1::AddMode::try_from(addition.mode) {
         Ok(v1::AddMode::Add) => AddMode::Add,
         Ok(v1::AddMode::Set) => AddMode::Set,
@@ -255,7 +255,7 @@ fn decode_addition(addition: v1::Addition) -> Result<Addition, DecodeError> {
     let limits =
         AddLimits { family_series: addition.family_series_max, buckets: addition.buckets_max };
     let sources = addition.sources.map(Sources::from_pb);
-    Ok(Addition { key, mode, families, rules, limits, schedule, sources })
+    Ok(Addition { key, mode, families, rules, limits, schedule, sources, age_ms })
 }
 
 fn encode_mode(mode: PushMode) -> i32 {
@@ -307,13 +307,13 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         }
         Encoded::PackedPush(push) => {
             let mode = decode_mode(push.mode)?;
-            let is_shared = push.shared;
+            let v1::PackedPush { shared, age_ms, .. } = push;
             let delay = push.ended_at_nanos.zip(push.sent_at_nanos);
             let (key, families, schedule) = decode_packed(push)?;
             Change::PackedPush { key, mode, families, schedule: None }
                 .scheduled(schedule)
-                .shared(is_shared)
-                .delayed(delay.map(|(ended, sent)| UnixNanos(ended)..UnixNanos(sent)))
+                .shared(shared)
+                .delayed(delay.map(|(ended, sent)| UnixNanos(ended)..UnixNanos(sent)), age_ms)
         }
         Encoded::Addition(addition) => Change::Addition(Box::new(decode_addition(addition)?)),
         Encoded::FailedPush(push) => {

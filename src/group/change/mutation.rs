@@ -136,6 +136,8 @@ pub enum Change {
         schedule: Option<Box<Schedule>>,
         /// For a late result: from the end of its run until it was sent, by the client's clock.
         delay: Option<Box<Range<UnixNanos>>>,
+        /// For a result that its own run pushes: how long ago the command ended.
+        age_ms: u64,
     },
 }
 
@@ -248,26 +250,23 @@ impl Change {
     pub(crate) fn shared(self, is_shared: bool) -> Change {
         match self {
             Change::PackedPush { key, mode, families, schedule } if is_shared => {
-                Change::SharedPush { key, mode, families, schedule, delay: None }
+                Change::SharedPush { key, mode, families, schedule, delay: None, age_ms: 0 }
             }
-            Change::SharedPush { key, mode, families, schedule, delay: None } if !is_shared => {
+            Change::SharedPush { key, mode, families, schedule, delay: None, .. } if !is_shared => {
                 Change::PackedPush { key, mode, families, schedule }
             }
             other => other,
         }
     }
 
-    /// Sets the delay of a [`Change::SharedPush`]. With one, it has no equivalent in older formats.
-    pub(crate) fn delayed(mut self, by: Option<Range<UnixNanos>>) -> Change {
-        if let Change::SharedPush { delay, .. } = &mut self {
-            *delay = by.map(Box::new);
+    /// Sets the times of a run's result. Older formats ignore an age, and cannot express a delay.
+    pub(crate) fn delayed(mut self, by: Option<Range<UnixNanos>>, ms: u64) -> Change {
+        match &mut self {
+            Change::SharedPush { delay, age_ms, .. } => (*delay, *age_ms) = (by.map(Box::new), ms),
+            Change::Addition(addition) => addition.age_ms = ms,
+            _ => {}
         }
         self
-    }
-
-    pub(crate) fn delay(&self) -> Option<&Range<UnixNanos>> {
-        let Change::SharedPush { delay, .. } = self else { return None };
-        delay.as_deref()
     }
 
     /// Whether the change matches selectors against all groups.

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::parse_body::parse_body;
 use super::push_body::{Action, Notes, PendingPush, RUN_RESULT};
 use crate::group::{BatchFormat, Change, Outcome, PushMode, Remark, RemarkKind};
+use crate::http::access::Verb;
 use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::PathLabels;
 use crate::http::request::{adding, protocol, request_id, schedule, warnings, writer};
@@ -47,12 +48,19 @@ pub(crate) async fn push(
     let labels = PathLabels::parse(&route, options.settings.utf8_names)?;
     labels.check_limits(&options.settings.limits)?;
     let escaped_name = labels.escaped_name(options.settings.utf8_names);
+    let key = labels.into_key();
+    if let Ok(key) = &key {
+        ctx.caller.check_group(Verb::Push, key).map_err(ApiError::Denied)?;
+    }
     let mut schedule = schedule::from_headers(&ctx.head.headers)?;
     let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
     let add_mode = options.add.mode(&route, &ctx.head.headers);
     let mode_name = add_mode.map(|mode| adding::mode_name(mode, route.kind));
     let import = ImportMode::from_headers(&ctx.head.headers, mode, add_mode)?;
-    let delay = (route.kind == PathKind::Late).then(|| delay(&ctx.head.headers)).transpose()?;
+    let times = run_times(&ctx.head.headers);
+    let age_ms = times.as_ref().map_or(0, |it| it.end.0.abs_diff(it.start.0) / 1_000_000);
+    let invalid = || ApiError::Query(INVALID_DELAY.to_owned());
+    let delay = (route.kind == PathKind::Late).then(|| times.ok_or_else(invalid)).transpose()?;
     let action = match add_mode.zip(mode_name) {
         Some(_) if delay.is_some() => Action::ResultOnly,
         Some((mode, name)) => {
@@ -66,7 +74,7 @@ pub(crate) async fn push(
     let mut body = ctx.exchange.body.lock().await;
     let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
     ctx.waited = body.waited;
-    let pushed = PendingPush::new(options, &ctx.head.headers, labels.into_key(), action);
+    let pushed = PendingPush::new(options, &ctx.head.headers, key, action);
     let mut deadline = ctx.write_deadline();
     if writer.is_some() {
         Box::pin(state.replica.format_at_least(BatchFormat::V5, deadline)).await?;
@@ -94,7 +102,7 @@ pub(crate) async fn push(
 
     let key = change.key().expect(HAS_KEY);
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, key, mode_name);
-    let change = change.shared(ctx.head.headers.contains_key(RUN_RESULT)).delayed(delay);
+    let change = change.shared(ctx.head.headers.contains_key(RUN_RESULT)).delayed(delay, age_ms);
     let applied = state.replica.propose(id, change, deadline).await?;
     let position = LogPosition::from_write(&applied);
     let mut reply = respond(&state, &ctx, action, applied, notes);
@@ -102,14 +110,11 @@ pub(crate) async fn push(
     Ok(state.with_position(reply, position))
 }
 
-/// Parses the times of a push below `/late`.
-fn delay(headers: &HeaderMap) -> ApiResult<Range<UnixNanos>> {
-    let parse = || {
-        let (ended, sent) = headers.get(RUN_RESULT)?.to_str().ok()?.split_once('-')?;
-        Some(UnixNanos(ended.parse().ok()?)..UnixNanos(sent.parse().ok()?))
-    };
-    let delay = parse().filter(|it| it.start <= it.end && !headers.contains_key(IMPORT));
-    delay.ok_or_else(|| ApiError::Query(INVALID_DELAY.to_owned()))
+/// Parses when a run ended, and when its result was sent.
+fn run_times(headers: &HeaderMap) -> Option<Range<UnixNanos>> {
+    let (ended, sent) = headers.get(RUN_RESULT)?.to_str().ok()?.split_once('-')?;
+    let times = UnixNanos(ended.parse().ok()?)..UnixNanos(sent.parse().ok()?);
+    (times.start <= times.end && !headers.contains_key(IMPORT)).then_some(times)
 }
 
 /// The response to a push that is committed.

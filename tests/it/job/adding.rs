@@ -124,3 +124,23 @@ fn each_run_is_one_cumulative_writer() {
     assert!(with_tls.starts_with(&format!("https://{host}/sum/")), "{with_tls}");
     assert_eq!(address(&format!("user:secret@{host}"), "--job j"), "");
 }
+
+#[test]
+fn only_a_skipped_sample_fails_a_strict_run() {
+    let flags = ["--add.jobs=adds", "--add.gauges=sum", "--push.enable-utf8-names"];
+    let server = Server::start(&flags);
+    for (job, metrics, code, warning) in [
+        ("adds", "# TYPE g gauge\ng NaN", 125, "not finite"),
+        ("j", "# TYPE s summary\ns 1\ns_sum 1\ns_count 1", 125, "needs a number"),
+        (
+            "j",
+            "# TYPE \"a sample is dropped\" summary\n{\"a sample is dropped_sum\"} 1",
+            0,
+            "incomplete",
+        ),
+    ] {
+        let flags = format!("--job {job} --fail-on-push-error");
+        let mut run = script(&url(&server), &flags, "cat > $QUORUMGATE_METRICS_FILE");
+        finish(&mut run, &format!("{metrics}\n")).assert(code, warning);
+    }
+}

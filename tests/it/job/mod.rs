@@ -1,6 +1,7 @@
 //! `quorumgate push` and `quorumgate run`, against quorumgate and the Pushgateway.
 
 mod adding;
+mod overlap;
 mod push;
 mod retries;
 mod run;

@@ -124,10 +124,10 @@ fn a_gateway_that_returns_just_before_the_timeout_gets_the_metrics() {
     let endpoint = down();
     let text = "echo m 1 > $QUORUMGATE_METRICS_FILE; echo ready";
     let running =
-        Running::start(&mut script(&endpoint, "--job j --timeout 30s", text), Stdio::null());
+        Running::start(&mut script(&endpoint, "--job j --timeout 12s", text), Stdio::null());
     running.until_output("ready");
     // The outage lasts into the last quarter of the timeout.
-    std::thread::sleep(Duration::from_secs(23));
+    std::thread::sleep(Duration::from_millis(9200));
     let listener = TcpListener::bind(endpoint.trim_start_matches("http://")).unwrap();
     listener.set_nonblocking(true).unwrap();
     respond(&listener, "200 OK");

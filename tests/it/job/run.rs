@@ -174,7 +174,7 @@ fn a_mistyped_value_does_not_hide_a_failure() {
     assert_eq!(value(&server, "push_overdue", "j"), Some(0.0));
     run("-H --ttl 1h", 42).assert(42, "");
     run("--label --ttl 1h", 42).assert(42, "cannot push");
-    run("--job --ttl --timeout 1m", 0).assert(0, "");
+    run("--job=--ttl --timeout 1m", 0).assert(0, "");
     assert_eq!(value(&server, SUCCESS, "--ttl"), Some(1.0));
     // Neither success belongs to this group.
     run("--label db", 0).assert(0, "cannot push");
@@ -216,5 +216,31 @@ fn both_commands_give_the_cause_that_the_gateway_would_give() {
         let mut run =
             script(&url(&server), "--job j --fail-on-push-error", "cat > $QUORUMGATE_METRICS_FILE");
         finish(&mut run, text).assert(125, cause);
+    }
+}
+
+#[test]
+fn an_empty_variable_after_job_gets_a_warning_and_the_command_runs() {
+    let server = Server::start(&[]);
+    let warning = "check for an empty shell variable";
+    let run = |flags| finish(&mut script(&url(&server), flags, "exit 42"), "");
+    run("--job --ttl 1h").assert(42, warning);
+    finish(&mut tool(&url(&server), "push --job --ttl 1h"), "m 1\n").assert(1, warning);
+    assert!(!server.get("/metrics").contains("--ttl"));
+    assert_eq!(run("--job j --user --ttl 1h").status.code(), Some(42));
+    // Released versions accept this name.
+    run("--job --ttl=1h").assert(42, warning);
+    assert_eq!(value(&server, EXIT_CODE, "--ttl=1h"), Some(42.0));
+}
+
+#[test]
+fn rejected_metrics_mark_the_group_until_the_next_run() {
+    let server = Server::start(&[]);
+    server.send("PUT", "/metrics/job/other", "# TYPE taken counter\ntaken 1\n");
+    for (metric, warning) in [("taken", "without the command's metrics"), ("free", "")] {
+        let text = format!("echo {metric} 1 > $QUORUMGATE_METRICS_FILE");
+        finish(&mut script(&url(&server), "--job j", &text), "").assert(0, warning);
+        assert_eq!(value(&server, SUCCESS, "j"), Some(1.0));
+        assert_eq!(server.get("/?failed=1").contains("Last push failed!"), metric == "taken");
     }
 }

@@ -158,7 +158,8 @@ fn addition(
         if rules.contains(&None) { without_skipped(&families, &list, &rules) } else { families };
     let rules = rules.into_iter().flatten().collect();
     let schedule = Schedule::default();
-    Change::Addition(Box::new(Addition { key, mode, families, rules, limits, schedule, sources }))
+    let addition = Addition { key, mode, families, rules, limits, schedule, sources, age_ms: 0 };
+    Change::Addition(Box::new(addition))
 }
 
 /// The source of each series that has a rule. The hashes are stored, so they must never change.
