@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::group::Restore;
+use crate::raft::served::BACKUP_JOB;
 use crate::raft::state::last_applied::LastApplied;
 use crate::storage::{self, DataDir, Identity, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared};
 
@@ -14,9 +15,6 @@ use super::owner::ChownGuard;
 use super::pipe;
 use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
 use super::summary::{NewReplica, StateSummary};
-
-/// The job under which `ctl` records successful backups.
-pub(crate) const BACKUP_JOB: &str = "quorumgate_backup";
 
 /// A snapshot file whose checksums and state have been verified.
 pub(crate) struct InspectedSnapshot {

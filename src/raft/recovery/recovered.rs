@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::EntryPayload;
 
-use crate::group::Change;
 use crate::raft::error::Error;
 use crate::raft::log::store::{LogStore, READ_BYTES_MAX, last_log_id};
+use crate::raft::served::is_client_change;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::{Machine, decode};
 use crate::raft::state::snapshots::{self, Snapshots};
@@ -147,10 +147,7 @@ impl Recovered {
             let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
             if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
                 let batch = decode(entry.log_id.index, &command.0).map_err(unreadable_entry)?;
-                found = batch.mutations.iter().any(|mutation| {
-                    use Change::{AnnounceHashKey, Expire, Upgrade};
-                    !matches!(mutation.change, AnnounceHashKey(_) | Expire { .. } | Upgrade)
-                });
+                found = batch.mutations.iter().any(|mutation| is_client_change(&mutation.change));
             }
             Ok(())
         })?;

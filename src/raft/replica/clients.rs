@@ -44,7 +44,7 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
-        self.local().mark_served();
+        self.local().mark_served([&change]);
         // A leader of 0.3.0 would ignore the fields of format 5, and its last report may predate a rollback.
         if running.machine.newest_format() < Some(BatchFormat::V5)
             && change.format() >= BatchFormat::V5
@@ -72,7 +72,7 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Vec<Result<Applied, Unavailable>>, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
-        self.local().mark_served();
+        self.local().mark_served(mutations.iter().map(|it| &it.change));
         let started = Instant::now();
         let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
         Ok(results

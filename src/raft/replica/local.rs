@@ -6,12 +6,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use crate::group::Change;
 use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
 use crate::raft::members::error::MembershipError::{self, Permanent, Retryable};
 use crate::raft::node::reason::{BootstrapBlocker, Reason};
 use crate::raft::node::state::{NodeState, Phase};
 use crate::raft::runtime::blocking;
+use crate::raft::served::is_client_change;
 
 /// A `ctl recover` that waits for the supervisor.
 pub(in crate::raft) struct RecoveryRequest {
@@ -89,8 +91,9 @@ impl LocalState {
 
     /// Records, before a client's change is proposed, that the cluster has accepted one: from then
     /// on it does not yield to another cluster. If the write fails, the next change retries it.
-    pub(in crate::raft) fn mark_served(&self) {
+    pub(in crate::raft) fn mark_served<'a>(&self, changes: impl IntoIterator<Item = &'a Change>) {
         if self.state().metadata.unserved_after().is_some()
+            && changes.into_iter().any(is_client_change)
             && let Err(err) = self.update_metadata(NodeMetadata::mark_served)
         {
             tracing::warn!(

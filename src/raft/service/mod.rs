@@ -201,8 +201,8 @@ impl Service {
     ) -> Result<v1::ProposeReply, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-        self.replica.local().mark_served();
         let mutations = decode_mutations(request.mutations).map_err(invalid_request)?;
+        self.replica.local().mark_served(mutations.iter().map(|it| &it.change));
         let trace = |at| Context::from_pb(&request.traces, at);
         let results = running.proposer.propose_as_leader(mutations, deadline, trace).await;
         Ok(attempt::results_to_pb(results))

@@ -58,3 +58,31 @@ fn a_running_or_stopped_survivor_can_be_saved_without_a_quorum() {
     ctl_ok(&["snapshot", "restore", &stopped, "--storage.path", &path("data")]);
     assert_eq!(Server::start_in(home.path(), &[]).get("/metrics"), metrics);
 }
+
+#[test]
+fn a_restored_cluster_still_yields_after_a_backup_report() {
+    let mut cluster = Cluster::start_all(THREE, &["--limits.groups-per-job=5"]);
+    cluster.push("g1", "job/a", "m 1\n");
+    let home = tempfile::tempdir().unwrap();
+    let [file, disk] =
+        [home.path().join("backup"), cluster.data_dir("g1")].map(|it| it.display().to_string());
+    ctl_ok(&["snapshot", "save", &file, "--endpoint", &cluster.web_address("g1")]);
+    cluster.push("g1", "job/after-backup", "m 1\n");
+    for name in THREE {
+        cluster.kill(name);
+    }
+    let restore = ["snapshot", "restore", &file, "--force", "--replace-cluster"];
+    ctl_ok(&[&restore[..], &["--cluster.name=g1", "--storage.path", &disk]].concat());
+    cluster.start("g1");
+    cluster.until_ready(&["g1"]);
+    ctl_ok(&["snapshot", "report", "nightly", "--endpoint", &cluster.web_address("g1")]);
+
+    // A start also searches the log for changes by clients.
+    cluster.kill("g1");
+    for name in THREE {
+        cluster.start(name);
+    }
+    cluster.server("g1").wait_for_log("is live and takes precedence");
+    cluster.until_ready(&["g2", "g3"]);
+    assert!(cluster.scrape("g2").contains("after-backup"));
+}
