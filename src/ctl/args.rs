@@ -227,6 +227,7 @@ pub(super) struct Import {
 
 /// `ctl snapshot save`.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
 pub(super) struct Save {
     /// The file to write; a directory, in which the snapshot gets a timestamped name; or `-` for
     /// standard output
@@ -247,6 +248,9 @@ pub(super) struct Save {
     /// Print which files would be written and deleted, and fetch no snapshot
     #[arg(long)]
     pub(super) dry_run: bool,
+    /// Name a snapshot without groups `empty.snapshot`, and delete no backup for it
+    #[arg(long, requires = "keep")]
+    pub(super) separate_empty: bool,
     /// Replace a Pushgateway persistence file, and let an empty snapshot replace or delete a backup
     /// that holds groups of another cluster
     #[arg(long)]
@@ -282,7 +286,7 @@ pub(super) struct Report {
 #[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
 pub(super) struct Restore {
     /// A snapshot, a Pushgateway persistence file, or a directory, whose newest timestamped
-    /// snapshot is used; `-` is standard input
+    /// snapshot is used, skipping the empty ones of a reinstalled cluster; `-` is standard input
     #[arg(value_name = "FILE", value_parser = non_empty::<String>)]
     pub(super) file: String,
     /// The data directory to restore into

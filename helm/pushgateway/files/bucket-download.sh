@@ -10,7 +10,8 @@ fi
 
 name=$BACKUP_FILE
 if [ -z "$name" ]; then
-    stored=$(rclone lsf "$BUCKET" --files-only --include '/quorumgate-????-??-??T??-??-??Z.snapshot')
+    # empty.snapshot sorts first, so any backup with groups takes precedence.
+    stored=$(rclone lsf "$BUCKET" --files-only --include '/quorumgate-????-??-??T??-??-??Z.snapshot' --include /empty.snapshot)
     name=$(echo "$stored" | sort | tail -n 1)
 fi
 [ -z "$name" ] || rclone copyto "$BUCKET/$name" "$BACKUP_DIR/$name"

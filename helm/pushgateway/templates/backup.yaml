@@ -9,7 +9,7 @@ metadata:
 spec:
   schedule: {{ $backup.schedule | quote }}
   concurrencyPolicy: Forbid
-  # One that is late is better than none.
+  # A late backup is better than none.
   startingDeadlineSeconds: 3600
   jobTemplate:
     spec:
@@ -20,7 +20,7 @@ spec:
         {{- $volume := include "pushgateway.filesVolume" $backup | fromYaml }}
         {{- $save := dict "root" . "args" $args "volume" $volume "resources" $backup.resources }}
         {{- if $backup.bucket }}
-        {{- include "pushgateway.uploadPod" $save | nindent 8 }}
+        {{- include "pushgateway.uploadPod" (set $save "args" (append $args "--separate-empty")) | nindent 8 }}
         {{- else }}
         {{- $report := dict "name" "QUORUMGATE_BACKUP_NAME" "value" (include "pushgateway.backupName" .) }}
         {{- include "pushgateway.toolPod" (set $save "env" (list $report)) | nindent 8 }}

@@ -59,7 +59,11 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     progress.step("Verifying the snapshot");
     part.file.sync_all().map_err(path_error)?;
     let inspected = offline::inspect(&part.path)?;
-    let mut overwrite = plan()?;
+    let (mut overwrite, target) = if args.separate_empty && !inspected.has_client_data {
+        (Overwrite::default(), target.with_file_name(timestamped::EMPTY))
+    } else {
+        (plan()?, target)
+    };
     if !args.force {
         overwrite.protect_backups(&inspected).map_err(path_error)?;
     }

@@ -4,8 +4,11 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use crate::raft::offline::inspect;
 use crate::time::clock::{Clock, timestamp};
 
+/// The file of `--separate-empty`.
+pub(super) const EMPTY: &str = "empty.snapshot";
 const PREFIX: &str = "quorumgate-";
 const SUFFIX: &str = ".snapshot";
 /// The timestamp pattern; `0` is any digit. It sorts by time and is valid on every file system.
@@ -35,9 +38,22 @@ fn all(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(names.into_iter().map(|name| dir.join(name)).collect())
 }
 
-/// The newest timestamped snapshot in `dir`.
+/// The newest timestamped snapshot in `dir`, ignoring a cluster that has saved only empty ones, as
+/// after a reinstallation. A corrupt file is not skipped, so that the restore reports it.
 pub(in crate::ctl) fn newest(dir: &Path) -> io::Result<Option<PathBuf>> {
-    Ok(all(dir)?.pop())
+    let mut paths = all(dir)?;
+    let Some(last) = paths.pop() else { return Ok(Some(dir.join(EMPTY)).filter(|it| it.exists())) };
+    let Some(empty) = inspect(&last).ok().filter(|it| !it.has_client_data) else {
+        return Ok(Some(last));
+    };
+    for path in paths.into_iter().rev() {
+        match inspect(&path) {
+            Ok(old) if !old.has_client_data => {}
+            Ok(old) if old.summary.cluster == empty.summary.cluster => break,
+            _ => return Ok(Some(path)),
+        }
+    }
+    Ok(Some(last))
 }
 
 /// The oldest snapshots to delete so that `count` remain, including `new`. Never returns `new`, even

@@ -1,6 +1,7 @@
 //! Commands that remove members or data print their plan, reject likely mistakes, and act on the cluster
 //! that the operator named.
 
+mod empty_backups;
 mod endpoint;
 mod files;
 mod members;

@@ -47,14 +47,14 @@ def bucket(gate: Gate, loads: Loads) -> str:
 
 
 def _back_up(gate: Gate, loads: Loads) -> str:
-    """Takes two backups. Returns the scrape that the second one holds."""
+    """Takes two backups, the first of an empty cluster. Returns the scrape that the second one holds."""
     directory = Path(os.environ["DRILL_DIR"], "s3/backups/gate")
     directory.mkdir(parents=True)
     oldest, unrelated = directory / "quorumgate-2020-01-01T00-00-00Z.snapshot", directory / "quorumgate-mine.snapshot"
     oldest.touch()
     unrelated.touch()
     _create_secret(gate)
-    gate.install(*SETTINGS, "backup.enabled=true", f"backup.bucket={BUCKET}", "backup.bucketKeep=2")
+    gate.install(*SETTINGS, "backup.enabled=true", f"backup.bucket={BUCKET}", "backup.bucketKeep=1")
     gate.kubectl("patch", "cronjob", CRON_JOB, '--patch={"spec":{"suspend":true}}')
     gate.settled(3)
     job = start_job(gate, CRON_JOB)
