@@ -20,6 +20,7 @@ def uploaded(chart: Chart) -> None:
     pod = tools(chart.render({**BUCKET, "bucketClient": client}))["CronJob"]["spec"]
     (save, upload), (report,) = pod["initContainers"], pod["containers"]
     expect(save["name"] == "save" and "env" not in save, f"the first step is {save}")
+    expect("--separate-empty" in save["args"], "empty backups can displace others")
     expect((upload["image"], upload["command"]) == ("mine", ["send"]), f"the second step is {upload}")
     expect(report["args"][:3] == ["ctl", "snapshot", "report"], f"the last step is {report}")
     secrets = [step.get("envFrom") for step in (save, upload, report)]
@@ -61,3 +62,16 @@ def alerts(chart: Chart) -> None:
         selector = f'{{backup="{name["value"]}"}}'
         expect(overdue["expr"].endswith(f"{selector}) > {hours} * 3600"), f"{values}: {overdue}")
         expect(selector in missing["expr"] and missing["for"] == f"{hours}h", f"{values}: {missing}")
+
+
+@check(
+    "backups that may be unable to report cause no false alert",
+    ("templates/prometheusrule.yaml", "(initial .rules)", ".rules"),
+)
+def unreported(chart: Chart) -> None:
+    own: Values = {"auth": {"existingSecret": "rules"}, "tools": {"existingSecret": "token"}}
+    for values in (own, {"image": {"tag": "0.3.0"}}):
+        for hours in (0, 25):
+            release = chart.render(merged({**ALERTS, **BACKUP, **values}, {"backup": {"maxAgeHours": hours}}))
+            rules = str(release.one("PrometheusRule"))
+            expect("BackupOverdue" in rules and ("BackupMissing" in rules) == bool(hours), f"{values}, {hours} hours")

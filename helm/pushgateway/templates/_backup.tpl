@@ -23,7 +23,7 @@ A pod that has one claim as two volumes does not start.
 {{- end }}
 {{- end }}
 
-{{- /* Makes the replica's folder of a file, unless it is a replica's already: it runs before each start. */}}
+{{- /* Restores a file into the data directory, unless that is already initialized. Runs before each start. */}}
 {{- define "pushgateway.restoreContainer" -}}
 {{- $file := printf "/restore/%s" (.Values.restore.file | default "" | trimPrefix "/") }}
 {{- $args := list "snapshot" "restore" $file "--if-new" "--storage.path" (include "pushgateway.storagePath" .) }}
@@ -56,4 +56,12 @@ A pod that has one claim as two volumes does not start.
 {{- $hours := include "pushgateway.backupMaxAgeHours" . }}
 {{- $rules := .Files.Get "files/backup-alerts.yml" | replace "> 25 " (printf "> %s " $hours) | replace "for: 25h" (printf "for: %sh" $hours) }}
 {{- replace `backup!=""` (printf "backup=%q" (include "pushgateway.backupName" .)) $rules }}
+{{- end }}
+
+{{- /* Whether backups may succeed without a report: the user grants the rights, or the image may predate 0.4. */}}
+{{- define "pushgateway.backupMayNotReport" -}}
+{{- $auth := .Values.auth | default dict }}
+{{- $ownRights := or $auth.existingSecret (and $auth.rules (.Values.tools).existingSecret) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
+{{- $oldImage := or .Values.image.digest (regexMatch `^v?0\.[0-3]\b` (toString .Values.image.tag)) }}
+{{- if and (or $ownRights $oldImage) (not .Values.backup.bucket) (not .Values.backup.maxAgeHours) }}true{{ end }}
 {{- end }}

@@ -6,6 +6,10 @@
 {{- end }}
 {{- $backups := (include "pushgateway.backupAlerts" . | fromYaml).groups }}
 {{- include "pushgateway.refuseAlerts" (dict "root" . "groups" (concat $groups $backups)) }}
+{{- if include "pushgateway.backupMayNotReport" . }}
+{{- /* Omits the last rule, QuorumgateBackupMissing. */}}
+{{- range $backups }}{{ $_ := set . "rules" (initial .rules) }}{{ end }}
+{{- end }}
 {{- if .Values.backup.enabled }}
 {{- $groups = concat $groups $backups }}
 {{- end }}
