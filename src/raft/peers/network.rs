@@ -163,16 +163,16 @@ impl Connection {
         Err(AppendError::Conflict { log_id, hint: guess.map(|id| ConflictHint::new(vec![id])) })
     }
 
-    /// A leader without a quorum alternates between pausing its heartbeats and sending them. The voters
-    /// that it still reaches can then elect a leader that reaches a quorum.
+    /// A leader without a quorum alternates between sending its heartbeats and pausing them. The voters
+    /// that it still reaches can then elect a leader that reaches a quorum. It sends first, because
+    /// after a short delay only a heartbeat can renew its lease.
     fn is_pausing(&self) -> bool {
         let Network { metrics, lease, .. } = &self.network;
         let Some(metrics) = metrics.get().map(WatchReceiver::borrow_watched) else { return false };
         let silence =
             metrics.last_quorum_acked.map_or_else(|| self.created_at.elapsed(), |at| at.elapsed());
-        let phase =
-            silence.checked_sub(*lease).map(|lost| lost.as_micros() / (3 * lease.as_micros()));
-        !has_quorum(&metrics, *lease) && phase.is_some_and(|phase| phase % 2 == 0)
+        let phase = silence.as_micros() / (3 * lease.as_micros());
+        !has_quorum(&metrics, *lease) && phase % 2 == 1
     }
 
     /// openraft sends the next heartbeat only once this one has ended, so it needs a timeout.

@@ -1,6 +1,8 @@
 //! Disks and links that fail only in part. A preloaded library delays the fsyncs, and a proxy stalls
 //! the connections; `tests/jepsen-like` drops real packets.
 
+use std::time::Duration;
+
 use tempfile::TempDir;
 
 use crate::ctl::{ctl, stdout_text};
@@ -64,6 +66,32 @@ fn slow_disks_elect_a_new_leader() {
     for name in others(leader) {
         cluster.push(name, "job/after", "a 1\n");
     }
+}
+
+#[test]
+fn a_leader_whose_lease_has_just_expired_renews_it_without_an_election() {
+    // The followers wait for 9 to 12 s, and the leader's lease lasts 4.2 s.
+    let flags = ["--cluster.election-timeout=6s", "--read.timeout=25s"];
+    let mut cluster = Cluster::start_all(THREE, &flags);
+    let leader = cluster.follower();
+    cluster.kill(leader);
+    cluster.start_with(leader, &["--cluster.election-timeout=3s"]);
+    cluster.until_ready(THREE);
+    let url = format!("http://{}", cluster.web_address(leader));
+    eventually(WAIT_TIMEOUT, "the transfer", || {
+        ctl(&["leader", "transfer", leader, "--endpoint", &url]).status.success().then_some(())
+    });
+    cluster.push(leader, "job/before", "a 1\n");
+    cluster.assert_converged(THREE);
+    let term = cluster.status(leader)["term"].clone();
+
+    cluster.server(leader).signal("STOP");
+    std::thread::sleep(Duration::from_millis(4300));
+    cluster.server(leader).signal("CONT");
+
+    // A scrape waits until a quorum has acknowledged a heartbeat.
+    cluster.scrape(leader);
+    assert_eq!((cluster.leader(), &cluster.status(leader)["term"]), (leader, &term));
 }
 
 #[test]
