@@ -29,6 +29,8 @@ pub(super) const POWERSHELL_LINES: &str = "PowerShell joins an array with spaces
     -Body (($lines -join \"`n\") + \"`n\")";
 const SEVERAL_SAMPLES: &str = "the line has several samples; end each with a newline: in a shell \
     put the variable in double quotes, and in PowerShell use -join \"`n\"";
+/// Units that tools print after a number, in lower case.
+const UNITS: &str = "% ns us µs ms s sec seconds m min h b bytes k kb kib mb mib g gb gib tb tib";
 /// Bytes at the start of a body that are inspected to detect its type.
 const HEAD_BYTES: usize = 256;
 /// Longer lines are not reparsed for diagnosis.
@@ -216,14 +218,20 @@ fn utf8_name(line: &str, rules: &ParseRules) -> Option<String> {
     })
 }
 
-/// Diagnoses a sample line with a literal `\n`, a decimal comma, or further samples.
+/// Diagnoses a sample line with a literal `\n`, a decimal comma, a unit, `=`, or further samples.
 fn common_mistake(line: &str) -> Option<&'static str> {
     let value = line.rsplit([' ', '\t']).next()?;
     let is_number = |c: char| c.is_ascii_digit() || matches!(c, ',' | '.' | '-');
+    let unit = value.trim_start_matches(is_number);
+    let has_number = line.strip_suffix(unit)?.trim_end().ends_with(is_number);
     if value.ends_with("\\n") || value.ends_with("`n") {
         Some("a newline is spelt out as two characters, which the shell has not replaced")
     } else if value.contains(',') && value.chars().all(is_number) {
         Some("the value has a comma; write it with a decimal point, and without separators")
+    } else if has_number && UNITS.split(' ').any(|it| it.eq_ignore_ascii_case(unit)) {
+        Some("the value has a unit; send only the number, and put the unit in the metric's name")
+    } else if line.rsplit_once('=').is_some_and(|(_, it)| it.trim().parse::<f64>().is_ok()) {
+        Some("the value follows an equals sign; separate it from the name with only a space")
     } else {
         has_second_sample(line).then_some(SEVERAL_SAMPLES)
     }

@@ -94,10 +94,15 @@ pub(crate) fn check(
     if replaces(rule) || rule == Rule::Delete {
         return Ok(());
     }
-    let rule = if rule == Rule::Cumulative { Rule::Sum } else { rule };
+    let applied = if rule == Rule::Cumulative { Rule::Sum } else { rule };
     scratch.clear();
     let context = Context { at: UnixNanos(0), mode: AddMode::Add, buckets_max: 0 };
-    combine(kind, rule, None, pushed, &context, scratch)
+    combine(kind, applied, None, pushed, &context, scratch).map_err(|err| match (kind, rule) {
+        (MetricType::Counter, Rule::Cumulative) => CombineError::invalid(
+            "is not a valid total of a counter; push a finite number that is not negative, or a gauge",
+        ),
+        _ => err,
+    })
 }
 
 fn replaces(rule: Rule) -> bool {

@@ -256,3 +256,11 @@ fn every_replica_knows_and_reports_the_writers() {
     }
     cluster.assert_converged(THREE);
 }
+
+#[test]
+fn a_negative_counter_gets_advice_that_works_on_its_route() {
+    let (gate, body) = (Server::start(&[]), "# TYPE c counter\nc -1\n");
+    for (route, advice) in [("sum/100-a", "or a gauge\n"), ("add", "a gauge with clearmode")] {
+        assert_response(&gate.send("PUT", &format!("/{route}/metrics/job/j"), body), 400, advice);
+    }
+}

@@ -199,6 +199,17 @@ fn decimal_commas_and_escaped_newlines_are_explained() {
 }
 
 #[test]
+fn units_and_equals_signs_are_explained() {
+    assert_rejected(&[
+        (b"a 5 ms\n", "has a unit"),
+        (b"a{b=\"c\"} 1.5G\n", "has a unit"),
+        (b"a 93%\n", "has a unit"),
+        (b"a=1\n", "equals sign"),
+        (b"a{b=\"c\"} = 1\n", "equals sign"),
+    ]);
+}
+
+#[test]
 fn wrong_quotes_and_backslashes_are_explained() {
     let escape = r#"escape a backslash as \\ and a quote as \""#;
     let cases = [
