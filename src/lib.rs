@@ -40,6 +40,7 @@ pub mod drill;
 #[doc(hidden)]
 pub mod harness;
 pub mod job;
+mod jwt;
 pub mod server;
 
 mod compat;

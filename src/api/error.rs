@@ -57,6 +57,7 @@ error_codes! {
     REPLICA_FAILED = "replica_failed",
     MEMBERSHIP_UNAVAILABLE = "membership_unavailable",
     AUDIT_FAILED = "audit_failed",
+    NO_ISSUER_KEYS = "no_issuer_keys",
     STATE_LIMIT = "state_limit",
     DISK_FULL = "disk_full",
 }

@@ -7,6 +7,7 @@ pub(crate) mod access;
 mod connections;
 pub(crate) mod container;
 pub(crate) mod credentials;
+pub(crate) mod document;
 pub(crate) mod endpoint;
 mod error;
 mod fallback;

@@ -106,6 +106,11 @@ pub fn path(data: &[u8]) {
     crate::http::fuzzing::path(data);
 }
 
+/// Parses and verifies a JSON Web Token.
+pub fn token(data: &[u8]) {
+    crate::jwt::fuzzing::token(data);
+}
+
 /// Decodes a compressed body.
 pub fn body(data: &[u8]) {
     crate::http::fuzzing::body(data);
@@ -390,6 +395,11 @@ mod tests {
     #[test]
     fn selectors() {
         replay("selector", selector);
+    }
+
+    #[test]
+    fn tokens() {
+        replay("token", token);
     }
 
     #[test]

@@ -81,6 +81,27 @@ impl Sources {
         self.parse_yaml(path, |text| text)
     }
 
+    /// Like [`Sources::yaml`], for entries that grant more without their last lines. If the file is the
+    /// start of an earlier version, `remove_widened` gets both, and returns whether it removed an entry.
+    pub(crate) fn yaml_with_restrictions<T: DeserializeOwned>(
+        &mut self,
+        path: &Path,
+        remove_widened: fn(&mut T, &T) -> bool,
+    ) -> Result<T, FileError> {
+        let previous = self.previous_text(path);
+        let mut value = self.yaml(path)?;
+        if self.texts.get(path).is_some_and(|text| previous.starts_with(text)) {
+            if yaml::parse(&previous).is_ok_and(|complete| remove_widened(&mut value, &complete)) {
+                self.report(with_path(path)(
+                    "the last entry looks truncated and is ignored, because it has lost a \
+                     restriction; if it is complete, add a comment below it",
+                ));
+            }
+            self.texts.insert(path.to_owned(), previous);
+        }
+        Ok(value)
+    }
+
     /// Parses the first YAML document of a file and ignores the rest, as Prometheus does.
     pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, FileError> {
         let value = self.parse_yaml(path, yaml::first_document)?;

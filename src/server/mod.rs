@@ -183,6 +183,9 @@ impl Server {
         warn_on_name_mismatch(&replica, &settings);
         trace::set_replica_name(replica.name());
         audit::start(&settings.audit, replica.name())?;
+        if let Some(guard) = &http.guard {
+            guard.watch_auth_file(settings.storage_path.clone(), &metrics);
+        }
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
             Some(listener) => Some(PeerServer::serve_tcp(listener, security, service)),

@@ -15,6 +15,7 @@
 //! | `set-aside-N/` | the replica's data from before a reset | at a reset | at once | for inspection only |
 //! | `WITNESS` | log indexes known to be durable on peers | every few seconds | at once | treated as empty |
 //! | `ADDRESSES` | last known IP addresses of the members | on change | not needed | ignored |
+//! | `JWKS-*` | last fetched public keys of a token issuer | on change | at once | ignored |
 //! | `NOTES` | node metadata: cluster lineage, fence, incarnation | at start and on change | at once | treated as empty |
 //! | `MOVING` | marker: a move to `set-aside-N/` is in progress | at a reset | before the first move | – |
 //! | `new-content/` | staged replacement for the replica's data, marked as ours by `UNFINISHED` | by offline commands | before the first move | recreated |
@@ -67,6 +68,7 @@ use std::time::Duration;
 pub(crate) use ballast::BALLAST_BYTES;
 pub(crate) use data_dir::{DataDir, is_replica_file};
 pub(crate) use error::{Error, Kind};
+pub(crate) use fsutil::replace_file;
 pub(crate) use identity::{Identity, NO_CLUSTER};
 pub(crate) use metadata::{
     Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, ReplicaRef, UpgradeRecord,

@@ -5,6 +5,7 @@
 
 pub(crate) mod disk;
 pub(crate) mod http;
+pub(crate) mod jwt;
 pub(crate) mod process;
 pub(crate) mod pushgateway;
 pub(crate) mod replica;

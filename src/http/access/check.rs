@@ -13,9 +13,11 @@ use super::principal::Rejection;
 use super::rights::{RequiredAccess, Verb};
 use super::web_file::WebFile;
 use super::{AccessGuard, Caller, Principal, TlsInfo, cross_site};
+use crate::http::connection::client_log::warn_about_client;
 use crate::http::connection::listener::Peer;
 use crate::http::response::denial::Denial;
 use crate::http::response::reply::Reply;
+use crate::jwt::TokenError;
 use crate::reload::Reloaded;
 
 /// The web and auth configuration that was active when a request arrived.
@@ -69,8 +71,7 @@ impl AccessGuard {
         let (name, password) = match schemes.parse(&head.headers) {
             None => return Ok(config.caller_by_certificate(head)),
             Some(Authorization::Bearer(token)) => {
-                let invalid = Denial::Unauthorized(schemes.invalid_token_challenges());
-                return config.find_caller(&Credential::from_token(token)).ok_or(invalid);
+                return config.caller_by_token(token, head.uri.path(), peer, timeout).await;
             }
             Some(Authorization::Basic(login)) => login.ok_or_else(unauthorized)?,
         };
@@ -122,6 +123,30 @@ impl AccessConfig<'_> {
     fn lacks_password(self, principal: &Principal) -> bool {
         self.schemes().basic
             && matches!(principal, Principal::Anonymous | Principal::Certificate(_))
+    }
+
+    /// A static token takes precedence, even if it is a JWT.
+    async fn caller_by_token(
+        self,
+        token: &[u8],
+        path: &str,
+        peer: Peer,
+        timeout: Duration,
+    ) -> Result<Caller, Denial> {
+        let invalid = || Denial::Unauthorized(self.schemes().invalid_token_challenges());
+        let credential = Credential::from_token(token);
+        let (auth, hash) = match (self.find_caller(&credential), self.auth, credential) {
+            (None, Some(auth), Credential::Token(hash)) if !auth.issuers.is_empty() => (auth, hash),
+            (caller, ..) => return caller.ok_or_else(invalid),
+        };
+        let resolve = |issuer: &str, claims: &_| auth.caller_for_token(issuer, claims);
+        auth.issuers.identify(token, hash, timeout, resolve).await.map_err(|err| {
+            if err == TokenError::KeysUnavailable {
+                return Denial::NoIssuerKeys;
+            }
+            warn_about_client!(peer, path, "rejected a bearer token", logged_source = %peer, %err);
+            invalid()
+        })
     }
 
     fn caller_by_certificate(self, head: &Parts) -> Caller {

@@ -10,13 +10,17 @@ mod auth_file;
 mod authorization;
 mod bucket;
 mod check;
+mod claims;
 mod cross_site;
 mod handshake;
 mod hash;
+mod jwt;
 mod origins;
 mod passwords;
 mod principal;
 mod rights;
+mod rule;
+mod scope;
 mod web_file;
 
 use std::path::PathBuf;
@@ -31,6 +35,7 @@ pub(crate) use self::origins::Origins;
 use self::passwords::PasswordVerifier;
 pub(crate) use self::principal::{Caller, Principal};
 pub(crate) use self::rights::{RequiredAccess, Verb};
+pub(crate) use self::scope::ReadScope;
 use self::web_file::WebFile;
 use crate::http::response::denial;
 use crate::reload::Reloaded;
@@ -52,7 +57,7 @@ impl std::fmt::Debug for AccessGuard {
 }
 
 impl AccessGuard {
-    /// Loads the files and watches them for changes. Returns `None` if neither is configured.
+    /// Loads the files and watches the web file. Returns `None` if neither is configured.
     pub(crate) fn open(
         web: Option<PathBuf>,
         auth: Option<PathBuf>,
@@ -68,21 +73,13 @@ impl AccessGuard {
             })
         });
         let web = web.transpose().map_err(|err| format!("{err} (--web.config.file)"))?;
-        let auth = auth
-            .map(|path| Reloaded::open("auth", move |sources, _| AuthFile::load(sources, &path)));
+        let auth = auth.map(|path| {
+            Reloaded::open("auth", move |sources, active| AuthFile::load(sources, &path, active))
+        });
         let auth = auth.transpose().map_err(|err| format!("{err} (--auth.config.file)"))?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
             web.watch(metrics, move |file, metrics| report_web_config(file, rate, metrics));
-        }
-        if let Some(auth) = &auth {
-            let web = web.clone();
-            auth.watch(metrics, move |file, _| {
-                warn_of_unusable_credentials(file, &current(web.as_ref()));
-                for (rule, grant) in &file.grants {
-                    grant.warn_if_misleading(*rule);
-                }
-            });
         }
         // Export each counter at 0, or `increase()` would miss its first increment.
         for reason in denial::REASONS {
@@ -91,6 +88,21 @@ impl AccessGuard {
         let requests = rate.map(TokenBucket::full);
         let passwords = PasswordVerifier::new();
         Ok(Some(Arc::new(AccessGuard { web, auth, passwords, requests })))
+    }
+
+    /// Watches the auth file and fetches its issuers' keys. `data_dir` must be locked.
+    pub(crate) fn watch_auth_file(&self, data_dir: PathBuf, metrics: &Metrics) {
+        let Some(auth) = &self.auth else { return };
+        let web = self.web.clone();
+        let runtime = tokio::runtime::Handle::current();
+        auth.watch(metrics, move |file, metrics| {
+            let _entered = runtime.enter();
+            file.issuers.start(&data_dir, metrics);
+            warn_of_unusable_credentials(file, &current(web.as_ref()));
+            for (number, rule) in &file.rules {
+                rule.warn_if_misleading(*number);
+            }
+        });
     }
 
     /// Whether TLS is enabled. A reload cannot change this.

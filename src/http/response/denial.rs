@@ -20,13 +20,22 @@ pub(crate) enum Denial {
     CrossSite,
     #[error("timed out waiting to verify the password (--limits.request-timeout); try again")]
     PasswordsBusy,
+    #[error("the keys of the token's issuer are unavailable; try again, or see the gateway's log")]
+    NoIssuerKeys,
 }
 
 /// The `reason` label of a failed TLS handshake.
 pub(crate) const HANDSHAKE: &str = "handshake";
 /// All values of the `reason` label of the denial counter.
-pub(crate) const REASONS: [&str; 6] =
-    ["cross_site", "forbidden", HANDSHAKE, "passwords_busy", "rate_limit", "unauthorized"];
+pub(crate) const REASONS: [&str; 7] = [
+    "cross_site",
+    "forbidden",
+    HANDSHAKE,
+    "no_issuer_keys",
+    "passwords_busy",
+    "rate_limit",
+    "unauthorized",
+];
 
 impl Denial {
     pub(crate) fn reason(&self) -> &'static str {
@@ -36,6 +45,7 @@ impl Denial {
             Denial::Forbidden(..) => "forbidden",
             Denial::CrossSite => "cross_site",
             Denial::PasswordsBusy => "passwords_busy",
+            Denial::NoIssuerKeys => "no_issuer_keys",
         }
     }
 }

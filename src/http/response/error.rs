@@ -55,6 +55,8 @@ pub(crate) enum ApiError {
     /// No parser became free before the request timeout.
     #[error("timed out waiting for a free parser (--limits.request-timeout); try again")]
     ParsersBusy,
+    #[error("timed out waiting for other filtered scrapes (--limits.request-timeout); try again")]
+    ScrapesBusy,
     #[error("too much memory is in use for responses (--limits.answer-bytes); try again")]
     OutOfResponseMemory,
     /// The body is not valid in its exposition format.
@@ -137,12 +139,16 @@ impl ApiError {
             Self::BodyTooLarge(_) => too_large(Code::BODY_TOO_LARGE, Reason::BodyTooLarge),
             Self::TooManySeries(_) => too_large(Code::TOO_MANY_SERIES, Reason::Series),
             Self::OverLimit(_) => full(Code::STATE_LIMIT, Reason::Full),
-            Self::OutOfBodyMemory | Self::OutOfResponseMemory | Self::Overload(_) => busy,
+            Self::OutOfBodyMemory
+            | Self::OutOfResponseMemory
+            | Self::Overload(_)
+            | Self::ScrapesBusy => busy,
             Self::ParsersBusy => retry(Code::OVERLOADED, Reason::Parsing),
             Self::Undecided(_) => retry(Code::TIMEOUT, Reason::Timeout),
             Self::Unaudited(_) => retry(Code::AUDIT_FAILED, Reason::StorageFailed),
             Self::Denied(denial) => match denial {
                 Denial::PasswordsBusy => busy,
+                Denial::NoIssuerKeys => (Status::SERVICE_UNAVAILABLE, Code::NO_ISSUER_KEYS, None),
                 Denial::RateLimit => (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None),
                 Denial::Unauthorized(_) => (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None),
                 Denial::Forbidden(..) | Denial::CrossSite => {
@@ -207,7 +213,7 @@ impl IntoResponse for ApiError {
         let mut reply = reply::text_line(status, &self.to_string());
         let headers = reply.headers_mut();
         let is_temporary = status == StatusCode::SERVICE_UNAVAILABLE && reason.is_some();
-        if is_temporary || code == ErrorCode::DISK_FULL {
+        if is_temporary || code == ErrorCode::DISK_FULL || code == ErrorCode::NO_ISSUER_KEYS {
             headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
         ErrorHeader { code, effect: self.effect() }.write(headers);

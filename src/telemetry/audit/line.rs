@@ -38,6 +38,8 @@ pub(crate) struct Line {
     /// Shared by retries. A group change without one never reached Raft.
     pub(super) id: Option<String>,
     principal: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject: Option<String>,
     address: Option<String>,
     pub(crate) verb: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,6 +89,10 @@ impl Line {
 
     pub(crate) fn set_principal(&mut self, name: &str) {
         self.principal = Some(self.truncate(name));
+    }
+
+    pub(crate) fn set_subject(&mut self, subject: Option<&str>) {
+        self.subject = subject.map(|subject| self.truncate(subject));
     }
 
     pub(crate) fn set_method(&mut self, method: &str) {

@@ -14,7 +14,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use histogram::Histogram;
@@ -156,6 +156,7 @@ struct Inner {
     scrape: Histogram,
     /// Per configuration, 1 if it matches its files, otherwise 0.
     reloaded: ValuesByLabel,
+    issuers: Mutex<BTreeMap<String, Arc<AtomicBool>>>,
     certificate_expiries: ValuesByLabel,
 }
 
@@ -308,6 +309,11 @@ impl Metrics {
     /// Records whether the active configuration `config` matches its files.
     pub(crate) fn set_reloaded(&self, config: &'static str, is_current: bool) {
         self.inner.reloaded.lock().insert(config, u64::from(is_current));
+    }
+
+    /// Sets the token issuers whose keys are fetched, each with a flag that is set while that fails.
+    pub(crate) fn set_issuers(&self, issuers: BTreeMap<String, Arc<AtomicBool>>) {
+        *self.inner.issuers.lock() = issuers;
     }
 
     /// Records a certificate's expiry in Unix seconds; `None` removes the series. `used_for` is the

@@ -119,6 +119,12 @@ static TABLE: &[Family] = &[
         .help("Number of HTTP requests currently being served."),
     gauge("quorumgate_is_leader", |s| flag(s.state.is_leader))
         .help("Whether this replica is the leader (1) or not (0)."),
+    gauge("quorumgate_issuer_refresh_failing", |s| {
+        let issuers = s.inner.issuers.lock();
+        let values = issuers.iter().map(|(name, flag)| (name, u64::from(flag.load(Relaxed))));
+        values.map(|(name, value)| series(&[("issuer", name)], value)).collect()
+    })
+    .help("Whether the last attempt to fetch and save the keys of a token issuer failed."),
     gauge("quorumgate_job_bytes", |s| by_job(s, |job| job.bytes))
         .help("Bytes stored per job, for the largest jobs."),
     gauge("quorumgate_job_limit_usage_ratio", job_limits).help(

@@ -41,6 +41,7 @@ fn populated() -> Metrics {
     metrics.observe_batch(64);
     metrics.observe_expired("j");
     metrics.set_reloaded("web", true);
+    metrics.set_issuers([("cluster".to_owned(), Arc::default())].into());
     metrics.set_certificate_expiry("web", Some(1));
     for observe in [
         Metrics::observe_log_fsync,

@@ -43,6 +43,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "instrument",
             "exposition",
             "group",
+            "jwt",
             "otlp",
             "raft",
             "settings",
@@ -59,6 +60,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ),
     ("settings", &["limits", "time", "telemetry", "tls"], &[]),
     ("client", &["api", "limits", "settings", "reload", "tls"], &["hyper", "hyper_util", "tokio"]),
+    ("jwt", &["client", "reload", "storage", "time"], &["tokio", "tracing"]),
     (
         "ctl",
         &[
@@ -103,7 +105,18 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("completion", &["settings", "ctl", "drill", "job", "os"], &[]),
     (
         "harness",
-        &["limits", "time", "exposition", "group", "http", "otlp", "pb", "instrument", "storage"],
+        &[
+            "limits",
+            "time",
+            "exposition",
+            "group",
+            "http",
+            "jwt",
+            "otlp",
+            "pb",
+            "instrument",
+            "storage",
+        ],
         &[],
     ),
     ("compat", &["limits", "time", "group", "settings", "server", "telemetry", "tls"], &[]),
@@ -350,7 +363,14 @@ fn nothing_is_left_unfinished() {
 /// The Markdown documentation, with its text.
 fn documents() -> Vec<(PathBuf, String)> {
     let mut documents = files_below(&root().join("docs"), "md");
-    let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
+    let names = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CONTRIBUTING.md",
+        "CHANGELOG.md",
+        "tests/README.md",
+        "benches/README.md",
+    ];
     documents.extend(names.map(|name| root().join(name)));
     documents.into_iter().map(with_text).collect()
 }
