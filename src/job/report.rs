@@ -47,7 +47,6 @@ impl Report {
     ) -> Result<(), PushError> {
         let start = Instant::now();
         let mut result = Ok(());
-        let mut is_invalid = false;
         if custom.has_samples {
             // Leave time for the result alone, in case the size of the body is the problem.
             let mut pushed = self.push_with(gateway, &custom.text, start + timeout * 3 / 4).await;
@@ -55,7 +54,6 @@ impl Report {
             if was_unreachable {
                 pushed = self.push_with(gateway, &custom.text, start + timeout).await;
             }
-            is_invalid = matches!(pushed, Err(PushError::Content { is_invalid: true, .. }));
             match pushed {
                 Ok(()) if gateway.has_skipped => return Err(PushError::Skipped),
                 Ok(()) => return Ok(()),
@@ -64,13 +62,7 @@ impl Report {
                 Err(err) => result = Err(OnlyResult(custom.locate(err).into())),
             }
         }
-        self.push_with(gateway, &[], start + timeout).await?;
-        if is_invalid {
-            // The result has cleared the group's failed state. A second rejection restores it.
-            let body = Bytes::copy_from_slice(&custom.text);
-            gateway.push(&Method::POST, &body, start + timeout * 3 / 4).await.unwrap_or(());
-        }
-        result
+        self.push_with(gateway, &[], start + timeout).await.and(result)
     }
 
     /// Pushes the result after `custom`. A metric has one type in all groups, so this follows theirs.

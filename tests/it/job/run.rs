@@ -239,8 +239,10 @@ fn rejected_metrics_mark_the_group_until_the_next_run() {
     server.send("PUT", "/metrics/job/other", "# TYPE taken counter\ntaken 1\n");
     for (metric, warning) in [("taken", "without the command's metrics"), ("free", "")] {
         let text = format!("echo {metric} 1 > $QUORUMGATE_METRICS_FILE");
-        finish(&mut script(&url(&server), "--job j", &text), "").assert(0, warning);
-        assert_eq!(value(&server, SUCCESS, "j"), Some(1.0));
-        assert_eq!(server.get("/?failed=1").contains("Last push failed!"), metric == "taken");
+        finish(&mut script(&url(&server), "--job zebra", &text), "").assert(0, warning);
+        assert_eq!(value(&server, SUCCESS, "zebra"), Some(1.0));
+        assert_eq!(server.get("/?failed=1").contains("zebra"), metric == "taken");
+        // A rejection within a second before a run counts as the run's own.
+        std::thread::sleep(std::time::Duration::from_millis(1100));
     }
 }

@@ -1,17 +1,33 @@
-//! Why a group needs attention: its last run failed, a push is overdue, or its last push was rejected.
+//! Why a group needs attention: its last run failed, a push is overdue, or a push was rejected.
 
 use crate::exposition::wire::{MetricRef, ValueRef};
 use crate::group::{Group, StoredFamily};
 use crate::time::clock::UnixNanos;
+
+/// Allows for the time that a run's result takes to arrive.
+const DELIVERY_SECONDS: f64 = 1.0;
 
 /// The names of the group's problems. The lists call this for every group, so it does not allocate.
 pub(super) fn of(group: &Group) -> impl Iterator<Item = &'static str> + use<> {
     let problems = [
         run_failed_at(group).map(|_| "failed"),
         group.deadlines().expected.filter(|push| push.overdue).map(|_| "overdue"),
-        (!group.last_push_successful()).then_some("rejected"),
+        (!group.last_push_successful() || is_rejected_since_run_began(group)).then_some("rejected"),
     ];
     problems.into_iter().flatten()
+}
+
+/// A run's result is accepted after the command's own metrics, and must not hide their rejection.
+fn is_rejected_since_run_began(group: &Group) -> bool {
+    let Some(rejected) = group.push_failure_time() else { return false };
+    // `run` learns the types of its own metrics from a rejection, and then pushes everything again.
+    if group.failure_reason().is_some_and(|reason| reason.contains("batch_job_")) {
+        return false;
+    }
+    group.family(b"batch_job_duration_seconds").is_some_and(|duration| {
+        let before_result = duration.pushed_at().as_seconds() - rejected.as_seconds();
+        numbers(duration).any(|it| before_result < it + DELIVERY_SECONDS)
+    })
 }
 
 pub(super) fn is_failing(group: &Group) -> bool {
