@@ -1,7 +1,8 @@
 /*
  * Makes musl find the names that glibc finds through the search domains of resolv.conf. musl omits
  * the search for a name with at least `ndots` dots, such as `gate.monitoring.svc` with ndots:2 or any
- * name with Docker's ndots:0. It also ends the search at a name that exists but has no address.
+ * name with Docker's ndots:0. It also ends the search at a name that exists but has no address, and
+ * discards an IPv4 address if a faulty server denies the name in its IPv6 response.
  *
  * The linker's --wrap sends every lookup here, including those of dependencies.
  */
@@ -9,6 +10,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 /* The limits of a name in DNS, and of the search list in Kubernetes, with some space to spare. */
 enum { NAME_SIZE = 256, LINE_SIZE = 4096 };
@@ -53,8 +55,8 @@ static int look_up_in(const char *domain, const char *name, const char *service,
     return __real_getaddrinfo(full, service, hints, result);
 }
 
-int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
-                       struct addrinfo **result) {
+static int search(const char *name, const char *service, const struct addrinfo *hints,
+                  struct addrinfo **result) {
     const int first = __real_getaddrinfo(name, service, hints, result);
     if (!is_not_found(first) || !name || !*name || name[strlen(name) - 1] == '.') {
         return first;
@@ -70,4 +72,19 @@ int __wrap_getaddrinfo(const char *name, const char *service, const struct addri
     }
     /* If musl ended its search early, it has not tried the name by itself. */
     return first == EAI_NODATA ? look_up_in(".", name, service, hints, result) : first;
+}
+
+int __wrap_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
+                       struct addrinfo **result) {
+    /* Like curl, find the default endpoint in a root file system without a hosts file. */
+    if (name && !strcmp(name, "localhost") && access("/etc/hosts", R_OK)) {
+        name = "127.0.0.1";
+    }
+    const int status = search(name, service, hints, result);
+    if (!is_not_found(status) || !hints || hints->ai_family != AF_UNSPEC) {
+        return status;
+    }
+    struct addrinfo ipv4 = *hints;
+    ipv4.ai_family = AF_INET;
+    return __real_getaddrinfo(name, service, &ipv4, result) ? status : 0;
 }

@@ -63,3 +63,6 @@ def check_without_libc(launcher: list[Path]) -> None:
             assert f'batch_job_success{{instance="",job="{name}"}} 1' in get(web, "/metrics"), name
         server.terminate()
         assert server.wait() == 0
+        (site.directory / "root/etc/hosts").unlink()
+        site.replica("local", f"localhost:{port}", launcher=chroot)
+        await_ready(f"127.0.0.1:{port}")
