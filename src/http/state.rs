@@ -23,7 +23,8 @@ use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
 use super::routing::{GroupPath, Paths};
 use super::scrape_history::ScrapeHistory;
-use crate::group::shorten;
+use super::subsets::SubsetCache;
+use crate::group::{View, shorten};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::raft::{Applied, ReadResult, Replica};
 use crate::settings::Settings;
@@ -49,6 +50,7 @@ pub(super) struct AppState {
     pub(super) quit: CancellationToken,
     /// Tracks which scrape formats are requested often enough to cache.
     pub(super) scrape_history: ScrapeHistory,
+    pub(super) subsets: Arc<SubsetCache>,
     /// The concurrency slots that all routes share. Pushes have their own.
     pub(super) slots: ConcurrencyLimit,
     response_budget: MemoryBudget,
@@ -155,6 +157,7 @@ impl AppState {
         let parsers = std::thread::available_parallelism().map_or(1, usize::from);
         AppState {
             scrape_history: ScrapeHistory::default(),
+            subsets: SubsetCache::new(options.settings.subset_cache_bytes),
             slots: ConcurrencyLimit::new(&options.settings.limits),
             response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),
@@ -185,8 +188,15 @@ impl AppState {
         self.response_budget.lease()
     }
 
-    /// Reads the state with the consistency that the request specifies, or else the default.
+    /// Reads the groups that the caller may see.
     pub(super) async fn read(&self, ctx: &RequestContext) -> ApiResult<ReadResult> {
+        let mut reading = self.read_unrestricted(ctx).await?;
+        reading.view = restrict(ctx, reading.view).await?;
+        Ok(reading)
+    }
+
+    /// Reads all groups with the consistency that the request specifies, or else the default.
+    pub(super) async fn read_unrestricted(&self, ctx: &RequestContext) -> ApiResult<ReadResult> {
         let consistency = consistency::from_query(ctx.query(), self.settings())?;
         Ok(self.replica.read(consistency, self.read_deadline(ctx)).await?)
     }
@@ -196,6 +206,13 @@ impl AppState {
         let timeout = read_timeout(&ctx.head.headers, self.options.settings.read_timeout);
         Instant::now() + timeout.saturating_sub(ctx.waited)
     }
+}
+
+/// Removes from `view` what the caller may not read.
+pub(super) async fn restrict(ctx: &RequestContext, view: View) -> ApiResult<View> {
+    let Some(scope) = ctx.caller.read_scope() else { return Ok(view) };
+    let heavy = view.series_count() > HEAVY_SERIES;
+    offload(heavy, move || view.restrict(|key| scope.contains(key))).await
 }
 
 /// Runs `work` on a blocking thread if `heavy` is set, and inline otherwise.

@@ -31,7 +31,9 @@ pub(crate) use metric_type::{decode_kind, kind_number};
 pub(crate) use note::{IdleBound, Note};
 pub use packed::PackedFamilies;
 pub(crate) use packed::{Delimited, FamilyRef, Packer, ShapeRef, unpack_series};
-pub(crate) use rejection::{Reasons, encoded_metric_reason, metric_reason, shorten};
+pub(crate) use rejection::{
+    Reasons, encoded_metric_reason, metric_reason, shorten, without_other_job,
+};
 pub(crate) use remarks::{Remark, RemarkKind, Remarks};
 pub(crate) use request::decode_request_id;
 pub use request::{GROUP_EXISTS, Outcome, RequestId};

@@ -68,6 +68,15 @@ pub(crate) fn encoded_metric_reason(
     metric_reason(family, &metric, what)
 }
 
+/// Removes the other group's job from the reason for an OTLP conflict. Replicas must agree on that
+/// reason, so it cannot depend on the client.
+pub(crate) fn without_other_job(reason: &str) -> Cow<'_, str> {
+    match reason.split_once(" in the job \"") {
+        Some((conflict, _)) => format!("{conflict} in this gateway; rename it").into(),
+        None => reason.into(),
+    }
+}
+
 /// Truncates a text to about `bytes_max` bytes, ending it with `...`.
 pub(crate) fn shorten(text: &str, bytes_max: usize) -> Cow<'_, str> {
     if text.len() <= bytes_max {

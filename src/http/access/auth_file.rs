@@ -1,7 +1,6 @@
 //! `--auth.config.file`: principals, their credentials, and authorization rules.
 //!
-//! Rules only allow, so a truncated file grants no extra access, unless it ends between `admin` and
-//! the `jobs` of its rule.
+//! Rules only allow, so in a truncated file only the last entry can grant extra access.
 //! A reload leaves out invalid entries, because deleting a principal or a right often creates them.
 
 use std::collections::btree_map::Entry;
@@ -11,19 +10,37 @@ use std::sync::Arc;
 
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use serde::Deserialize;
+use serde_json::Value;
 
+use super::claims::TokenFilter;
+use super::jwt::{IssuerEntry, Issuers};
 use super::principal::{ANONYMOUS, Caller, Principal, Rejection};
-use super::rights::{Grant, Verb};
-use crate::http::jobs::pattern::JobPattern;
+use super::rights::Grant;
+use super::rule::{Rule, RuleEntry, is_restriction_void};
 use crate::reload::{FileError, Sources, list, with_path};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawAuthFile {
     #[serde(default, deserialize_with = "list")]
+    issuers: Vec<IssuerEntry>,
+    #[serde(default, deserialize_with = "list")]
     principals: Vec<PrincipalEntry>,
     #[serde(default, deserialize_with = "list")]
-    rules: Vec<Rule>,
+    rules: Vec<RuleEntry>,
+}
+
+impl RawAuthFile {
+    /// Removes the last rule or principal if it has lost a restriction that it has in `complete`.
+    fn remove_widened(&mut self, complete: &RawAuthFile) -> bool {
+        let rule = complete.rules.iter().take(self.rules.len()).next_back();
+        let principal = complete.principals.iter().take(self.principals.len()).next_back();
+        let has_lost_claims = |last: &mut PrincipalEntry| {
+            last.jwt.is_some() && principal.is_some_and(|it| it.jwt != last.jwt)
+        };
+        self.rules.pop_if(|last| rule.is_some_and(|it| last.is_wider_than(it))).is_some()
+            || self.principals.pop_if(has_lost_claims).is_some()
+    }
 }
 
 #[derive(Deserialize)]
@@ -36,17 +53,7 @@ struct PrincipalEntry {
     tokens_sha256: Vec<String>,
     #[serde(default, deserialize_with = "list")]
     certificates: Vec<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Rule {
-    #[serde(default, deserialize_with = "list")]
-    principals: Vec<String>,
-    #[serde(default, deserialize_with = "list")]
-    verbs: Vec<Verb>,
-    #[serde(default, deserialize_with = "list")]
-    jobs: Vec<JobPattern>,
+    jwt: Option<TokenFilter>,
 }
 
 /// A credential that identifies a principal.
@@ -66,24 +73,60 @@ impl Credential {
 }
 
 /// The validated contents of `--auth.config.file`.
+#[derive(Default)]
 pub(super) struct AuthFile {
     pub(super) callers: BTreeMap<Credential, Caller>,
     /// The grants of `anonymous`, which every caller has too.
     pub(super) public: Arc<[Arc<Grant>]>,
-    /// The number and the grant of each valid rule.
-    pub(super) grants: Vec<(usize, Arc<Grant>)>,
+    /// Each valid rule, with its number.
+    pub(super) rules: Vec<(usize, Rule)>,
     pub(super) has_tokens: bool,
+    pub(super) issuers: Issuers,
+    /// The valid `jwt` of each principal that has one.
+    token_filters: BTreeMap<String, TokenFilter>,
 }
 
 impl AuthFile {
-    pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<AuthFile, FileError> {
-        let file = sources.yaml(path)?;
-        AuthFile::from_raw(file, |why| sources.recover(Err(with_path(path)(why)), Some(())))
+    pub(super) fn load(
+        sources: &mut Sources,
+        path: &Path,
+        active: Option<&AuthFile>,
+    ) -> Result<AuthFile, FileError> {
+        let RawAuthFile { issuers, principals, rules } =
+            sources.yaml_with_restrictions(path, RawAuthFile::remove_widened)?;
+        if is_restriction_void(&rules) {
+            let why = "restrict_read has no effect while anonymous may read all groups";
+            sources.warn(with_path(path)(why));
+        }
+        let reject = |why| sources.recover(Err(with_path(path)(why)), Some(()));
+        let file = AuthFile::from_entries(&issuers, &principals, rules, reject)?;
+        let has_tokens =
+            !issuers.is_empty() || principals.iter().any(|entry| !entry.tokens_sha256.is_empty());
+        let issuers = Issuers::load(issuers, sources, path, active.map(|file| &file.issuers))?;
+        Ok(AuthFile { has_tokens, issuers, ..file })
+    }
+
+    /// The caller for a verified token, with the grants of all principals that its claims match.
+    pub(super) fn caller_for_token(&self, issuer: &str, claims: &Value) -> Caller {
+        let matching = self.token_filters.iter().filter(|(_, it)| it.matches(issuer, claims));
+        let names: Vec<_> = matching.map(|(name, _)| name.as_str()).collect();
+        let applies = |rule: &&Rule| rule.entry.principals.iter().any(|it| names.contains(&&**it));
+        let rules = self.rules.iter().map(|(_, rule)| rule).filter(applies);
+        let grants = rules.filter_map(|rule| rule.grant(claims)).chain(self.public.iter().cloned());
+        let principal = Principal::Token {
+            names: names.join(",").into(),
+            issuer: issuer.into(),
+            subject: claims.get("sub").and_then(Value::as_str).map(Arc::from),
+        };
+        let grants = Some(grants.collect());
+        Caller { principal, grants, rejection: Rejection::InsufficientScope }
     }
 
     /// Calls `reject` for each invalid entry, and leaves the entry out unless that fails.
-    fn from_raw(
-        RawAuthFile { principals, rules }: RawAuthFile,
+    fn from_entries(
+        issuers: &[IssuerEntry],
+        principals: &[PrincipalEntry],
+        rules: Vec<RuleEntry>,
         mut reject: impl FnMut(String) -> Result<(), FileError>,
     ) -> Result<AuthFile, FileError> {
         if rules.is_empty() {
@@ -91,7 +134,7 @@ impl AuthFile {
         }
         let mut granted = BTreeMap::from([(ANONYMOUS, Vec::new())]);
         let mut entries = Vec::new();
-        for entry @ PrincipalEntry { name, .. } in &principals {
+        for entry @ PrincipalEntry { name, .. } in principals {
             if name.is_empty() || name.contains(|c: char| c == ':' || c.is_control()) {
                 reject(format!(
                     "principal {name:?}: the name must be non-empty, without colons or control characters"
@@ -104,64 +147,73 @@ impl AuthFile {
                 entries.push(entry);
             }
         }
-        let mut grants = Vec::new();
-        for (number, rule) in (1..).zip(rules) {
-            if let Err(why) = rule.check() {
-                reject(format!("rule {number}: {why}"))?;
-                continue;
+        let mut file = AuthFile::default();
+        for (name, filter) in entries.iter().filter_map(|it| Some((&it.name, it.jwt.as_ref()?))) {
+            if let Err(why) = filter.check() {
+                reject(format!("principal {name:?}: {why}"))?;
+            } else if issuers.iter().any(|issuer| issuer.name == filter.issuer) {
+                file.token_filters.insert(name.clone(), filter.clone());
+            } else {
+                reject(format!("principal {name:?}: no issuer has the name {:?}", filter.issuer))?;
             }
-            let grant = Arc::new(Grant { verbs: rule.verbs, jobs: rule.jobs });
-            for name in &rule.principals {
+        }
+        let has_jwt = |name: &String| file.token_filters.contains_key(name);
+        for (number, entry) in (1..).zip(rules) {
+            let is_for_tokens = entry.principals.iter().any(has_jwt);
+            let rule = match Rule::new(entry, is_for_tokens) {
+                Ok(rule) => rule,
+                Err(why) => {
+                    reject(format!("rule {number}: {why}"))?;
+                    continue;
+                }
+            };
+            let (grant, has_claims) = (rule.grant(&Value::Null), rule.has_claims());
+            for name in &rule.entry.principals {
                 match granted.get_mut(name.as_str()) {
-                    Some(own) => own.push(Arc::clone(&grant)),
+                    Some(_) if has_claims && !has_jwt(name) => {
+                        reject(format!("rule {number}: it uses claims, but {name:?} has no jwt"))?;
+                    }
+                    Some(own) => own.extend(grant.clone()),
                     None => reject(format!("rule {number}: there is no principal {name:?}"))?,
                 }
             }
-            grants.push((number, grant));
+            file.rules.push((number, rule));
         }
-        let public = granted.remove(ANONYMOUS).expect("it is the first entry");
-        let mut callers = BTreeMap::<_, Caller>::new();
+        file.public = granted.remove(ANONYMOUS).expect("it is the first entry").into();
         for entry in entries {
-            let name = entry.name.as_str();
-            let own = granted.get(name).into_iter().flatten();
-            let grants = Some(own.chain(&public).cloned().collect());
-            for credential in entry.credentials() {
-                match credential.map(|credential| callers.entry(credential)) {
-                    Ok(Entry::Vacant(free)) => {
-                        let rejection = match free.key() {
-                            Credential::Token(_) => Rejection::InsufficientScope,
-                            Credential::User(_) | Credential::Certificate(_) => {
-                                Rejection::Forbidden
-                            }
-                        };
-                        let principal = Principal::Named(name.into());
-                        free.insert(Caller { principal, grants: grants.clone(), rejection });
-                    }
-                    Ok(Entry::Occupied(taken)) => {
-                        let other = &taken.get().principal;
-                        reject(format!("{other} and {name} share a user, token or certificate"))?;
-                    }
-                    Err(why) => reject(format!("principal {name:?}: {why}"))?,
+            let own = granted.remove(entry.name.as_str()).unwrap_or_default();
+            file.add_callers(entry, &own, &mut reject)?;
+        }
+        Ok(file)
+    }
+
+    /// Adds a caller for each user, static token and certificate of a principal.
+    fn add_callers(
+        &mut self,
+        entry: &PrincipalEntry,
+        own: &[Arc<Grant>],
+        mut reject: impl FnMut(String) -> Result<(), FileError>,
+    ) -> Result<(), FileError> {
+        let name = entry.name.as_str();
+        let grants = Some(own.iter().chain(&*self.public).cloned().collect());
+        for credential in entry.credentials() {
+            match credential.map(|credential| self.callers.entry(credential)) {
+                Ok(Entry::Vacant(free)) => {
+                    let rejection = match free.key() {
+                        Credential::Token(_) => Rejection::InsufficientScope,
+                        Credential::User(_) | Credential::Certificate(_) => Rejection::Forbidden,
+                    };
+                    let principal = Principal::Named(name.into());
+                    free.insert(Caller { principal, grants: grants.clone(), rejection });
                 }
+                Ok(Entry::Occupied(taken)) => {
+                    let other = &taken.get().principal;
+                    reject(format!("{other} and {name} share a user, token or certificate"))?;
+                }
+                Err(why) => reject(format!("principal {name:?}: {why}"))?,
             }
         }
-        let has_tokens = principals.iter().any(|entry| !entry.tokens_sha256.is_empty());
-        Ok(AuthFile { callers, public: public.into(), grants, has_tokens })
-    }
-}
-
-impl Rule {
-    fn check(&self) -> Result<(), &'static str> {
-        let is_about_jobs = self.verbs.iter().any(|verb| matches!(verb, Verb::Push | Verb::Delete));
-        if self.principals.is_empty() || self.verbs.is_empty() {
-            Err("principals and verbs must not be empty")
-        } else if is_about_jobs && self.jobs.is_empty() {
-            Err("push and delete need jobs; use ['*'] for all jobs")
-        } else if !is_about_jobs && !self.jobs.is_empty() {
-            Err("jobs limit only push and delete; read and admin always cover all jobs")
-        } else {
-            Ok(())
-        }
+        Ok(())
     }
 }
 

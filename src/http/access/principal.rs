@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use super::authorization::INSUFFICIENT_SCOPE;
 use super::rights::{Grant, RequiredAccess, Verb};
-use crate::group::Selector;
+use super::scope::{ReadScope, Scope};
+use crate::group::{GroupingKey, Selector, shorten};
 use crate::http::response::denial::{Challenges, Denial};
 
 pub(super) const ANONYMOUS: &str = "anonymous";
+/// A longer list of the allowed groups is truncated in a 403.
+const SCOPE_BYTES_SHOWN: usize = 500;
 
-/// The authenticated identity of a client. Different principals never display the same.
+/// The authenticated identity of a client.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Principal {
     /// No credentials, or wrong ones.
@@ -22,6 +25,20 @@ pub(crate) enum Principal {
     User(String),
     /// The first name of a verified certificate that no named principal lists.
     Certificate(String),
+    /// A verified JSON Web Token. `names` lists the principals that it matches, with commas.
+    Token { names: Arc<str>, issuer: Arc<str>, subject: Option<Arc<str>> },
+}
+
+impl Principal {
+    /// A text that differs between clients, and stays the same when a client renews its token.
+    pub(crate) fn identity(&self) -> String {
+        match self {
+            Principal::Token { issuer, subject, .. } => {
+                format!("jwt:{}:{issuer}:{}", issuer.len(), subject.as_deref().unwrap_or_default())
+            }
+            _ => self.to_string(),
+        }
+    }
 }
 
 impl fmt::Display for Principal {
@@ -31,6 +48,8 @@ impl fmt::Display for Principal {
             Principal::Named(name) => f.write_str(name),
             Principal::User(name) => write!(f, "user:{name}"),
             Principal::Certificate(name) => write!(f, "certificate:{name}"),
+            Principal::Token { names, issuer, .. } if names.is_empty() => write!(f, "jwt:{issuer}"),
+            Principal::Token { names, .. } => f.write_str(names),
         }
     }
 }
@@ -57,22 +76,53 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// Whether a grant allows `verb` on `job`. Without a job, any grant of the verb is enough.
-    pub(super) fn may(&self, verb: Verb, job: Option<&str>) -> bool {
-        self.has_grant(|grant| grant.covers(verb, job))
+    /// The `sub` claim of the caller's token.
+    pub(crate) fn subject(&self) -> Option<&str> {
+        let Principal::Token { subject, .. } = &self.principal else { return None };
+        subject.as_deref()
     }
 
-    /// Whether a response may reveal anything about the stored groups.
-    pub(crate) fn may_read(&self) -> bool {
-        self.may(Verb::Read, None)
+    /// Whether a grant allows `verb` on some groups of `job`, or without a job, on any groups.
+    pub(super) fn may(&self, verb: Verb, job: Option<&str>) -> bool {
+        self.has_scope(verb, |scope| job.is_none_or(|job| scope.admits_job(job)))
+    }
+
+    /// Whether a response may reveal anything about all stored groups.
+    pub(crate) fn may_read_all(&self) -> bool {
+        self.grants.is_none() || self.grants_of(Verb::Read).any(|grant| !grant.isolates)
+    }
+
+    /// The groups that the caller may read; `None` for all.
+    pub(crate) fn read_scope(&self) -> Option<ReadScope> {
+        let scopes = self.grants_of(Verb::Read).map(|grant| grant.scope.clone());
+        (!self.may_read_all()).then(|| ReadScope(scopes.collect()))
+    }
+
+    /// Whether even an error must not name the jobs of other clients.
+    pub(crate) fn is_isolated(&self) -> bool {
+        let grants = self.grants.as_deref().unwrap_or_default();
+        grants.iter().any(|grant| grant.isolates) && !self.may_read_all()
     }
 
     fn may_on_all_jobs(&self, verb: Verb) -> bool {
-        self.has_grant(|grant| grant.verbs.contains(&verb) && grant.covers_all_jobs())
+        self.has_scope(verb, Scope::is_everything)
     }
 
-    fn has_grant(&self, predicate: impl Fn(&Grant) -> bool) -> bool {
-        self.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| predicate(grant)))
+    fn has_scope(&self, verb: Verb, predicate: impl Fn(&Scope) -> bool) -> bool {
+        self.grants.is_none() || self.grants_of(verb).any(|grant| predicate(&grant.scope))
+    }
+
+    fn grants_of(&self, verb: Verb) -> impl Iterator<Item = &Arc<Grant>> {
+        let grants = self.grants.as_deref().unwrap_or_default();
+        grants.iter().filter(move |grant| grant.verbs.contains(&verb))
+    }
+
+    /// Rejects the request, and lists the groups on which the caller has `verb`.
+    fn deny(&self, verb: Verb, why: &str) -> Result<(), Denial> {
+        let scopes: Vec<_> = self.grants_of(verb).map(|grant| grant.scope.to_string()).collect();
+        let scopes = scopes.join(", ");
+        let scopes = shorten(&scopes, SCOPE_BYTES_SHOWN);
+        self.require(false, format_args!("{why}; its rules require the grouping labels {scopes}"))
     }
 
     /// Rejects the request unless `is_allowed`. In a 403, `why` follows the principal's name.
@@ -87,24 +137,41 @@ impl Caller {
         }
     }
 
-    /// Authorizes a push to a job that the body of the request names.
-    pub(crate) fn check_push(&self, job: &str) -> Result<(), Denial> {
-        if self.may(Verb::Push, Some(job)) {
+    /// Authorizes a change of the group with this key.
+    pub(crate) fn check_group(&self, verb: Verb, key: &GroupingKey) -> Result<(), Denial> {
+        if self.has_scope(verb, |scope| scope.contains(|name| key.get(name))) {
             return Ok(());
         }
-        let required = RequiredAccess { verb: Verb::Push, job: Some(job.to_owned()) };
-        self.require(false, format_args!("may not {required}"))
+        let required = RequiredAccess { verb, job: Some(key.job().to_owned()) };
+        self.require(self.may(verb, Some(key.job())), format_args!("may not {required}"))?;
+        self.deny(verb, &format!("may not {required} with this grouping key"))
     }
 
     /// Authorizes a delete by its selectors, since their matches are known only when it is applied.
     pub(crate) fn check_deletion(&self, selectors: &[Selector]) -> Result<(), Denial> {
-        let may_delete = |job: &str| self.may(Verb::Delete, Some(job));
-        let is_allowed = |selector: &Selector| selector.job().is_some_and(may_delete);
+        let is_allowed = |selector: &Selector| {
+            self.has_scope(Verb::Delete, |scope| scope.contains(|name| selector.exact(name)))
+        };
+        if self.may_on_all_jobs(Verb::Delete)
+            || (!selectors.is_empty() && selectors.iter().all(is_allowed))
+        {
+            return Ok(());
+        }
         self.require(
-            self.may_on_all_jobs(Verb::Delete)
-                || (!selectors.is_empty() && selectors.iter().all(is_allowed)),
+            self.grants_of(Verb::Delete).any(|grant| grant.isolates),
             "may delete only some jobs, and each selector must name one of them as job=\"NAME\"",
+        )?;
+        self.deny(
+            Verb::Delete,
+            "must name each required label in each selector, as LABEL=\"VALUE\"",
         )
+    }
+
+    /// Authorizes a read of the self-metrics, the flags or the cluster's status.
+    pub(crate) fn check_read_all(&self) -> Result<(), Denial> {
+        let why =
+            "may read only some groups (restrict_read), and this route covers the whole gateway";
+        self.require(self.may_read_all(), why)
     }
 
     /// Authorizes a wipe, which deletes the groups of all jobs.
@@ -118,7 +185,7 @@ impl Caller {
     /// Authorizes an admin request that copies the groups of all jobs: a snapshot or a new member.
     pub(crate) fn check_export(&self) -> Result<(), Denial> {
         self.require(
-            self.may_on_all_jobs(Verb::Admin) || self.may_read(),
+            self.may_on_all_jobs(Verb::Admin) || self.may_read_all(),
             "may not copy all jobs, because it may not read and its admin rule lists only some",
         )
     }

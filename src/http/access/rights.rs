@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::http::jobs::pattern::JobPattern;
+use super::scope::Scope;
 
 /// An action that a rule of `--auth.config.file` can allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
@@ -14,12 +14,13 @@ pub(crate) enum Verb {
     Admin,
 }
 
-/// Allows each of `verbs` on each job that matches one of `jobs`. Only a grant without `push` and
-/// `delete` has no `jobs`.
+/// Allows each of `verbs` on the groups in `scope`.
 #[derive(Debug)]
 pub(super) struct Grant {
     pub(super) verbs: Vec<Verb>,
-    pub(super) jobs: Vec<JobPattern>,
+    pub(super) scope: Scope,
+    /// Whether the rule has labels, claims or `restrict_read`. Only then does `scope` limit `read`.
+    pub(super) isolates: bool,
 }
 
 /// The permission that a request requires: a verb, and the job if it concerns only one.
@@ -27,42 +28,6 @@ pub(super) struct Grant {
 pub(crate) struct RequiredAccess {
     pub(crate) verb: Verb,
     pub(crate) job: Option<String>,
-}
-
-impl Grant {
-    /// Whether this grant allows `verb` on `job`. Without a job, only the verb is checked.
-    pub(super) fn covers(&self, verb: Verb, job: Option<&str>) -> bool {
-        self.verbs.contains(&verb)
-            && job.is_none_or(|job| self.jobs.iter().any(|pattern| pattern.matches(job)))
-    }
-
-    pub(super) fn covers_all_jobs(&self) -> bool {
-        self.jobs.is_empty() || self.jobs.iter().any(JobPattern::matches_all)
-    }
-
-    /// Warns where rule number `rule` means something other than it appears to.
-    pub(super) fn warn_if_misleading(&self, rule: usize) {
-        if self.verbs.contains(&Verb::Read) && !self.covers_all_jobs() {
-            tracing::warn!(
-                rule,
-                "a rule's jobs do not limit read, which covers all jobs; move read to a rule \
-                 without jobs in --auth.config.file"
-            );
-        }
-        if self.verbs.contains(&Verb::Admin) && !self.covers_all_jobs() {
-            tracing::warn!(
-                rule,
-                "a rule's jobs do not limit admin, except that it cannot wipe or copy all jobs; \
-                 move admin to a rule without jobs in --auth.config.file"
-            );
-        }
-        for (pattern, err) in self.jobs.iter().filter_map(|it| Some((it, it.mistake()?))) {
-            tracing::warn!(
-                rule, %pattern, %err,
-                "a job pattern in --auth.config.file may not work as intended"
-            );
-        }
-    }
 }
 
 impl fmt::Display for RequiredAccess {

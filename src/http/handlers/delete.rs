@@ -8,6 +8,7 @@ use http::StatusCode;
 use tokio::time::Instant;
 
 use crate::group::{Change, GroupingKey, Outcome, View};
+use crate::http::access::Verb;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings, writer};
 use crate::http::response::error::{ApiError, ApiResult};
@@ -34,10 +35,11 @@ pub(crate) async fn delete(
         return Ok(reply::empty(StatusCode::ACCEPTED));
     };
     spans::record_group(&key);
+    ctx.caller.check_group(Verb::Delete, &key).map_err(ApiError::Denied)?;
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &key, None);
     let deadline = ctx.write_deadline();
     let commit = state.replica.propose(id, Change::Delete { key: key.clone() }, deadline);
-    let (applied, has_missed) = if ctx.caller.may_read() {
+    let (applied, has_missed) = if ctx.caller.may_read_all() {
         commit_and_detect_miss(&state.replica, &key, deadline, commit).await?
     } else {
         (commit.await?, false)

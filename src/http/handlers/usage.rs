@@ -103,6 +103,7 @@ fn are_limits_enforced(state: &AppState) -> bool {
 pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
     (gauges.writers, gauges.baselines) = (view.totals.writers, view.totals.baselines);
+    gauges.cache_bytes += state.subsets.bytes();
     let count = state.settings().limits.usage_jobs;
     let limits = state.options.job_limits.current();
     gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));

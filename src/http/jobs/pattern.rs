@@ -26,7 +26,7 @@ impl JobPattern {
         !self.0.is_empty() && self.0.bytes().all(|byte| byte == b'*')
     }
 
-    pub(super) fn as_str(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
 
@@ -51,17 +51,22 @@ impl JobPattern {
         after_first_dot.starts_with(['*', '+']) || self.0.contains(['^', '$', '|', '[', '\\', '?'])
     }
 
-    /// Whether `job` matches. Runs in linear time for any pattern.
     pub(crate) fn matches(&self, job: &str) -> bool {
-        let mut pieces = self.0.split('*');
-        let (Some(first), Some(last)) = (pieces.next(), pieces.next_back()) else {
-            return self.0 == job;
-        };
-        job.strip_prefix(first)
-            .and_then(|rest| rest.strip_suffix(last))
-            .and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)))
-            .is_some()
+        matches_pieces(self.0.split('*'), job)
     }
+}
+
+/// Whether `text` consists of the pieces, with any text between them. Runs in linear time.
+pub(crate) fn matches_pieces<'a>(
+    mut pieces: impl DoubleEndedIterator<Item = &'a str>,
+    text: &str,
+) -> bool {
+    let first = pieces.next().unwrap_or_default();
+    let Some(last) = pieces.next_back() else { return first == text };
+    text.strip_prefix(first)
+        .and_then(|rest| rest.strip_suffix(last))
+        .and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)))
+        .is_some()
 }
 
 impl From<&str> for JobPattern {

@@ -33,8 +33,15 @@ pub(super) async fn authorize(
     let start = exchange.otlp.map(|_| Instant::now());
     let (caller, verdict) =
         guard.check(&head, exchange.peer, required_access, timeout, external_url).await;
+    let verdict = verdict.and_then(|()| match route.spec.permission {
+        Permission::Read => caller.check_read_all(),
+        _ => Ok(()),
+    });
     // Record it now, because the client may disconnect before the response.
-    audit::update_current(|line| line.set_principal(&caller.principal.to_string()));
+    audit::update_current(|line| {
+        line.set_principal(&caller.principal.to_string());
+        line.set_subject(caller.subject());
+    });
     let has_certificate = has_certificate(&head.extensions);
     let mut reply = match verdict {
         Ok(()) => {
@@ -54,7 +61,7 @@ pub(super) async fn authorize(
 fn required_access(route: &RouteContext, uri: &Uri) -> Option<RequiredAccess> {
     let verb = match route.spec.permission {
         Permission::Public => return None,
-        Permission::Read => Verb::Read,
+        Permission::Read | Permission::ReadGroups => Verb::Read,
         Permission::PushJob | Permission::PushNamed => Verb::Push,
         Permission::DeleteJob | Permission::DeleteSelected => Verb::Delete,
         Permission::Admin => Verb::Admin,

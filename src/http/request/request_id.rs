@@ -45,7 +45,7 @@ impl ExportIds {
     pub(crate) fn new(principal: &Principal, body: &[u8]) -> ExportIds {
         let mut hasher = SipHasher13::new();
         // The input of no other id starts with the length 4 and "otlp".
-        for part in [b"otlp", principal.to_string().as_bytes(), body] {
+        for part in [b"otlp", principal.identity().as_bytes(), body] {
             hasher.write(&(part.len() as u64).to_le_bytes());
             hasher.write(part);
         }
@@ -107,7 +107,7 @@ fn compute_id(head: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestI
     // An anonymous principal is not hashed, because the retry may reach an older version.
     if *principal != Principal::Anonymous {
         hasher.write_usize(usize::MAX);
-        hasher.write(principal.to_string().as_bytes());
+        hasher.write(principal.identity().as_bytes());
         hasher.write_u8(0xff);
     }
     for part in std::iter::once(&method).chain(target).chain([&key]) {

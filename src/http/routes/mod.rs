@@ -10,7 +10,7 @@ use super::handlers::{
 use super::request::otlp::OTLP_PATH;
 use super::routing::Pattern::{self, Below, Exact, Group};
 use super::routing::Permission::{
-    Admin, DeleteJob, DeleteSelected, Public, PushJob, PushNamed, Read,
+    Admin, DeleteJob, DeleteSelected, Public, PushJob, PushNamed, Read, ReadGroups,
 };
 use super::routing::{Route, RouteSpec, Slot, url};
 use super::state::AppState;
@@ -53,7 +53,7 @@ fn metrics_routes(prefix: &str, telemetry_path: &str, default_job: bool) -> Rout
     let scrape_path = format!("{prefix}/{telemetry_path}");
     let scrape_path = url::clean_path(scrape_path.trim_end_matches('/').as_bytes());
     let scrape_path = Exact(String::from_utf8_lossy(&scrape_path).into_owned());
-    let scrapes = RouteSpec { is_scrape: true, ..RouteSpec::new(Read).traced() };
+    let scrapes = RouteSpec { is_scrape: true, ..RouteSpec::new(ReadGroups).traced() };
     let pushes = RouteSpec::new(PushJob).changes("push").counted(Handler::Push).slot(Slot::None);
     let deletes = RouteSpec::new(DeleteJob).changes("delete").counted(Handler::Delete);
     let mut routes = vec![Route::new(GET, scrape_path, scrape::scrape, scrapes)];
@@ -104,7 +104,7 @@ fn lifecycle_routes(prefix: &str) -> Routes {
 fn ui_routes(prefix: &str) -> Routes {
     let at = exact(prefix);
     let below = |path| Below(format!("{prefix}{path}"));
-    let page = RouteSpec::new(Read).counted(Handler::Status);
+    let page = RouteSpec::new(ReadGroups).counted(Handler::Status);
     let public = RouteSpec::new(Public);
     vec![
         Route::new(GET, at("/"), web_ui::status_page, page),
@@ -118,15 +118,16 @@ fn api_routes(prefix: &str) -> Routes {
     let root = format!("{prefix}/api/v1/");
     let at = exact(&root);
     let read = RouteSpec::new(Read).json_errors();
+    let own = RouteSpec::new(ReadGroups).json_errors();
     let public = RouteSpec::new(Public);
     let delete = RouteSpec::new(DeleteSelected).changes("delete-matching").json_errors();
     let preflight = public.counted(Handler::ApiOptions);
     vec![
         Route::new(GET, at("status"), api_v1::status, read.counted(Handler::ApiStatus)),
-        Route::new(GET, at("metrics"), api_v1::metrics, read.counted(Handler::ApiMetrics).traced()),
+        Route::new(GET, at("metrics"), api_v1::metrics, own.counted(Handler::ApiMetrics).traced()),
         Route::new(GET, at("cluster"), cluster::status, read.slot(Slot::None)),
-        Route::new(GET, at("usage"), usage::usage, read),
-        Route::new(GET, at("groups"), groups::list, read),
+        Route::new(GET, at("usage"), usage::usage, own),
+        Route::new(GET, at("groups"), groups::list, own),
         Route::new(DELETE, at("groups"), groups::delete, delete.counted(Handler::Delete)),
         Route::new(OPTIONS, at("groups"), groups::deny_preflight, public),
         Route::new(OPTIONS, Below(root.clone()), api_v1::preflight, preflight),

@@ -123,7 +123,7 @@ fn check(table: &Table, cases: &[(&str, &str, Routed)]) {
 fn only_reads_are_public_and_admin_routes_need_admin() {
     let settings = Settings { enable_admin_api: true, otlp_enable: true, ..Settings::default() };
     for Route { method, pattern, spec, .. } in table(&settings) {
-        let is_read = matches!(spec.permission, Public | Read);
+        let is_read = matches!(spec.permission, Public | Read | ReadGroups);
         assert!(
             method.is_safe() || (!is_read && spec.audit_verb.is_some()),
             "{method} {pattern:?}"

@@ -7,14 +7,17 @@ use crate::telemetry::Handler;
 pub(in crate::http) enum Permission {
     /// Nothing: the route neither shows nor changes stored data.
     Public,
+    /// `read` for all groups.
     Read,
-    /// `push` for the job in the path.
+    /// `read` for any groups. The handler shows only those, as `AppState::read` returns them.
+    ReadGroups,
+    /// `push` for the job in the path. The handler checks the grouping key.
     PushJob,
-    /// `push` for any job. The handler checks the jobs that the body names.
+    /// `push` for any job. The handler checks the groups that the body names.
     PushNamed,
-    /// `delete` for the job in the path.
+    /// `delete` for the job in the path. The handler checks the grouping key.
     DeleteJob,
-    /// `delete` for any job. The handler checks the jobs that the selectors name.
+    /// `delete` for any job. The handler checks the groups that the selectors name.
     DeleteSelected,
     Admin,
 }

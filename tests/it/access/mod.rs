@@ -4,6 +4,7 @@ mod certificates;
 mod challenges;
 mod clients;
 mod cors;
+mod jwt;
 mod limits;
 mod passwords;
 mod permissions;
@@ -13,6 +14,7 @@ mod revocation;
 mod scope;
 mod secret_file;
 mod startup;
+mod teams;
 mod tls;
 
 use crate::harness::eventually;

@@ -1,4 +1,4 @@
-//! Turns the body of an OTLP export into resources, and checks the permissions for their jobs.
+//! Turns the body of an OTLP export into resources, and checks the permissions for their groups.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::exposition::{ParseRules, ReserveMemory};
 use crate::group::BatchFormat;
-use crate::http::access::Caller;
+use crate::http::access::{Caller, Verb};
 use crate::http::handlers::parse_body::BodyParser;
 use crate::http::handlers::push_body::{RESERVED_FAMILIES, check_entry_size};
 use crate::http::request::request_id::ExportIds;
@@ -69,7 +69,7 @@ impl BodyParser for PendingExport {
         record(&self.audit, &resources, body.len());
         for resource in &resources {
             if let Some(key) = &resource.key {
-                self.caller.check_push(key.job()).map_err(ApiError::Denied)?;
+                self.caller.check_group(Verb::Push, key).map_err(ApiError::Denied)?;
             }
             resource.change.as_ref().map_or(Ok(()), check_entry_size)?;
         }

@@ -72,7 +72,9 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
         state.replica.format_at_least(BatchFormat::V5, deadline).await?;
     }
     audit::update_current(|line| line.set_id(ids.addition(0).0));
-    let mut tally = commit.additions(resources).await?;
+    let mut tally = Tally::default();
+    tally.hides_other_jobs = ctx.caller.is_isolated();
+    commit.additions(resources, &mut tally).await?;
     commit.failures(&mut tally).await?;
     Ok(respond(&state, &ctx, encoding, tally))
 }
@@ -106,7 +108,7 @@ impl Commit<'_> {
     }
 
     /// Commits the additions together, in the order of their resources.
-    async fn additions(&self, mut resources: Vec<Resource>) -> ApiResult<Tally> {
+    async fn additions(&self, mut resources: Vec<Resource>, tally: &mut Tally) -> ApiResult<()> {
         let mut mutations = Vec::new();
         let mut has_addition = Vec::new();
         for Resource { position, key, change, .. } in &mut resources {
@@ -120,11 +122,10 @@ impl Commit<'_> {
         }
         let results = self.state.replica.propose_in_order(mutations, self.deadline).await?;
         let mut results = results.into_iter();
-        let mut tally = Tally::default();
         for (resource, has_addition) in resources.iter().zip(has_addition) {
             tally.count(resource, if has_addition { results.next() } else { None })?;
         }
-        Ok(tally)
+        Ok(())
     }
 
     /// Sets the failure time of each group with lost points, after all its additions. An SDK may not

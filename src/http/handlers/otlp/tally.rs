@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::group::{GroupingKey, Outcome, RemarkKind, shorten};
+use crate::group::{GroupingKey, Outcome, RemarkKind, shorten, without_other_job};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
 use crate::limits::FAILURE_REASON_BYTES_MAX;
@@ -30,6 +30,8 @@ pub(super) struct Tally {
     pub(super) rejection: Option<Rejection>,
     /// That of the last change.
     pub(super) position: Option<LogPosition>,
+    /// Whether a conflict must not name the other job.
+    pub(super) hides_other_jobs: bool,
     failures: BTreeMap<GroupingKey, Failure>,
 }
 
@@ -133,6 +135,8 @@ impl Tally {
         reason: &str,
         error: impl FnOnce(String) -> ApiError,
     ) {
+        let reason =
+            &*if self.hides_other_jobs { without_other_job(reason) } else { reason.into() };
         self.rejected += points;
         self.record_failure(resource, reason);
         let text = with_job(resource, reason);

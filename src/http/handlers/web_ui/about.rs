@@ -9,6 +9,7 @@ use crate::http::response::error::ApiResult;
 #[template(path = "page/status.html")]
 struct Status<'a> {
     options: &'a Options,
+    shows_flags: bool,
     started: RelativeTime,
 }
 
@@ -21,7 +22,10 @@ struct Help<'a> {
 
 pub(super) fn status(page: &PageContext<'_>) -> ApiResult<Content> {
     let started = RelativeTime::new(page.options.started, page.now);
-    Content::render("Status", &Status { options: page.options, started })
+    Content::render(
+        "Status",
+        &Status { options: page.options, shows_flags: page.shows_all, started },
+    )
 }
 
 pub(super) fn help(page: &PageContext<'_>) -> ApiResult<Content> {

@@ -24,7 +24,7 @@ struct Member {
 }
 
 impl ClusterPanel {
-    pub(super) fn new(mut status: ClusterStatus) -> ClusterPanel {
+    pub(super) fn new(mut status: ClusterStatus, shows_details: bool) -> ClusterPanel {
         let voters = status.members.iter().filter(|member| member.voter).count();
         let is_intact =
             status.troubles.is_empty() && status.members.iter().all(MemberStatus::follows);
@@ -42,6 +42,10 @@ impl ClusterPanel {
             0 => "One more failure would lose the quorum and stop pushes and scrapes.".to_owned(),
             spare => format!("{spare} of {voters} voters can fail without losing the quorum."),
         };
+        if !shows_details {
+            status.troubles.clear();
+            return ClusterPanel { tone, headline, summary, members: Vec::new(), status };
+        }
         let members = take(&mut status.members).into_iter().chain(take(&mut status.stored_members));
         let members = members.map(|member| Member::new(member, status.leader.is_some())).collect();
         ClusterPanel { tone, headline, summary, members, status }

@@ -9,6 +9,8 @@ use crate::time::clock::UnixNanos;
 /// Everything that a page is rendered from.
 pub(super) struct PageContext<'a> {
     pub(super) view: &'a View,
+    /// False if the client may read only some groups, and nothing about the whole gateway.
+    pub(super) shows_all: bool,
     pub(super) options: &'a Options,
     pub(super) parameters: Parameters,
     /// The gateway's base URL, for the example commands.

@@ -16,7 +16,7 @@ use crate::http::capacity::budget::Exhausted;
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, HTML, Reply};
-use crate::http::state::{RequestContext, SharedState, offload};
+use crate::http::state::{RequestContext, SharedState, offload, restrict};
 use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
 use crate::time::clock::Clock;
@@ -86,8 +86,10 @@ pub(crate) async fn status_page(
         Ok(now) => (now, None),
         Err(error) => (Clock::System.now(), Some(error.into())),
     };
+    let view = restrict(&ctx, view).await?;
+    let shows_all = ctx.caller.may_read_all();
     let log_format = state.replica.log_format();
-    let cluster = ClusterPanel::new(state.replica.status());
+    let cluster = ClusterPanel::new(state.replica.status(), shows_all);
     let options = state.options.clone();
     let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = commands::base(&options, host);
@@ -95,7 +97,16 @@ pub(crate) async fn status_page(
     let render = move || {
         let view = &view;
         let options = &options;
-        let page = PageContext { view, options, parameters, base, now, clock_error, log_format };
+        let page = PageContext {
+            view,
+            shows_all,
+            options,
+            parameters,
+            base,
+            now,
+            clock_error,
+            log_format,
+        };
         let content = content(&page)?;
         let nonce = page.parameters.text("bare").is_none().then_some(nonce.as_str());
         let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };

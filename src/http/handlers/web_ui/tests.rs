@@ -53,7 +53,16 @@ const GROUP_A: &str = "view=group&l.job=a";
 fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
     let (parameters, base) = (Parameters::from_query(Some(query)), commands::base(options, None));
     let (now, log_format) = (view.last_at(), crate::group::BatchFormat::NEWEST);
-    content(&PageContext { view, options, parameters, base, now, clock_error: None, log_format })
+    content(&PageContext {
+        view,
+        shows_all: true,
+        options,
+        parameters,
+        base,
+        now,
+        clock_error: None,
+        log_format,
+    })
 }
 
 fn html(view: &View, query: &str) -> String {
