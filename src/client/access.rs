@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::Read;
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -32,8 +33,12 @@ pub(crate) fn attach(
     }
     let merged = flags.client.with_environment(environment)?;
     let mut headers = extra_headers(&merged.headers)?;
-    if let Some(value) = authorization(&flags.client, &merged, environment)? {
-        headers.entry(AUTHORIZATION).or_insert(value);
+    let mut token_file = None;
+    if let Some(value) = authorization(&flags.client, &merged, environment)?
+        && !headers.contains_key(AUTHORIZATION)
+    {
+        token_file = merged.token_file.clone().filter(|_| value.as_bytes().starts_with(b"Bearer"));
+        headers.insert(AUTHORIZATION, value);
     }
     let may_have_secret = headers.keys().any(|name| name != HOST);
     let peer_credentials = match flags.peer_flags(environment)?.validate() {
@@ -58,13 +63,26 @@ pub(crate) fn attach(
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
     let tls = needs_tls.then(|| ClientTls::load(&merged.tls(), server_cert)).transpose();
     let tls = tls.map_err(SetupError::tls)?;
-    let access = Access { tls, headers, proxy: None, peer_credentials };
+    let access = Access { tls, headers, token_file, proxy: None, peer_credentials };
     for endpoint in endpoints {
         let target = endpoint.uri("/").ok().filter(|_| server.is_none());
         let proxy = target.and_then(|target| Proxy::select(&target, environment));
         endpoint.access = Access { proxy, ..access.clone() };
     }
     Ok(())
+}
+
+/// Reads `--token-file` again, unless it is a pipe. Keeps the last token if that fails, as it can
+/// while the file is being replaced.
+pub(crate) fn reload_token(endpoint: &mut Endpoint) {
+    if let Some(file) = &endpoint.access.token_file
+        && Path::new(file).is_file()
+        && let Ok(token) = read_line_from_file(file)
+        && let Ok(mut value) = HeaderValue::try_from(format!("Bearer {}", token.trim()))
+    {
+        value.set_sensitive(true);
+        endpoint.access.headers.insert(AUTHORIZATION, value);
+    }
 }
 
 /// Makes an endpoint without a scheme use HTTPS if TLS is configured. Reads no credentials.

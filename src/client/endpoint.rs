@@ -34,6 +34,8 @@ pub(crate) struct Access {
     pub(super) tls: Option<ClientTls>,
     /// `Authorization` and `--header`. Marked as sensitive, which keeps them out of `Debug`.
     pub(super) headers: HeaderMap,
+    /// `--token-file`, if `Authorization` comes from it.
+    pub(super) token_file: Option<String>,
     pub(super) proxy: Option<Arc<Proxy>>,
     /// Credentials for the peer port. Their files are read only when that port is used.
     pub(crate) peer_credentials: Option<PeerCredentials>,

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::error::PushError;
+use crate::client::access::reload_token;
 use crate::client::{Client, Endpoint, RequestError, Response};
 use crate::time::clock::{self, Clock, UnixNanos};
 
@@ -75,7 +76,9 @@ async fn retry(
     let mut timeout = ATTEMPT_TIMEOUT;
     let mut backoff = BACKOFF_MIN;
     let mut last_error = None;
+    let mut endpoint = endpoint.clone();
     loop {
+        reload_token(&mut endpoint);
         let until = deadline.min(Instant::now() + timeout);
         // A new connection each time, so that a load balancer can choose another replica.
         let (error, asked) = match attempt(Client::new(endpoint.clone()), until).await {

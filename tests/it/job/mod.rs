@@ -7,6 +7,7 @@ mod retries;
 mod run;
 mod signals;
 mod spool;
+mod token_file;
 
 use std::fs::File;
 use std::io::{Seek as _, Write as _};
