@@ -130,6 +130,7 @@ backup:
   # How many backups to keep in the bucket; 0 keeps all. Backups that are still on the volume are never deleted.
   bucketKeep: 0
   # The alerts fire after this long without a backup. 0 is 25 for a daily schedule, 169 for a weekly one, and so on.
+  # With your own access rules or tools credentials, or image.digest, QuorumgateBackupMissing needs this or a bucket.
   maxAgeHours: 0
   # Defaults to the replicas' resources.
   resources: {}
@@ -293,10 +294,21 @@ peerTLS:
 
 # Authentication and authorization, in the format of --auth.config.file.
 auth:
+  issuers: []
   principals: []
   rules: []
   # A Secret whose key auth.yaml holds the complete file.
   existingSecret: ""
+
+# Lets each service account of this cluster push and delete the groups with its own `namespace` label.
+# `auth` can refer to the issuer chart-cluster and the principal chart-workloads.
+workloadIdentity:
+  enabled: false
+  # The audience of the pods' projected tokens.
+  audience: quorumgate
+  # If egress is restricted, the NetworkPolicy rules by which the replicas reach the API server.
+  # When empty, they may connect to the ports 443, 6443 and 8443 of any address.
+  apiServerEgress: []
 
 # Credentials for hooks, tests and backups, if you supply your own web or auth configuration file.
 # Otherwise the chart generates credentials for chart-tools and, for serviceMonitor, chart-scrape.
@@ -317,7 +329,7 @@ audit:
   # Rejects a write if its audit record cannot be written.
   required: false
 
-# A separate port for probes and podMonitor. Enabled automatically with webConfiguration, webTLS or auth.
+# A separate port for probes and podMonitor. Enabled automatically with webConfiguration, webTLS, auth or workloadIdentity.
 internalListener:
   enabled: false
   port: 9093
@@ -336,6 +348,10 @@ serviceMonitor:
   additionalLabels: {}
   # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
+  # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and that of the backups.
+  match: []
+  # Divides the scrape into this many targets, up to 1024. Their `instance` labels end in /shard-0, /shard-1 and so on.
+  shards: 1
   interval: ""
   scrapeTimeout: ""
   honorLabels: true

@@ -25,6 +25,7 @@ import scaling
 import scraping
 import security
 import stale_reads
+import teams
 import tools
 import validity
 from registry import CHECKS, Action, Mutation
@@ -52,6 +53,7 @@ MODULES = (
     monitoring,
     scraping,
     stale_reads,
+    teams,
     job_limits,
     released,
 )

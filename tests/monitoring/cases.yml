@@ -13,6 +13,18 @@ QuorumgateDown:
     series: {}
     says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
+  - when: one shard fails
+    at: 5m
+    series:
+      up{job="pushgateway",instance="gate:9091/shard-0"}: 1x6
+      up{job="pushgateway",instance="gate:9091/shard-1"}: 1 0+0x5
+    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
+    labels: {job: pushgateway}
+  - when: one of two complete targets fails
+    at: 5m
+    series:
+      up{job="pushgateway",instance="a"}: 1x6
+      up{job="pushgateway",instance="b"}: 1 0+0x5
   - when: a scrape fails
     at: 2m
     series:
@@ -475,6 +487,19 @@ QuorumgateReloadFailed:
     at: 2m
     series:
       quorumgate_config_last_reload_successful{@a,config="web"}: 1 1 0
+
+QuorumgateIssuerRefreshFailing:
+  - when: an issuer stays unreachable
+    at: 17m
+    series:
+      quorumgate_issuer_refresh_failing{@a,issuer="cluster"}: 0 1x17
+      quorumgate_issuer_refresh_failing{@a,issuer="github"}: 0+0x18
+    says: a rejects tokens that cluster signs with a new key.
+    labels: {job: quorumgate, instance: a, issuer: cluster}
+  - when: the API server restarts
+    at: 3m
+    series:
+      quorumgate_issuer_refresh_failing{@a,issuer="cluster"}: 0 1 1 1
 
 QuorumgateAuditLogFailing:
   - when: its disk is full

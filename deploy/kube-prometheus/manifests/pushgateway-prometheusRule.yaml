@@ -22,7 +22,10 @@ spec:
         description: Prometheus cannot scrape {{ $labels.job }}, so alerts on pushed metrics do not work.
         runbook_url: docs/runbooks.md#quorumgatedown
         summary: The gateway cannot be scraped.
-      expr: max by (namespace, job) (up{job="pushgateway",namespace="monitoring"}) == 0 or absent(up{job="pushgateway",namespace="monitoring"})
+      expr: |-
+        max by (namespace, job) (up{job="pushgateway",namespace="monitoring"}) == 0
+        or min by (namespace, job) (up{job="pushgateway",namespace="monitoring",instance=~"(.*/)?shard-[0-9]+"}) == 0
+        or absent(up{job="pushgateway",namespace="monitoring"})
       for: 2m
       labels:
         severity: critical
@@ -275,6 +278,15 @@ spec:
         summary: A configuration reload failed.
       expr: quorumgate_config_last_reload_successful{job="monitoring/pushgateway"} == 0
       for: 5m
+      labels:
+        severity: warning
+    - alert: QuorumgateIssuerRefreshFailing
+      annotations:
+        description: '{{ $labels.instance }} rejects tokens that {{ $labels.issuer }} signs with a new key.'
+        runbook_url: docs/runbooks.md#quorumgateissuerrefreshfailing
+        summary: The keys of a token issuer cannot be fetched.
+      expr: quorumgate_issuer_refresh_failing{job="monitoring/pushgateway"} == 1
+      for: 15m
       labels:
         severity: warning
     - alert: QuorumgateAuditLogFailing

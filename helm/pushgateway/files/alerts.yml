@@ -6,8 +6,12 @@
 groups:
   - name: quorumgate
     rules:
+      # Any one target has all groups, unless the targets are shards.
       - alert: QuorumgateDown
-        expr: max by (namespace, job) (up{job="pushgateway"}) == 0 or absent(up{job="pushgateway"})
+        expr: |-
+          max by (namespace, job) (up{job="pushgateway"}) == 0
+          or min by (namespace, job) (up{job="pushgateway",instance=~"(.*/)?shard-[0-9]+"}) == 0
+          or absent(up{job="pushgateway"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -277,6 +281,15 @@ groups:
           summary: A configuration reload failed.
           description: '{{ $labels.instance }} still uses its last valid {{ $labels.config }} configuration, and would fail to restart.'
           runbook_url: docs/runbooks.md#quorumgatereloadfailed
+
+      - alert: QuorumgateIssuerRefreshFailing
+        expr: quorumgate_issuer_refresh_failing{job="quorumgate"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The keys of a token issuer cannot be fetched.
+          description: '{{ $labels.instance }} rejects tokens that {{ $labels.issuer }} signs with a new key.'
+          runbook_url: docs/runbooks.md#quorumgateissuerrefreshfailing
 
       - alert: QuorumgateAuditLogFailing
         expr: quorumgate_audit_failing{job="quorumgate"} == 1

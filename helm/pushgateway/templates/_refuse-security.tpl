@@ -6,7 +6,10 @@
 {{- fail "\n\nauth: existingSecret replaces principals and rules. Delete one or the other.\n" }}
 {{- else if and $auth.principals (not $auth.rules) }}
 {{- fail "\n\nauth.principals: without auth.rules no client would be authenticated. Add rules.\n" }}
+{{- else if and $auth.issuers (not $auth.rules) }}
+{{- fail "\n\nauth.issuers: they have no effect without auth.principals and auth.rules. Add both.\n" }}
 {{- end }}
+{{- if (.Values.workloadIdentity).enabled }}{{ include "pushgateway.refuseIdentity" . }}{{ end }}
 {{- range $key := list "webTLS" "peerTLS" }}
 {{- $tls := get $.Values $key | default dict }}
 {{- if gt (list $tls.existingSecret $tls.issuerRef $tls.sharedSecret | compact | len) 1 }}

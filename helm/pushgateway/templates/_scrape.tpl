@@ -3,7 +3,7 @@
 {{- $security := include "pushgateway.security" . | fromJson }}
 {{- $monitor := .Values.serviceMonitor }}
 {{- $secret := printf "%s-scrape" (include "pushgateway.fullname" .) }}
-{{- $login := or $monitor.basicAuth $monitor.authorization $monitor.bearerTokenFile | empty | ternary $security.login "" }}
+{{- $login := or $monitor.basicAuth $monitor.authorization $monitor.bearerTokenFile $security.openReads | empty | ternary $security.login "" }}
 {{- if eq $login "token" }}
 authorization:
   credentials: {name: {{ $secret }}, key: token}
@@ -23,5 +23,33 @@ tlsConfig:
   keySecret: {name: {{ . }}, key: tls.key}
   {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The query parameters that all shards have in common, as a map. */}}
+{{- define "pushgateway.scrapeParams" -}}
+{{- with .Values.serviceMonitor.match }}
+{{- /* The backup alerts need this group. */}}
+match[]: {{ $.Values.backup.enabled | empty | ternary . (append . `{job="quorumgate_backup"}`) | toJson }}
+{{- end }}
+{{- if gt (int .Values.serviceMonitor.shards) 1 }}
+shards: [{{ quote .Values.serviceMonitor.shards }}]
+{{- end }}
+{{- end }}
+
+{{- /*
+serviceMonitor.relabelings, and then a rule that appends /shard-K to `instance`, which defaults to the address.
+Any other label would also be added to the pushed series, which would then change with the number of shards.
+*/}}
+{{- define "pushgateway.scrapeRelabelings" -}}
+{{- with .Values.serviceMonitor.relabelings }}
+{{- toYaml . }}
+{{- end }}
+{{- if gt (int .Values.serviceMonitor.shards) 1 }}
+- action: replace
+  sourceLabels: [__param_shard, instance, __address__]
+  regex: "([0-9]+);+([^;]+).*"
+  targetLabel: instance
+  replacement: ${2}/shard-${1}
 {{- end }}
 {{- end }}

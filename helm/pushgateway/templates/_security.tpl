@@ -2,6 +2,7 @@
 The security settings derived from the values, as JSON:
   secrets    the Secrets that are mounted, by the names of their volumes
   login      how the chart's pods and monitor authenticate: "token", "password", or not at all
+  openReads  whether only changes need credentials, as with workloadIdentity alone
   lockedOut  whether its pods may be asked for credentials that they do not have, or cannot reach the replicas
   mayPass    whether they still have access if a file in extraArgs, or a proxy on port 9091, requires no credentials
   internal   the port of the internal listener, if there is one
@@ -13,16 +14,19 @@ The security settings derived from the values, as JSON:
 {{- $tls := .Values.webTLS | default dict }}
 {{- $peers := .Values.peerTLS | default dict }}
 {{- $theirs := ($web.existingSecret).name }}
+{{- $identity := (.Values.workloadIdentity).enabled }}
 {{- $login := "" }}
 {{- if $auth.rules }}
 {{- $login = "token" }}
 {{- else if and (or $web.basicAuthUsers ($web.extra).basic_auth_users) (not $theirs) (not $auth.existingSecret) }}
 {{- $login = "password" }}
+{{- else if $identity }}
+{{- $login = "token" }}
 {{- end }}
 {{- $secrets := dict }}
 {{- range list
   (list "web-config" (or $theirs $web.basicAuthUsers $web.extra $tls.enabled) $theirs)
-  (list "auth" (or $auth.existingSecret $auth.rules) $auth.existingSecret)
+  (list "auth" (or $auth.existingSecret $auth.rules $identity) $auth.existingSecret)
   (list "tools" (or (.Values.tools).existingSecret $login) (.Values.tools).existingSecret)
   (list "web-tls" $tls.enabled $tls.existingSecret)
   (list "client-tls" (and $tls.enabled (eq ($tls.clientAuth | toString) "required")) $tls.clientSecret)
@@ -43,6 +47,7 @@ The security settings derived from the values, as JSON:
 {{- dict
   "secrets" $secrets
   "login" $login
+  "openReads" (and (eq $login "token") (not $auth.rules))
   "lockedOut" (or $loopback (and $ownFile (not $secrets.tools) (not (.Values.tools).anonymous)))
   "mayPass" (and $reachable (or $secrets.tools (.Values.tools).anonymous (not (or $theirs $auth.existingSecret))))
   "internal" (and (or $guarded $loopback $listener.enabled) (or $internalPort $listener.port 9093))
@@ -159,6 +164,9 @@ QUORUMGATE_{{ regexReplaceAll "[.-]" $flag "_" | upper }}: {{ quote $value }}
 {{- if .tool }}
 {{- $sources = omit $sources "web-config" "auth" }}
 {{- else }}
+{{- if (.root.Values.workloadIdentity).enabled }}
+{{- $_ := set $sources "api-server" (include "pushgateway.apiServerVolume" . | fromYaml) }}
+{{- end }}
 {{- range $name, $rules := dict "ttl" (.root.Values.ttl).rules "limits" (.root.Values.jobLimits).rules }}
 {{- if $rules }}
 {{- $_ := set $sources $name (dict "configMap" (dict "name" (printf "%s-%s" (include "pushgateway.fullname" $.root) $name))) }}

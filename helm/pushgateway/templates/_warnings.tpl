@@ -57,6 +57,15 @@
 {{- if and (or .Values.backup.bucket (.Values.restore).bucket) $network.egress (not $network.extraEgress) }}
 - Egress is restricted. Unless another policy allows connections to the bucket, add it to networkPolicy.extraEgress.
 {{- end }}
+{{- if and (.Values.workloadIdentity).enabled (has "gateway" ($network.egress | default list)) (not .Values.workloadIdentity.apiServerEgress) }}
+- To reach the API server, the replicas may connect to the ports 443, 6443 and 8443 of any address. To narrow that, set workloadIdentity.apiServerEgress.
+{{- end }}
+{{- if and (.Values.workloadIdentity).enabled (.Values.otlp).enabled (not (has "namespace" (.Values.otlp.groupBy | default list))) }}
+- Service accounts can push OTLP only with the resource attribute `namespace`. Add it to otlp.groupBy.
+{{- end }}
+{{- if or .Values.podMonitor.match .Values.podMonitor.shards }}
+- podMonitor ignores match and shards, since it scrapes no pushed metrics. Set them in serviceMonitor.
+{{- end }}
 {{- if and (or $security.login $security.lockedOut $security.secrets.tools) (not (.Values.peerTLS).enabled) }}
 - The peer port is unauthenticated, and only a network policy protects it. Set peerTLS.enabled.
 {{- end }}

@@ -17,7 +17,7 @@
   (dict "verbs" (list "delete") "jobs" (list $deletes))
 )) }}
 {{- end }}
-{{- if and $security.login $monitor.enabled (not (or $monitor.basicAuth $monitor.authorization)) }}
+{{- if and $security.login $monitor.enabled (not (or $monitor.basicAuth $monitor.authorization $security.openReads)) }}
 {{- $_ := set $own "scrape" (dict "namespace" $monitor.namespace "rules" (list (dict "verbs" (list "read")))) }}
 {{- end }}
 {{- /*
@@ -47,8 +47,16 @@ Tokens are not, because their rights differ; nor is anything derived from hashes
 {{- end }}
 {{- end }}
 
-{{- if $rules }}
-{{- $file := dict "principals" $principals "rules" $rules | toYaml | printf "%s\n" }}
+{{- $entries := dict "principals" $principals "rules" $rules }}
+{{- with (.Values.auth).issuers }}{{ $_ := set $entries "issuers" . }}{{ end }}
+{{- if (.Values.workloadIdentity).enabled }}
+{{- $names := keys $users (($web.extra).basic_auth_users | default dict) | uniq | sortAlpha }}
+{{- range $key, $added := include "pushgateway.identityEntries" (dict "root" . "users" $names) | fromYaml }}
+{{- $_ := set $entries $key (concat (get $entries $key | default list) $added) }}
+{{- end }}
+{{- end }}
+{{- if $entries.rules }}
+{{- $file := toYaml $entries | printf "%s\n" }}
 {{- include "pushgateway.secret" (dict "root" . "suffix" "-auth" "data" (dict "auth.yaml" $file)) }}
 {{- end }}
 

@@ -61,6 +61,9 @@ spec:
         - {port: 53, protocol: TCP}
         - {port: 5353, protocol: UDP}
         - {port: 5353, protocol: TCP}
+    {{- if and (eq . "gateway") ($.Values.workloadIdentity).enabled }}
+    {{- include "pushgateway.apiServerEgress" $ | nindent 4 }}
+    {{- end }}
     {{- with $policy.extraEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

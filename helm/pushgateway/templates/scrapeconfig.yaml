@@ -1,4 +1,4 @@
-{{- /* The alternative to servicemonitor.yaml: the Service as one static target. */}}
+{{- /* The alternative to servicemonitor.yaml: the Service as one static target per shard. */}}
 {{- $monitor := merge (deepCopy .Values.serviceMonitor) (include "pushgateway.scrapeAccess" . | fromYaml) }}
 {{- include "pushgateway.aliases" . }}
 {{- if eq (include "pushgateway.monitorKind" .) "ScrapeConfig" }}
@@ -11,10 +11,19 @@ metadata:
 spec:
   jobName: {{ $service }}
   staticConfigs:
-    - targets: [{{ include "pushgateway.serviceAddress" . | quote }}]
+    {{- $params := include "pushgateway.scrapeParams" . | fromYaml }}
+    {{- range $shard := $monitor.shards | default 1 | int | until }}
+    - targets: [{{ include "pushgateway.serviceAddress" $ | quote }}]
       labels:
         namespace: {{ $namespace }}
         service: {{ $service }}
+        {{- if $params.shards }}
+        __param_shard: {{ quote $shard }}
+        {{- end }}
+    {{- end }}
+  {{- with $params }}
+  params: {{ toJson . }}
+  {{- end }}
   metricsPath: {{ include "pushgateway.metricsPath" . }}
   honorLabels: {{ $monitor.honorLabels }}
   {{- with $monitor.interval }}
@@ -38,9 +47,9 @@ spec:
   tlsConfig:
     {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with $monitor.relabelings }}
+  {{- with include "pushgateway.scrapeRelabelings" . }}
   relabelings:
-    {{- toYaml . | nindent 4 }}
+    {{- trim . | nindent 4 }}
   {{- end }}
   {{- with $monitor.metricRelabelings }}
   metricRelabelings:

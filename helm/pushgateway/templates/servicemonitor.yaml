@@ -1,6 +1,6 @@
 {{- /*
 Every replica serves all pushed metrics. The relabelings give all endpoints the Service's address and equal labels,
-so Prometheus merges them into one target, which has the labels of the target in scrapeconfig.yaml.
+so Prometheus merges them into one target per shard, with the labels of the target in scrapeconfig.yaml.
 */}}
 {{- include "pushgateway.aliases" . }}
 {{- if eq (include "pushgateway.monitorKind" .) "ServiceMonitor" }}
@@ -18,8 +18,14 @@ spec:
     matchLabels:
       {{- include "pushgateway.releaseLabels" . | nindent 6 }}
   endpoints:
-    - port: {{ .Values.service.portName }}
-      path: {{ include "pushgateway.metricsPath" . }}
+    {{- $params := include "pushgateway.scrapeParams" . | fromYaml }}
+    {{- range $shard := $monitor.shards | default 1 | int | until }}
+    {{- if $params.shards }}{{ $_ := set $params "shard" (list (toString $shard)) }}{{ end }}
+    - port: {{ $.Values.service.portName }}
+      path: {{ include "pushgateway.metricsPath" $ }}
+      {{- with $params }}
+      params: {{ toJson . }}
+      {{- end }}
       honorLabels: {{ $monitor.honorLabels }}
       {{- with $monitor.scheme }}
       scheme: {{ lower . }}
@@ -32,17 +38,18 @@ spec:
       relabelings:
         - action: keep
           sourceLabels: [__meta_kubernetes_service_name]
-          regex: {{ include "pushgateway.fullname" . | quote }}
+          regex: {{ include "pushgateway.fullname" $ | quote }}
         - action: replace
           targetLabel: __address__
-          replacement: {{ include "pushgateway.serviceAddress" . }}
+          replacement: {{ include "pushgateway.serviceAddress" $ }}
         - action: labeldrop
-          regex: {{ include "pushgateway.replicaTargetLabels" . | quote }}
-        {{- with $monitor.relabelings }}
-        {{- toYaml . | nindent 8 }}
+          regex: {{ include "pushgateway.replicaTargetLabels" $ | quote }}
+        {{- with include "pushgateway.scrapeRelabelings" $ }}
+        {{- trim . | nindent 8 }}
         {{- end }}
       {{- with $monitor.metricRelabelings }}
       metricRelabelings:
         {{- include "pushgateway.tpl" (dict "root" $ "text" (toYaml .)) | nindent 8 }}
       {{- end }}
+    {{- end }}
 {{- end }}
