@@ -387,8 +387,11 @@ paths:
       responses: *delete-responses
     get:
       operationId: scrape
-      summary: Scrape all pushed metrics
-      parameters: &read-parameters
+      summary: Scrape the pushed metrics
+      parameters:
+        - $ref: "#/components/parameters/match"
+        - {name: shard, in: query, description: The part to return. Must be below `shards`., schema: {type: integer, minimum: 0, maximum: 1023}}
+        - {name: shards, in: query, description: The number of parts. Needs `shard`., schema: {type: integer, minimum: 1, maximum: 1024}}
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/max_staleness"
         - $ref: "#/components/parameters/X-Prometheus-Scrape-Timeout-Seconds"
@@ -454,7 +457,10 @@ paths:
     get:
       operationId: getMetrics
       summary: Get all groups with their metrics
-      parameters: *read-parameters
+      parameters:
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/max_staleness"
+        - $ref: "#/components/parameters/X-Prometheus-Scrape-Timeout-Seconds"
       responses:
         "200":
           description: All groups.

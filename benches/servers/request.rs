@@ -26,12 +26,16 @@ pub(crate) enum Encoding {
 
 /// A scrape in the text format.
 pub(crate) fn scrape(encoding: Encoding) -> Vec<u8> {
+    scrape_of("/metrics", encoding)
+}
+
+pub(crate) fn scrape_of(target: &str, encoding: Encoding) -> Vec<u8> {
     let accepted = match encoding {
         Encoding::Plain => "identity",
         Encoding::Gzip => "gzip",
     };
     format!(
-        "GET /metrics HTTP/1.1\r\nHost: bench\r\n\
+        "GET {target} HTTP/1.1\r\nHost: bench\r\n\
          Accept: text/plain;version=0.0.4\r\nAccept-Encoding: {accepted}\r\n\r\n"
     )
     .into_bytes()

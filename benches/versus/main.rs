@@ -5,9 +5,9 @@
 //! a push before it is on disk, quorumgate only afterwards. See `docs/performance.md`.
 //!
 //! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. Options:
-//! - `--only=ingest,scrapes,memory,restart,additions,cumulative,baselines,turnover` selects parts with
-//!   targets, and `--only=otlp,pushes,durable,tls,manners` others. `--rows=TEXT` selects rows.
-//!   `--only=targets` runs what the table of targets needs.
+//! - `--only=ingest,scrapes,memory,restart,additions,cumulative,baselines,turnover,shards,tokens`
+//!   selects parts with targets, and `--only=otlp,pushes,durable,tls,manners` others.
+//!   `--rows=TEXT` selects rows. `--only=targets` runs what the table of targets needs.
 //! - `QUORUMGATE_BIN` selects the binary, and `--base=PATH` the earlier build.
 
 #![expect(
@@ -33,8 +33,10 @@ mod process;
 mod pushes;
 mod restart;
 mod scrapes;
+mod shards;
 mod store;
 mod tls;
+mod tokens;
 mod writers;
 
 #[expect(unused_imports, reason = "a benchmark omits the unit test that needs them")]
@@ -106,6 +108,12 @@ async fn measure(effort: Effort) -> Vec<Table> {
     }
     if starts("turnover", true) {
         tables.push(writers::measure_turnover(effort, &mut targets).await);
+    }
+    if starts("shards", true) {
+        tables.push(shards::measure(effort, &mut targets).await);
+    }
+    if starts("tokens", true) {
+        tables.push(tokens::measure(effort, &mut targets).await);
     }
     if starts("otlp", false) {
         tables.push(otlp::measure(effort).await);

@@ -51,10 +51,14 @@ pub(crate) fn start_pushgateway(dir: &Path, checks: Checks) -> Server {
 
 /// Starts `VictoriaMetrics` with its default settings and its data in `dir`.
 pub(crate) fn start_victoria_metrics(dir: &Path) -> Server {
+    start_victoria_metrics_with(dir, &[])
+}
+
+pub(crate) fn start_victoria_metrics_with(dir: &Path, flags: &[String]) -> Server {
     let (addr, program) = (free_port(), deps().join("victoria-metrics/usr/bin/victoria-metrics"));
     assert!(program.exists(), "VictoriaMetrics is missing: run `make bench-deps` first");
     let mut command = Command::new(program);
-    command.arg(format!("-httpListenAddr={addr}"));
+    command.arg(format!("-httpListenAddr={addr}")).args(flags);
     command.arg(format!("-storageDataPath={}", dir.join("victoria-metrics").display()));
     Server::spawn(VICTORIA_METRICS, command, Some(addr), TIMEOUT).unwrap()
 }

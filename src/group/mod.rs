@@ -51,7 +51,9 @@ pub use model::{
     BatchFormat, Deadlines, Expected, GROUP_EXISTS, Group, GroupingKey, HashKey, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PackedFamilies, RequestId, Schedule, StoredFamily,
 };
-pub(crate) use model::{FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten};
+pub(crate) use model::{
+    FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten, without_other_job,
+};
 pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
 pub use render::body::Exposition;
 pub use render::gather::RenderOptions;
@@ -63,7 +65,7 @@ pub use sanitize::{
 pub(crate) use sanitize::{ParsedPush, find_alterations, is_run_result};
 pub use select::{Selection, Selector};
 pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
-pub(crate) use state::{EntryReport, Removal, RemovalCause};
+pub(crate) use state::{EntryReport, Removal, RemovalCause, Subset};
 
 #[deprecated(note = "a former name")]
 pub use self::{

@@ -7,7 +7,7 @@
 //! name the limit that was exceeded. Large bodies are parsed and rendered on blocking threads.
 //!
 //! This module must never make decisions about the state, use openraft or the disk, or keep
-//! anything between requests except counters and cached password checks.
+//! anything between requests except counters and cached checks of credentials.
 
 mod access;
 mod app;
@@ -29,6 +29,7 @@ mod scrape_history;
 mod serve;
 mod spans;
 mod state;
+mod subsets;
 
 pub(crate) use access::{AccessGuard, Origins};
 pub(crate) use app::App;

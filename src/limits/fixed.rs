@@ -231,6 +231,10 @@ pub const BODY_LINGER: Duration = Duration::from_secs(5);
 /// An uncompressed scrape is cached only if it was also requested within this time, so that a one-off
 /// scrape leaves no cache behind. Longer than any usual scrape interval.
 pub const SCRAPER_RETURNS: Duration = Duration::from_mins(10);
+/// Filtered or sharded scrapes that are rendered at once.
+pub(crate) const FILTERED_SCRAPES_MAX: usize = 8;
+/// The most shards that a scrape can be divided into.
+pub(crate) const SCRAPE_SHARDS_MAX: u32 = 1024;
 /// The highest accepted bcrypt cost. Each step doubles the time, and this cost takes seconds.
 pub const PASSWORD_COST_MAX: u32 = 16;
 /// Concurrent bcrypt verifications; they also use at most half of the CPUs.

@@ -297,6 +297,9 @@ settings! {
     /// Maximum memory for all responses, not counting the cache that scrapes share; further
     /// requests get 503. A single response may be larger.
     "limits.answer-bytes" => Bytes(limits.answer_bytes, POSITIVE);
+    /// Maximum memory for the caches of filtered and sharded scrapes; a scrape whose cache does not
+    /// fit is rendered from scratch.
+    "limits.filter-cache-bytes" => Bytes(subset_cache_bytes: usize = 512 << 20, POSITIVE);
     /// Maximum open client connections, lowered to fit the open file limit; further ones are closed
     /// immediately.
     "limits.connections" => Count(limits.connections, CONCURRENCY);

@@ -10,7 +10,7 @@
 //! replicas.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 #[cfg(test)]
 mod tests;
@@ -92,6 +92,9 @@ impl<E: Entry> Default for Chunked<E> {
     }
 }
 
+/// Identifies the content of a list without keeping it: a change moves a list that has a version.
+pub(crate) struct Version<E: Entry>(Weak<Vec<Arc<Page<E>>>>);
+
 /// The indexes of a chunk: of its page, and within that page.
 #[derive(Debug, Clone, Copy, Default)]
 struct Position {
@@ -147,6 +150,15 @@ impl<E: Entry> Chunked<E> {
     pub(crate) fn from_sorted(entries: Vec<E>) -> Self {
         let len = entries.len();
         Chunked { pages: Arc::new(into_pages(split(entries))), len }
+    }
+
+    pub(crate) fn version(&self) -> Version<E> {
+        Version(Arc::downgrade(&self.pages))
+    }
+
+    /// Whether the list is unchanged since it had this version.
+    pub(crate) fn has_version(&self, version: &Version<E>) -> bool {
+        version.0.as_ptr() == Arc::as_ptr(&self.pages)
     }
 
     /// Number of entries.

@@ -73,12 +73,7 @@ impl View {
 
     /// The size of all render caches in bytes. Visits every chunk.
     pub fn cache_bytes(&self) -> u64 {
-        let per_chunk = self.families.list().chunks().map(|chunk| {
-            let large = chunk.entries().iter().filter(|family| family.is_large());
-            let chunks = large.flat_map(|family| family.members.chunks());
-            chunk.cache().bytes() + chunks.map(|chunk| chunk.cache().bytes()).sum::<usize>()
-        });
-        per_chunk.sum::<usize>() as u64
+        self.families.cache_bytes() as u64
     }
 }
 

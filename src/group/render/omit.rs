@@ -9,10 +9,10 @@ use crate::pb::client::MetricType;
 
 impl View {
     /// Removes the families that have totals, or that an addition would continue, from the aggregated
-    /// groups. Returns the number of their series. The view is then fit only for rendering.
-    pub(crate) fn omit_totals(&mut self) -> u64 {
+    /// groups that are shown. Returns the number of their series. The view is then fit only for rendering.
+    pub(crate) fn omit_totals(&mut self, is_shown: impl Fn(&Group) -> bool) -> u64 {
         let mut omitted = 0;
-        for group in self.groups.clone().iter().filter(|group| group.is_aggregated()) {
+        for group in self.groups.clone().iter().filter(|it| it.is_aggregated() && is_shown(it)) {
             let mut rest = Group::clone(group);
             let totals = rest.families.extract_if(.., |family| {
                 family.kind() != MetricType::Gauge || group.has_total_in(family)

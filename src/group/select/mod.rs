@@ -195,8 +195,13 @@ impl Selector {
 
     /// The job that the selector requires by an exact match, if any.
     pub fn job(&self) -> Option<&str> {
+        self.exact(JOB)
+    }
+
+    /// The value that the selector requires of a label by an exact match, if any.
+    pub(crate) fn exact(&self, label: &str) -> Option<&str> {
         self.0.iter().find_map(|matcher| match &matcher.value {
-            Value::Exact(job) if matcher.label == JOB && !matcher.negated => Some(&**job),
+            Value::Exact(text) if matcher.label == label && !matcher.negated => Some(&**text),
             Value::Exact(_) | Value::Regex(_) => None,
         })
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::Groups;
 use crate::group::chunked::{Chunked, Entry, Hint};
-use crate::group::model::{GroupingKey, Hashes, Slot, StoredFamily};
+use crate::group::model::{Group, GroupingKey, Hashes, Slot, StoredFamily};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
@@ -188,9 +188,35 @@ impl Families {
         &self.list
     }
 
+    /// The size of all render caches in bytes. Visits every chunk.
+    pub(crate) fn cache_bytes(&self) -> usize {
+        let per_chunk = self.list.chunks().map(|chunk| {
+            let large = chunk.entries().iter().filter(|family| family.is_large());
+            let chunks = large.flat_map(|family| family.members.chunks());
+            chunk.cache().bytes() + chunks.map(|chunk| chunk.cache().bytes()).sum::<usize>()
+        });
+        per_chunk.sum()
+    }
+
     /// Adds the group of `family` to the members of its name, or updates it after a change of the
     /// family's shape or weight.
     pub(crate) fn put(&mut self, hashes: &Hashes, family: &StoredFamily, slot: Slot, mark: u32) {
+        self.insert(family, slot, mark, || hashes.mark(family.name().as_bytes()));
+    }
+
+    /// Like [`Families::put`], for a family that `source` has.
+    pub(super) fn put_from(&mut self, source: &Families, family: &StoredFamily, group: &Group) {
+        let name_mark = || source.get(family.name()).map_or(0, |entry| entry.mark);
+        self.insert(family, group.slot, group.mark, name_mark);
+    }
+
+    fn insert(
+        &mut self,
+        family: &StoredFamily,
+        slot: Slot,
+        mark: u32,
+        name_mark: impl Fn() -> u32,
+    ) {
         let shape = &family.shape;
         let member = || FamilyMember::new(family, slot, mark);
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
@@ -209,7 +235,7 @@ impl Families {
                 members: Chunked::default(),
                 weight: 0,
                 escaped: 0,
-                mark: hashes.mark(shape.name.as_bytes()),
+                mark: name_mark(),
             };
             entry.put(member(), &mut self.member_hint);
             self.list.insert(Arc::new(entry));

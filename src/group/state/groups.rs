@@ -16,15 +16,15 @@ type Page = [(u64, Option<Arc<Group>>); PAGE_SLOTS];
 /// All groups. A clone shares everything. Changing a group touches only its slot.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Groups {
-    sorted: Chunked<Listed>,
+    pub(super) sorted: Chunked<Listed>,
     pages: Arc<Vec<Arc<Page>>>,
 }
 
 /// The place of a group in the order of keys.
 #[derive(Debug, Clone)]
-struct Listed {
-    key: Arc<GroupingKey>,
-    slot: Slot,
+pub(super) struct Listed {
+    pub(super) key: Arc<GroupingKey>,
+    pub(super) slot: Slot,
     mark: u32,
 }
 

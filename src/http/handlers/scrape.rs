@@ -1,74 +1,141 @@
 //! Scrapes of the pushed metrics and of the self-metrics.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
 use super::usage::gauges;
-use crate::group::{GroupStore, RenderOptions, View};
+use crate::group::{Exposition, Group, GroupStore, RenderOptions, View};
+use crate::http::capacity::budget::Lease;
 use crate::http::request::accept::AcceptedFormat;
+use crate::http::request::scrape_filter::ScrapeFilter;
+use crate::http::request::selection;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
+use crate::http::scrape_history::ScrapeHistory;
 use crate::http::spans;
 use crate::http::state::{
-    AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload,
+    AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload, restrict,
 };
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::raft::ReadResult;
 use crate::telemetry::trace::{Span, key};
 
-/// Handles a scrape of all groups.
+/// Handles a scrape of all groups, or of those that its filter selects.
 pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     let started = Instant::now();
-    let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
-    let (reading, omitted) = read_values(&state, &ctx).await?;
+    let filter = ScrapeFilter::new(ctx.query(), ctx.caller.read_scope())?;
+    let (reading, totals) = read_and_confirm(&state, &ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
-    let mut self_metrics = if state.settings().inline_self_metrics {
-        let mut self_metrics = state.metrics.gather(&gauges(&state).await?);
-        // Behind a load balancer, each scrape may reach a different replica.
-        if state.replica.has_peers() {
-            add_label(&mut self_metrics, "replica", &state.replica.name());
-        }
-        self_metrics
-    } else {
-        vec![state.options.build.family()]
-    };
-    self_metrics.extend(omitted.gauge());
+    let self_metrics =
+        if filter.has_self_metrics() { inline_metrics(&state).await? } else { Vec::new() };
+    let mut scrape = Scrape::new(&state, &ctx.head.headers, self_metrics);
     let position = LogPosition::from_read(&reading);
-    // Compressed output is small, so it is always worth keeping.
-    let cache =
-        accepted.gzip || state.scrape_history.record_scrape(accepted.is_protobuf(), started);
+    let (mut view, shared) = (reading.view, Arc::clone(&state));
     let render = Span::child_of_current("render");
-    render.set_number(key::SERIES, reading.view.series_count());
-    let rendered = render_response(&state, accepted, reading.view, self_metrics, cache).await;
+    render.set_number(key::SERIES, view.series_count());
+    let rendered = if filter == ScrapeFilter::default() {
+        let rendered = offload(view.series_count() > HEAVY_SERIES, move || {
+            scrape.omitted = totals.omit(&mut view, |_| true);
+            let body = scrape.render(&view, &shared.scrape_history)?;
+            Ok(scrape.into_reply(body))
+        });
+        rendered.await?
+    } else {
+        scrape_subset(&state, scrape, filter, (view, totals), ctx.write_deadline()).await
+    };
     let reply = spans::end_step(render, rendered)?;
     state.metrics.observe_scrape(started.elapsed());
-    Ok(state.with_position(omitted.mark(reply), position))
+    Ok(state.with_position(reply, position))
 }
 
-/// Reads the state for a response that shows values. No total may fall between two responses of any
-/// replicas, so a stale read omits the totals unless the leader confirms them.
+async fn scrape_subset(
+    state: &AppState,
+    mut scrape: Scrape,
+    filter: ScrapeFilter,
+    (view, totals): (View, Totals),
+    deadline: Instant,
+) -> ApiResult<Reply> {
+    let rendered =
+        Arc::clone(&state.subsets).with(filter.clone(), deadline, move |subset, history| {
+            let selection = filter.selection()?;
+            let mut view = subset.update(&view, |new| {
+                let admitted: Vec<_> =
+                    new.iter().copied().filter(|it| filter.admits(it.key())).collect();
+                selection::find(|| admitted.iter().copied(), &selection)
+            })?;
+            scrape.omitted = totals.omit(&mut view, |group| subset.contains(group));
+            Ok((scrape.render(&view, history)?, scrape))
+        });
+    let ((body, mut scrape), is_cached) = rendered.await?;
+    // Without a cache to share them with, the response alone holds its bytes.
+    if !is_cached && scrape.lease.grow_to(body.len).is_err() {
+        return Err(ApiError::OutOfResponseMemory);
+    }
+    Ok(scrape.into_reply(body))
+}
+
+/// The self-metrics that a scrape shows beside the pushed ones.
+async fn inline_metrics(state: &AppState) -> ApiResult<Vec<MetricFamily>> {
+    if !state.settings().inline_self_metrics {
+        return Ok(vec![state.options.build.family()]);
+    }
+    let mut self_metrics = state.metrics.gather(&gauges(state).await?);
+    // Behind a load balancer, each scrape may reach a different replica.
+    if state.replica.has_peers() {
+        add_label(&mut self_metrics, "replica", &state.replica.name());
+    }
+    Ok(self_metrics)
+}
+
+/// Reads the caller's groups for a response that shows values.
 pub(super) async fn read_values(
     state: &AppState,
     ctx: &RequestContext,
 ) -> ApiResult<(ReadResult, OmittedTotals)> {
-    let deadline = state.read_deadline(ctx);
-    let mut reading = state.read(ctx).await?;
-    if reading.age.is_none() || reading.view.totals.aggregated == 0 {
-        return Ok((reading, OmittedTotals(0)));
-    }
-    if let Some(current) = state.replica.refresh(deadline).await {
-        return Ok((current, OmittedTotals(0)));
-    }
+    let (mut reading, totals) = read_and_confirm(state, ctx).await?;
+    reading.view = restrict(ctx, reading.view).await?;
     offload(reading.view.series_count() > HEAVY_SERIES, move || {
-        let omitted = OmittedTotals(reading.view.omit_totals());
+        let omitted = totals.omit(&mut reading.view, |_| true);
         (reading, omitted)
     })
     .await
 }
 
-/// The number of series that [`read_values`] has omitted. A response shows it unless it is 0.
+/// Reads all groups. No total may fall between two responses of any replicas, so a stale read must
+/// omit the totals unless the leader confirms them.
+async fn read_and_confirm(
+    state: &AppState,
+    ctx: &RequestContext,
+) -> ApiResult<(ReadResult, Totals)> {
+    let deadline = state.read_deadline(ctx);
+    let reading = state.read_unrestricted(ctx).await?;
+    if reading.age.is_none() || reading.view.totals.aggregated == 0 {
+        return Ok((reading, Totals::Current));
+    }
+    let current = state.replica.refresh(deadline).await;
+    Ok(current.map_or((reading, Totals::Unconfirmed), |current| (current, Totals::Current)))
+}
+
+#[derive(Clone, Copy)]
+enum Totals {
+    Current,
+    Unconfirmed,
+}
+
+impl Totals {
+    fn omit(self, view: &mut View, is_shown: impl Fn(&Group) -> bool) -> OmittedTotals {
+        match self {
+            Totals::Current => OmittedTotals(0),
+            Totals::Unconfirmed => OmittedTotals(view.omit_totals(is_shown)),
+        }
+    }
+}
+
+/// The number of series that a stale read has omitted. A response shows it unless it is 0.
 pub(super) struct OmittedTotals(u64);
 
 impl OmittedTotals {
@@ -108,32 +175,41 @@ pub(crate) async fn self_metrics(
     headers: HeaderMap,
 ) -> ApiResult<Reply> {
     let self_metrics = state.metrics.gather(&gauges(&state).await?);
-    let no_groups = GroupStore::new([0; 16]).view();
-    render_response(&state, AcceptedFormat::from_headers(&headers), no_groups, self_metrics, false)
-        .await
+    let mut scrape = Scrape::new(&state, &headers, self_metrics);
+    let body = scrape.render(&GroupStore::new([0; 16]).view(), &ScrapeHistory::default())?;
+    Ok(scrape.into_reply(body))
 }
 
-/// Renders `view` and `self_metrics`. With `cache`, the rendered bytes are kept for later scrapes.
-async fn render_response(
-    state: &AppState,
-    AcceptedFormat { format, gzip }: AcceptedFormat,
-    view: View,
+/// The response to a scrape, apart from its groups.
+struct Scrape {
+    accepted: AcceptedFormat,
     self_metrics: Vec<MetricFamily>,
-    cache: bool,
-) -> ApiResult<Reply> {
-    let heavy = view.series_count() > HEAVY_SERIES;
-    let mut lease = state.response_lease();
-    let render = move || {
-        let reserve = &mut |bytes| lease.grow_to(bytes).is_ok();
-        let options = RenderOptions { gzip, keep: cache };
-        Some((view.exposition_within(&self_metrics, format, options, reserve)?, lease))
-    };
-    let rendered = offload(heavy, render).await?;
-    let (exposition, lease) = rendered.ok_or(ApiError::OutOfResponseMemory)?;
-    let mut reply = reply::with_frames(StatusCode::OK, None, exposition.frames);
-    reply::set_text(reply.headers_mut(), CONTENT_TYPE, &format.content_type());
-    if gzip {
-        reply.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    omitted: OmittedTotals,
+    lease: Lease,
+}
+
+impl Scrape {
+    fn new(state: &AppState, headers: &HeaderMap, self_metrics: Vec<MetricFamily>) -> Scrape {
+        let accepted = AcceptedFormat::from_headers(headers);
+        Scrape { accepted, self_metrics, omitted: OmittedTotals(0), lease: state.response_lease() }
     }
-    Ok(reply::hold(reply, lease))
+
+    fn render(&mut self, view: &View, history: &ScrapeHistory) -> ApiResult<Exposition> {
+        let AcceptedFormat { format, gzip } = self.accepted;
+        // Compressed output is small, so it is always worth keeping.
+        let keep = gzip || history.record_scrape(self.accepted.is_protobuf(), Instant::now());
+        self.self_metrics.extend(self.omitted.gauge());
+        let reserve = &mut |bytes| self.lease.grow_to(bytes).is_ok();
+        view.exposition_within(&self.self_metrics, format, RenderOptions { gzip, keep }, reserve)
+            .ok_or(ApiError::OutOfResponseMemory)
+    }
+
+    fn into_reply(self, body: Exposition) -> Reply {
+        let mut reply = reply::with_frames(StatusCode::OK, None, body.frames);
+        reply::set_text(reply.headers_mut(), CONTENT_TYPE, &self.accepted.format.content_type());
+        if self.accepted.gzip {
+            reply.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        }
+        reply::hold(self.omitted.mark(reply), self.lease)
+    }
 }

@@ -13,6 +13,7 @@ pub(super) mod path;
 pub(super) mod protocol;
 pub(super) mod request_id;
 pub(super) mod schedule;
+pub(super) mod scrape_filter;
 pub(super) mod selection;
 pub(super) mod warnings;
 pub(super) mod writer;

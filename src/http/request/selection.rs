@@ -105,7 +105,7 @@ impl GroupQuery {
     ) -> ApiResult<MatchedGroups<'a>> {
         let before = self.older_than.map(|age| now.minus(age));
         let selection = Selection { selectors: self.selectors, before };
-        let matched = find(view, &selection)?;
+        let matched = find(|| view.groups(), &selection)?;
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
             return Ok(MatchedGroups { groups: matched, kept: None, postponed: 0, deletion });
@@ -119,7 +119,7 @@ impl GroupQuery {
         let by_job = format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero());
         if let Some(selection) = by_job.then(|| deletion.selection.except_jobs(&jobs)).flatten() {
             deletion = Deletion::new(selection, view);
-            groups = find(view, &deletion.selection)?;
+            groups = find(|| view.groups(), &deletion.selection)?;
         } else {
             deletion.keep_scheduled = true;
             let permanent = jobs.into_iter().filter(|job| rules.never_expires(job));
@@ -137,12 +137,16 @@ pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
     group.is_scheduled() || rules.never_expires(group.key().job())
 }
 
-fn find<'a>(view: &'a View, selection: &Selection) -> ApiResult<Vec<&'a Group>> {
+/// The matching ones of `groups`. Fails if that exceeds the limit on steps or time.
+pub(crate) fn find<'a, G: Iterator<Item = &'a Group>>(
+    groups: impl Fn() -> G,
+    selection: &Selection,
+) -> ApiResult<Vec<&'a Group>> {
     let start = Instant::now();
     let has_time = || start.elapsed() <= SELECTION_TIME_MAX;
     let is_cheap = |group: &Group| selection.steps(group.key()) <= SELECTION_STEPS_MAX;
-    let is_affordable = view.groups().all(|group| is_cheap(group) && has_time());
-    is_affordable.then(|| selection.find(view.groups(), has_time)).flatten().ok_or_else(|| {
+    let is_affordable = groups().all(|group| is_cheap(group) && has_time());
+    is_affordable.then(|| selection.find(groups(), has_time)).flatten().ok_or_else(|| {
         let text = "finding these groups takes too long: match the job first, or simplify the \
                             regular expressions";
         ApiError::Query(text.to_owned())

@@ -76,6 +76,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("limits.connections-per-address", "0", "11", "11"),
     ("limits.decoded-body-bytes", "256MiB", "1025", "1025"),
     ("limits.disk-free-bytes", "64MiB", "0", "0"),
+    ("limits.filter-cache-bytes", "512MiB", "5KiB", "5KiB"),
     ("limits.groups", "1000000", "5", "5"),
     ("limits.groups-per-job", "0", "12", "12"),
     ("limits.header-bytes", "1MiB", "8192", "8KiB"),

@@ -5,6 +5,7 @@
 mod producers;
 mod random;
 mod samples;
+mod subsets;
 mod targets;
 
 use serde_json::json;

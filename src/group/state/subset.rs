@@ -1,0 +1,153 @@
+//! An index of the metric names of some groups, for filtered and sharded scrapes.
+//!
+//! It has its own chunks and render caches, so a scrape of it costs what a store with only these
+//! groups would. It follows the state by comparison, and keeps no group, shape or view alive.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use super::groups::Listed;
+use super::{Families, View, weight};
+use crate::group::chunked::Version;
+use crate::group::model::{Group, GroupingKey, Shape, Slot, StoredFamily};
+
+/// Estimates of the index's memory: for a group, for each of its families, and for a metric name.
+const GROUP_BYTES: usize = 128;
+const MEMBER_BYTES: usize = 80;
+const NAME_BYTES: usize = 512;
+
+/// The groups that one filter selects.
+#[derive(Default)]
+pub(crate) struct Subset {
+    /// The list of groups at the last update.
+    list: Option<Version<Listed>>,
+    /// By slot, the group that the filter has been applied to. The address of a key identifies one
+    /// life of a group: a recreated, restored or rehashed group has another.
+    seen: Vec<Weak<GroupingKey>>,
+    selected: BTreeMap<Slot, IndexedGroup>,
+    families: Families,
+}
+
+/// What the index has of one group.
+struct IndexedGroup {
+    key: Arc<GroupingKey>,
+    stamp: u64,
+    /// Sorted by name.
+    families: Vec<IndexedFamily>,
+}
+
+struct IndexedFamily {
+    name: Arc<str>,
+    shape: Weak<Shape>,
+    weight: u16,
+}
+
+impl Subset {
+    /// Updates the index to `view`, which may be any earlier or later state, and returns a view that is
+    /// fit only for rendering the selected groups. `select` filters the new groups by their keys.
+    pub(crate) fn update<'v, E>(
+        &mut self,
+        view: &'v View,
+        select: impl FnOnce(&[&'v Group]) -> Result<Vec<&'v Group>, E>,
+    ) -> Result<View, E> {
+        let list = &view.groups.sorted;
+        if !self.list.as_ref().is_some_and(|version| list.has_version(version)) {
+            let new = self.unseen(view);
+            let selected = select(&new)?;
+            self.remove_deleted(view);
+            for group in new {
+                set_seen(&mut self.seen, group.slot, Arc::downgrade(&group.key));
+            }
+            for group in selected {
+                let key = Arc::clone(&group.key);
+                let mut indexed = IndexedGroup { key, stamp: 0, families: Vec::new() };
+                indexed.update(group, &view.families, &mut self.families);
+                self.selected.insert(group.slot, indexed);
+            }
+            self.list = Some(list.version());
+        }
+        for (&slot, indexed) in &mut self.selected {
+            if indexed.stamp != view.groups.stamp(std::iter::once(slot))
+                && let Some(group) = view.groups.at(slot)
+            {
+                indexed.update(group, &view.families, &mut self.families);
+            }
+        }
+        Ok(View { families: self.families.clone(), ..view.clone() })
+    }
+
+    /// Whether the last update has selected this group of its view.
+    pub(crate) fn contains(&self, group: &Group) -> bool {
+        self.selected.contains_key(&group.slot)
+    }
+
+    /// The memory of the index and its render caches. Visits every chunk.
+    pub(crate) fn bytes(&self) -> usize {
+        let names = self.families.list().iter();
+        names.map(|name| NAME_BYTES + name.members.len() * MEMBER_BYTES).sum::<usize>()
+            + self.selected.len() * GROUP_BYTES
+            + self.seen.capacity() * size_of::<Weak<GroupingKey>>()
+            + self.families.cache_bytes()
+    }
+
+    fn unseen<'v>(&self, view: &'v View) -> Vec<&'v Group> {
+        let new = view.groups.sorted.iter().filter(|Listed { slot, key, .. }| {
+            self.seen.get(*slot as usize).is_none_or(|seen| seen.as_ptr() != Arc::as_ptr(key))
+        });
+        new.filter_map(|listed| view.groups.at(listed.slot).map(|group| &**group)).collect()
+    }
+
+    fn remove_deleted(&mut self, view: &View) {
+        self.selected.retain(|&slot, indexed| {
+            let exists = view.groups.at(slot).is_some_and(|it| Arc::ptr_eq(&it.key, &indexed.key));
+            if !exists {
+                // A concurrent scrape may come next with an earlier view, which has the group.
+                set_seen(&mut self.seen, slot, Weak::new());
+                indexed.families.iter().for_each(|it| self.families.remove(&it.name, &indexed.key));
+            }
+            exists
+        });
+    }
+}
+
+fn set_seen(seen: &mut Vec<Weak<GroupingKey>>, slot: Slot, key: Weak<GroupingKey>) {
+    seen.resize(seen.len().max(slot as usize + 1), Weak::new());
+    if let Some(seen) = seen.get_mut(slot as usize) {
+        *seen = key;
+    }
+}
+
+impl IndexedGroup {
+    /// Changes `index` for the families that `group` has gained, lost or reshaped. `all` is the index of
+    /// the group's state.
+    fn update(&mut self, group: &Group, all: &Families, index: &mut Families) {
+        self.stamp = group.stamp;
+        let mut pairs = self.families.iter().zip(&group.families);
+        if self.families.len() == group.families.len() && pairs.all(|(old, new)| old.is(new)) {
+            return;
+        }
+        let current = group.families.iter().map(IndexedFamily::new).collect();
+        let mut before = std::mem::replace(&mut self.families, current).into_iter().peekable();
+        for family in &group.families {
+            while let Some(lost) = before.next_if(|old| &*old.name < family.name()) {
+                index.remove(&lost.name, &self.key);
+            }
+            let old = before.next_if(|old| &*old.name == family.name());
+            if !old.is_some_and(|old| old.is(family)) {
+                index.put_from(all, family, group);
+            }
+        }
+        before.for_each(|lost| index.remove(&lost.name, &self.key));
+    }
+}
+
+impl IndexedFamily {
+    fn new(StoredFamily { shape, content, .. }: &StoredFamily) -> IndexedFamily {
+        let name = Arc::clone(&shape.name);
+        IndexedFamily { name, shape: Arc::downgrade(shape), weight: weight(&content.values) }
+    }
+
+    fn is(&self, StoredFamily { shape, content, .. }: &StoredFamily) -> bool {
+        self.shape.as_ptr() == Arc::as_ptr(shape) && self.weight == weight(&content.values)
+    }
+}
