@@ -112,11 +112,13 @@ impl AuthFile {
         let names: Vec<_> = matching.map(|(name, _)| name.as_str()).collect();
         let applies = |rule: &&Rule| rule.entry.principals.iter().any(|it| names.contains(&&**it));
         let rules = self.rules.iter().map(|(_, rule)| rule).filter(applies);
+        let missing_claim = rules.clone().find_map(|rule| rule.missing_claim(claims));
         let grants = rules.filter_map(|rule| rule.grant(claims)).chain(self.public.iter().cloned());
         let principal = Principal::Token {
             names: names.join(",").into(),
             issuer: issuer.into(),
             subject: claims.get("sub").and_then(Value::as_str).map(Arc::from),
+            missing_claim: missing_claim.map(Arc::from),
         };
         let grants = Some(grants.collect());
         Caller { principal, grants, rejection: Rejection::InsufficientScope }

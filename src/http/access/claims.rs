@@ -63,6 +63,11 @@ impl Template {
         !self.claims.is_empty()
     }
 
+    pub(super) fn missing_claim(&self, claims: &Value) -> Option<&str> {
+        let mut pointers = self.claims.iter().map(|(pointer, _)| pointer.as_str());
+        pointers.find(|pointer| texts(claims, pointer).next().is_none())
+    }
+
     /// The patterns for a token. Only a single claim may be a list, so the token's size limits them.
     pub(super) fn resolve(&self, claims: &Value) -> Vec<Pattern> {
         if let [(pointer, _)] = self.claims.as_slice() {
@@ -88,7 +93,11 @@ impl Template {
 /// The text of a claim, or that of each item if it is a list.
 fn texts<'a>(claims: &'a Value, pointer: &str) -> impl Iterator<Item = String> + use<'a> {
     let claim = claims.pointer(pointer).unwrap_or(&Value::Null);
-    claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(text)
+    claim
+        .as_array()
+        .map_or_else(|| std::slice::from_ref(claim), Vec::as_slice)
+        .iter()
+        .filter_map(text)
 }
 
 /// A float has no text, because rounding could give two tokens the same one.

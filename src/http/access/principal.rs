@@ -26,7 +26,13 @@ pub(crate) enum Principal {
     /// The first name of a verified certificate that no named principal lists.
     Certificate(String),
     /// A verified JSON Web Token. `names` lists the principals that it matches, with commas.
-    Token { names: Arc<str>, issuer: Arc<str>, subject: Option<Arc<str>> },
+    Token {
+        names: Arc<str>,
+        issuer: Arc<str>,
+        subject: Option<Arc<str>>,
+        /// A claim that one of its rules needs, which may explain a 403.
+        missing_claim: Option<Arc<str>>,
+    },
 }
 
 impl Principal {
@@ -127,8 +133,15 @@ impl Caller {
 
     /// Rejects the request unless `is_allowed`. In a 403, `why` follows the principal's name.
     pub(super) fn require(&self, is_allowed: bool, why: impl fmt::Display) -> Result<(), Denial> {
-        let forbidden =
-            |challenges| Denial::Forbidden(format!("{} {why}", self.principal), challenges);
+        let text = || match &self.principal {
+            token @ Principal::Token { missing_claim: Some(claim), .. } => {
+                format!(
+                    "{token} {why}; a rule needs the claim {claim}, which has no text in this token"
+                )
+            }
+            principal => format!("{principal} {why}"),
+        };
+        let forbidden = |challenges| Denial::Forbidden(text(), challenges);
         match self.rejection {
             _ if is_allowed => Ok(()),
             Rejection::Unauthorized(challenges) => Err(Denial::Unauthorized(challenges)),

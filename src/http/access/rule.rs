@@ -109,6 +109,10 @@ impl Rule {
         self.scope.values().flatten().any(Template::has_claims)
     }
 
+    pub(super) fn missing_claim(&self, claims: &Value) -> Option<&str> {
+        self.scope.values().flatten().find_map(|template| template.missing_claim(claims))
+    }
+
     fn isolates(&self) -> bool {
         self.entry.labels.is_some() || self.entry.restrict_read || self.has_claims()
     }

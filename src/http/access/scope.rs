@@ -43,9 +43,9 @@ impl fmt::Display for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let labels = self.0.iter().map(|(name, patterns)| {
             let values = patterns.iter().map(|pattern| format!("{:?}", pattern.0.join("*")));
-            format!("{name}={}", Vec::from_iter(values).join(" or "))
+            format!("{name}={}", values.collect::<Vec<_>>().join(" or "))
         });
-        write!(f, "{{{}}}", Vec::from_iter(labels).join(", "))
+        write!(f, "{{{}}}", labels.collect::<Vec<_>>().join(", "))
     }
 }
 

@@ -29,7 +29,9 @@ fn the_value_of_a_claim_stays_text() {
                 assert_eq!(pod.push(group), status, "{claim} {group}");
             }
         }
-        assert_eq!(pod.send("GET", "/metrics", "").status, 403, "it has no namespace");
+        let denial = pod.send("GET", "/metrics", "");
+        assert_eq!(denial.status, 403);
+        assert!(denial.text().contains("needs the claim /kubernetes.io/namespace"));
     }
 }
 

@@ -112,7 +112,7 @@ impl Client<'_> {
                 "scopeMetrics": [{"metrics": gauges.iter().map(gauge).collect::<Vec<_>>()}],
             })
         });
-        let body = json!({"resourceMetrics": Vec::from_iter(resources)}).to_string();
+        let body = json!({"resourceMetrics": resources.collect::<Vec<_>>()}).to_string();
         self.send_with("POST", "/v1/metrics", &[("Content-Type", "application/json")], &body)
     }
 }
