@@ -67,10 +67,9 @@ impl SubsetCache {
         let work = move || {
             let (mut guard, _slot) = turn;
             let (subset, history) = &mut *guard;
-            let result = scrape(subset, history).inspect_err(|_| {
-                self.entries.lock().remove(&filter);
-            })?;
-            Ok((result, self.keep(filter, &shared, subset.bytes())))
+            let result = scrape(subset, history);
+            let is_cached = self.keep(filter, &shared, subset.bytes());
+            result.map(|result| (result, is_cached))
         };
         let done = tokio::task::spawn_blocking(work).await;
         done.map_err(|error| ApiError::Internal(error.to_string()))?

@@ -7,8 +7,9 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
+use super::groups::run_in_parser_slot;
 use super::usage::gauges;
-use crate::group::{Exposition, Group, GroupStore, RenderOptions, View};
+use crate::group::{Exposition, Group, GroupStore, RenderOptions, Selection, View};
 use crate::http::capacity::budget::Lease;
 use crate::http::request::accept::AcceptedFormat;
 use crate::http::request::scrape_filter::ScrapeFilter;
@@ -26,8 +27,14 @@ use crate::telemetry::trace::{Span, key};
 
 /// Handles a scrape of all groups, or of those that its filter selects.
 pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
-    let started = Instant::now();
     let filter = ScrapeFilter::new(ctx.query(), ctx.caller.read_scope())?;
+    let selection = if filter.has_selectors() {
+        let filter = filter.clone();
+        run_in_parser_slot(&state, &ctx, move || filter.selection()).await?
+    } else {
+        Selection::default()
+    };
+    let started = Instant::now();
     let (reading, totals) = read_and_confirm(&state, &ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
     let self_metrics =
@@ -45,7 +52,8 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
         });
         rendered.await?
     } else {
-        scrape_subset(&state, scrape, filter, (view, totals), ctx.write_deadline()).await
+        scrape_subset(&state, scrape, (filter, selection), (view, totals), ctx.write_deadline())
+            .await
     };
     let reply = spans::end_step(render, rendered)?;
     state.metrics.observe_scrape(started.elapsed());
@@ -55,13 +63,12 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
 async fn scrape_subset(
     state: &AppState,
     mut scrape: Scrape,
-    filter: ScrapeFilter,
+    (filter, selection): (ScrapeFilter, Selection),
     (view, totals): (View, Totals),
     deadline: Instant,
 ) -> ApiResult<Reply> {
     let rendered =
         Arc::clone(&state.subsets).with(filter.clone(), deadline, move |subset, history| {
-            let selection = filter.selection()?;
             let mut view = subset.update(&view, |new| {
                 let admitted: Vec<_> =
                     new.iter().copied().filter(|it| filter.admits(it.key())).collect();

@@ -37,6 +37,10 @@ impl ScrapeFilter {
         Ok(ScrapeFilter { selectors, shard, scope })
     }
 
+    pub(crate) fn has_selectors(&self) -> bool {
+        !self.selectors.is_empty()
+    }
+
     pub(crate) fn has_self_metrics(&self) -> bool {
         let is_first = self.shard.is_none_or(|shard| shard.index == 0);
         is_first && self.selectors.is_empty() && self.scope.is_none()

@@ -195,6 +195,7 @@ fn a_stale_scrape_omits_and_counts_only_its_own_totals() {
         assert_eq!(text.matches("\nlevel{").count(), 1);
     }
     assert_eq!(cluster.send("g1", "GET", &of("a"), "").status, 503);
+    assert_eq!(cluster.send("g1", "GET", "/metrics?match[]=", "").status, 400);
     cluster.start("g2");
     cluster.until_ready(&["g1", "g2"]);
     assert_eq!(cluster.server("g1").get(&of("a")), complete);
