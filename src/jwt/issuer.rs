@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -127,13 +127,25 @@ pub(crate) async fn verify<'a>(
         // With an entry for each audience, another entry may have fetched the key first.
         Err(TokenError::UnknownKey | TokenError::KeysUnavailable | TokenError::Audience(_))
             if lacks_key => {}
+        // The issuer may have replaced a key without changing its id.
+        Err(TokenError::Signature) => {
+            for keys in fetched {
+                keys.request_refresh();
+            }
+            return Err(TokenError::Signature);
+        }
         result => return result,
     }
-    let are_current = join_all(fetched.iter().map(|it| it.refresh_for(&token.header, wait))).await;
-    match attempt() {
-        Err(TokenError::UnknownKey) if are_current.contains(&false) => {
-            Err(TokenError::KeysUnavailable)
+    let mut refreshes: FuturesUnordered<_> =
+        fetched.iter().map(|it| it.refresh_for(&token.header, wait)).collect();
+    let mut are_current = true;
+    // Retry after each refresh, so that an entry that hangs does not delay the others.
+    loop {
+        are_current &= refreshes.next().await == Some(true);
+        match attempt() {
+            Err(_) if !refreshes.is_empty() => {}
+            Err(TokenError::UnknownKey) if !are_current => return Err(TokenError::KeysUnavailable),
+            result => return result,
         }
-        result => result,
     }
 }

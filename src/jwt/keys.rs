@@ -1,7 +1,7 @@
 //! JSON Web Key Sets (RFC 7517).
 
 use jsonwebtoken::DecodingKeyKind::{RsaModulusExponent, SecretOrDer};
-use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
+use jsonwebtoken::jwk::{Jwk, KeyOperations, PublicKeyUse};
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, Header};
 use serde::Deserialize;
 use serde_json::Value;
@@ -71,7 +71,8 @@ impl Key {
             _ => return None,
         };
         algorithms.retain(|it| jwk.common.key_algorithm.is_none_or(|only| only == (*it).into()));
-        let signs = matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature));
+        let signs = matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature))
+            && jwk.common.key_operations.is_none_or(|it| it.contains(&KeyOperations::Verify));
         let id = jwk.common.key_id;
         (signs && !algorithms.is_empty()).then_some(Key { id, algorithms, public })
     }

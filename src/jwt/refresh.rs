@@ -63,11 +63,15 @@ impl FetchedKeys {
         Arc::clone(&self.shared.latest.borrow().keys)
     }
 
+    pub(super) fn request_refresh(&self) {
+        self.shared.wanted.notify_one();
+    }
+
     /// Waits for a token's key, or for a fetch that begins after this call: an earlier one may miss
     /// a rotation. Returns whether the keys are up to date.
     pub(super) async fn refresh_for(&self, header: &Header, wait: Duration) -> bool {
         let now = Some(Instant::now());
-        self.shared.wanted.notify_one();
+        self.request_refresh();
         let mut latest = self.shared.latest.subscribe();
         let refreshed = latest.wait_for(|it| it.attempted >= now || it.keys.has_id(header));
         timeout(wait, refreshed).await.is_ok() && self.shared.latest.borrow().has_succeeded

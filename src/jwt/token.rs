@@ -33,10 +33,10 @@ pub(crate) enum TokenError {
     NotYetValid,
     #[error("the audience (aud) is not {0}")]
     Audience(String),
-    #[error("the issuer's keys are unavailable")]
-    KeysUnavailable,
     #[error("the signature is invalid")]
     Signature,
+    #[error("the issuer's keys are unavailable")]
+    KeysUnavailable,
     #[error("the signing key (kid) is not among the issuer's keys")]
     UnknownKey,
     #[error("the issuer (iss) is not configured: {0:.200}")]

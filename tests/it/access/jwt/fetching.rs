@@ -151,3 +151,28 @@ fn the_default_issuer_is_that_of_the_token_file() {
     expect_log_after(&gate, "set issuer", || site.write("token", "broken"));
     assert_eq!(push(&gate, &tokens[0]), 200);
 }
+
+#[test]
+fn a_key_that_is_replaced_under_its_id_is_fetched_before_the_schedule() {
+    let (_site, issuer, gate, _) = start_with_key(&Signer::new("k"));
+    let new = Signer::new("k");
+    issuer.serve(KEYS, &jwks(&[&new]));
+    until_push_gets(200, &gate, &new.token(&json!({})));
+}
+
+#[test]
+fn an_entry_that_hangs_does_not_affect_another_with_the_same_iss() {
+    let (key, site, issuer) = (Signer::new("k"), site_with(&[]), Issuer::start(None));
+    // Reading this token file never ends, so a push that waited for it would get no response.
+    assert!(site.run("mkfifo pipe").status.success());
+    let hung = format!(
+        "issuers:\n- {{name: b, issuer: test-issuer, audience: quorumgate, jwks_url: '{}', token_file: pipe}}",
+        issuer.url
+    );
+    site.write("auth.yml", &by_url(&issuer).replace("issuers:", &hung));
+    let gate = site.start_server(&[&site.flag("auth"), "--limits.request-timeout=5m"]);
+    gate.wait_for_log("cannot refresh");
+    issuer.serve(KEYS, &jwks(&[&key]));
+    assert_eq!(push(&gate, &key.token(&json!({}))), 200);
+    assert_eq!(push(&gate, &Signer::new("k").token(&json!({}))), 401);
+}

@@ -49,6 +49,7 @@ fn invalid_issuers_prevent_the_start() {
         json!({"kty": "oct", "k": encode([1; 32])}),
         json!({"kty": "RSA", "n": encode([255; 128]), "e": "AQAB"}),
         merged(key.jwk(), &json!({"use": "enc"})),
+        merged(key.jwk(), &json!({"key_ops": ["encrypt"]})),
     ];
     site.write("unusable.json", &json!({"keys": unusable}).to_string());
     site.write("secret.json", "\"hunter2\"");
