@@ -5,6 +5,7 @@ from collections.abc import Callable
 from stories import (
     argo_cd,
     bucket,
+    identity,
     losses,
     migration,
     names,
@@ -47,5 +48,6 @@ STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
     "migration": migration.migration,
     "argo-cd": argo_cd.argo_cd,
     "two-namespaces": twins.two_namespaces,
+    "identity": identity.identity,
 }
 ALL = {**SHARED, **STANDALONE}

@@ -57,8 +57,10 @@ def missing(scrape: str, expected: dict[str, int]) -> list[str]:
 class Load:
     """All clients and their results."""
 
-    def __init__(self, host: str, port: int):
+    def __init__(self, host: str, port: int, token: str = "", labels: str = ""):
         self.address = (host, port)
+        self.token = token
+        self.labels = labels  # More grouping labels, as a path.
         self.acknowledged: dict[str, int] = {}  # Per group (label `place`), the last acknowledged number.
         self.killed: dict[str, float] = {}  # Per pod IP, the time until which its requests may fail.
         self.outage_until = 0.0  # The time until which any request may fail.
@@ -127,9 +129,9 @@ class Loads(list[Load]):
     """The loads of one story."""
 
     @contextlib.contextmanager
-    def on(self, host: str, port: int) -> Iterator[Load]:
+    def on(self, host: str, port: int, token: str = "", labels: str = "") -> Iterator[Load]:
         """Keeps a gateway under load during the `with` block."""
-        with Load(host, port) as load:
+        with Load(host, port, token, labels) as load:
             self.append(load)
             load.await_pushes()
             yield load
@@ -162,7 +164,7 @@ class Client(threading.Thread):
     def _push(self, number: int) -> None:
         turn = number % GROUPS_PER_CLIENT
         group = self.groups[turn]
-        if self._request("push", "PUT", f"/metrics/job/load/place/{group}", f"pushed {number}\n") is None:
+        if self._request("push", "PUT", f"/metrics/job/load/place/{group}{self.load.labels}", f"pushed {number}\n") is None:
             # The push may still be applied, even after a later one, so stop using this group.
             self.groups[turn] = f"{group.partition('x')[0]}x{number}"
             return
@@ -180,7 +182,7 @@ class Client(threading.Thread):
         connection = self.connections[operation]
         start_time = time.monotonic()
         try:
-            connection.request(method, path, body)
+            connection.request(method, path, body, {"Authorization": f"Bearer {self.load.token}"} if self.load.token else {})
             response = connection.getresponse()
             text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
