@@ -105,10 +105,11 @@ fn every_limit_has_a_flag() {
     let args: Vec<String> = FLAGS
         .iter()
         .filter(|flag| flag.name.starts_with("limits."))
-        // The limits per job, per added family and on baselines are no part of `Limits`.
+        // The released `Limits` cannot gain fields for these flags.
         .filter(|flag| !flag.name.ends_with("-per-job") && flag.name != "limits.config.file")
         .filter(|flag| flag.name != "limits.series-per-added-family")
         .filter(|flag| flag.name != "limits.writer-series")
+        .filter(|flag| flag.name != "limits.filter-cache-bytes")
         .enumerate()
         .map(|(i, flag)| match (flag.slot)(&mut Settings::default()) {
             value::Slot::Timeout(_) => format!("--{}={}ns", flag.name, 10_000 + i),
