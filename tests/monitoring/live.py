@@ -21,8 +21,9 @@ from shipped import ALERTS, COMPOSE, DASHBOARDS, RULE_FILES, manual, read
 
 # These depend on the machine, or on how long Prometheus has been running.
 IGNORED_ALERTS = {f"Quorumgate{name}" for name in ("DiskFilling", "FsyncSlow", "LeaderFlaps", "PushesInvalid", "PushesSlow")}
-# The alerts that `MonitoredCluster.load` triggers on purpose.
+# The alerts that `MonitoredCluster` triggers on purpose.
 LOAD_ALERTS = {
+    "QuorumgateIssuerRefreshFailing",
     "QuorumgatePushesRefused",
     "QuorumgatePushesRedirected",
     "QuorumgateLastPushFailed",
@@ -43,13 +44,18 @@ class MonitoredCluster:
         files = {"ca": "ca.crt", "cert": "cluster.crt", "key": "cluster.key"}
         tls = [f"--cluster.tls.{kind}-file=pki/{file}" for kind, file in files.items()]
         limits = "--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--read.timeout=1s"
-        self.replicas = site.cluster(*limits, "--limits.groups-per-job=3", *tls)
+        unreachable = {"name": "down", "issuer": f"http://{site.address()}", "audience": "quorumgate"}
+        allow_all = {"principals": ["anonymous"], "verbs": ["push", "delete", "read", "admin"], "jobs": ["*"]}
+        site.write("auth.yml", json.dumps({"issuers": [unreachable], "rules": [allow_all]}))
+        self.replicas = site.cluster(*limits, "--limits.groups-per-job=3", "--auth.config.file=auth.yml", *tls)
         settings = read(COMPOSE / "prometheus.yml")
         settings["global"] = {"scrape_interval": "2s", "evaluation_interval": "2s"}
         settings["rule_files"] = list(map(str, RULE_FILES))
         for scrape in settings["scrape_configs"]:
             (static,) = scrape["static_configs"]
             static["targets"] = self.replicas[: len(static["targets"])]
+            if scrape["job_name"] == "pushgateway":
+                static["labels"] = {"__param_shard": "0", "__param_shards": "1", "instance": "shard-0"}
         site.write("prometheus.yml", json.dumps(settings))
         flags = "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={self.prometheus}"
         site.start("prometheus", DEPS / "prometheus/usr/bin/prometheus", *flags)
@@ -139,7 +145,7 @@ def documented(monitored: MonitoredCluster) -> None:
 
 
 def whole(monitored: MonitoredCluster) -> None:
-    """a healthy cluster raises only alerts caused by its clients, and the panels show the pushed data"""
+    """a healthy cluster raises only alerts caused by its clients and its issuer, and the panels show the pushed data"""
     cluster: dict[str, list[float]] = {"Leader": [1], "Quorum margin": [1], "Who leads": [2, 2, 3]}
     jobs: dict[str, list[float]] = {"Error rate": [0.25], "Mean duration": [180], "Failed jobs": [0, 0, 0]}
 
@@ -164,7 +170,7 @@ def two_lost(monitored: MonitoredCluster) -> None:
     """with two of three replicas killed, the no-leader and gateway-down alerts are active"""
     monitored.site.kill("gate-1")
     names = "Down", "NoLeader", "ReplicaDown", "PushesRefused", "PushesRedirected", "JobNearLimit", "BackupMissing"
-    alerts = {f"Quorumgate{name}" for name in names}
+    alerts = {f"Quorumgate{name}" for name in (*names, "IssuerRefreshFailing")}
 
     def outage_is_reported() -> None:
         monitored.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Who leads": [0, 0, 1]})
