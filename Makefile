@@ -158,10 +158,10 @@ jepsen-short: test-deps ## inject the faults that find the most bugs (4 minutes,
 jepsen: test-deps ## inject each fault separately, then crashes at fail points (55 minutes, as root)
 	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- each
 	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- partial
-	QUORUMGATE_PLACE=loopback $(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- \
+	QUORUMGATE_TEST_NETWORK=loopback $(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- \
 		run --nemesis isolate-leader --workload mix --seconds 20
 	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- \
-		run --nemesis crash-places --workload mix --seconds 120
+		run --nemesis crash-failpoints --workload mix --seconds 120
 	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- \
 		run --nemesis crash-in-change --workload mix --seconds 40
 	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- first-starts

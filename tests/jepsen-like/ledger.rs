@@ -131,14 +131,14 @@ const SCENARIOS: [Scenario; 19] = [
             Faults::Steps(recovered_beside_the_others),
         )
     },
-    scenario("silent-signs", &["signs"], Kind::Puts, Faults::Steps(without_a_quorum)),
+    scenario("silent-signs", &["health_signals"], Kind::Puts, Faults::Steps(without_a_quorum)),
     scenario(
         "heartbeat-waits-for-disk",
         &["availability"],
         Kind::Mix,
         Faults::Plan("partial-slow-sync"),
     ),
-    scenario("disk-stall-ignored", &["truth"], Kind::Mix, Faults::Plan("partial-hung-sync")),
+    scenario("disk-stall-ignored", &["diagnosis"], Kind::Mix, Faults::Plan("partial-hung-sync")),
     scenario("reset-means-exit", &["stable_term"], Kind::Puts, Faults::Plan("reset-connections")),
 ];
 
@@ -146,7 +146,7 @@ fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {
     Step { at_ms, for_ms, fault }
 }
 
-fn aim(role: Role) -> Selector {
+fn select(role: Role) -> Selector {
     Selector { role, draw: 0 }
 }
 
@@ -154,10 +154,10 @@ fn aim(role: Role) -> Selector {
 fn cut_while_syncing(random: &mut Random) -> Vec<Step> {
     let mut steps = Vec::new();
     for start in [2500, 8000] {
-        let slow = Fault::SlowSync { aim: aim(Role::All), milliseconds: 120 };
+        let slow = Fault::SlowSync { target: select(Role::All), milliseconds: 120 };
         steps.push(at(start, 2200, slow));
         let cut = start + random.between(900, 1900);
-        steps.push(at(cut, 300, Fault::PowerCut { aim: aim(Role::All) }));
+        steps.push(at(cut, 300, Fault::PowerCut { target: select(Role::All) }));
     }
     steps
 }
@@ -169,7 +169,7 @@ fn restarted_candidates(random: &mut Random) -> Vec<Step> {
         let split = Fault::Partition { split: Split::All, draw: 0 };
         steps.push(at(start, 3000, split));
         let kill = start + random.between(1500, 2500);
-        steps.push(at(kill, 100, Fault::Kill { aim: aim(Role::All) }));
+        steps.push(at(kill, 100, Fault::Kill { target: select(Role::All) }));
     }
     steps
 }
@@ -178,9 +178,9 @@ fn restarted_candidates(random: &mut Random) -> Vec<Step> {
 /// The first two must not form a quorum.
 fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
     vec![
-        at(3000, 3200, Fault::Kill { aim: aim(Role::Number(0)) }),
-        at(6000, 100, Fault::Wipe { aim: aim(Role::Number(1)) }),
-        at(6001, 4000, Fault::Kill { aim: aim(Role::Number(2)) }),
+        at(3000, 3200, Fault::Kill { target: select(Role::Number(0)) }),
+        at(6000, 100, Fault::Wipe { target: select(Role::Number(1)) }),
+        at(6001, 4000, Fault::Kill { target: select(Role::Number(2)) }),
     ]
 }
 
@@ -189,8 +189,8 @@ fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
 fn failing_then_cut(random: &mut Random) -> Vec<Step> {
     let cut = random.between(3250, 3450);
     vec![
-        at(3000, 1500, Fault::SyncError { aim: aim(Role::All) }),
-        at(cut, 500, Fault::PowerCut { aim: aim(Role::All) }),
+        at(3000, 1500, Fault::SyncError { target: select(Role::All) }),
+        at(cut, 500, Fault::PowerCut { target: select(Role::All) }),
     ]
 }
 
@@ -198,14 +198,18 @@ fn failing_then_cut(random: &mut Random) -> Vec<Step> {
 fn recovered_beside_the_others(random: &mut Random) -> Vec<Step> {
     let on = vec![usize::try_from(random.below(3)).unwrap()];
     vec![
-        at(3000, 500, Fault::Operate { act: OperatorAction::Recover, on, draw: 0 }),
-        at(6000, 18_000, Fault::Operate { act: OperatorAction::Rest, on: vec![0, 1, 2], draw: 0 }),
+        at(3000, 500, Fault::Operate { action: OperatorAction::Recover, on, draw: 0 }),
+        at(
+            6000,
+            18_000,
+            Fault::Operate { action: OperatorAction::Rest, on: vec![0, 1, 2], draw: 0 },
+        ),
     ]
 }
 
 /// Kills a majority for long enough that the remaining replica must report the outage.
 fn without_a_quorum(_: &mut Random) -> Vec<Step> {
-    vec![at(2500, 9000, Fault::Kill { aim: aim(Role::Majority) })]
+    vec![at(2500, 9000, Fault::Kill { target: select(Role::Majority) })]
 }
 
 impl Scenario {

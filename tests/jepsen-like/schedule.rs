@@ -115,11 +115,11 @@ impl Schedule {
 
     /// The failpoints at which the schedule crashes a replica.
     pub(crate) fn failpoints(&self) -> Vec<String> {
-        let place = |step: &Step| match &step.fault {
-            Fault::PowerCutAt { place, .. } => Some(place.clone()),
+        let failpoint_of = |step: &Step| match &step.fault {
+            Fault::PowerCutAt { failpoint, .. } => Some(failpoint.clone()),
             _ => None,
         };
-        let failpoints: BTreeSet<String> = self.steps.iter().filter_map(place).collect();
+        let failpoints: BTreeSet<String> = self.steps.iter().filter_map(failpoint_of).collect();
         failpoints.into_iter().collect()
     }
 

@@ -27,8 +27,8 @@ const ROTATING: [(&str, Kind, u64); 8] = [
     ("halves", Kind::Reads, 24),
     ("full-disk-leader", Kind::Mix, 26),
     ("hung-disk", Kind::Inconsistent, 26),
-    ("full-for-good", Kind::Mix, 26),
-    ("gone-folder", Kind::Puts, 24),
+    ("disk-stays-full", Kind::Mix, 26),
+    ("delete-data-dir", Kind::Puts, 24),
     ("read-error", Kind::Set, 24),
 ];
 const SHORT_SECONDS: u64 = 240;
@@ -126,10 +126,10 @@ fn partial(seed: Option<u64>) -> bool {
 fn first_starts(seed: Option<u64>) -> bool {
     let seed = seed_or_fresh(seed);
     let plan = plans::named("crash-first-start").unwrap();
-    let report = |place: &&str| {
+    let report = |failpoint: &&str| {
         let mut schedule = Schedule::new(plan, Kind::Puts, seed, FIRST_SECONDS, plan.replicas);
         for step in &mut schedule.steps {
-            step.fault = Fault::FirstStart { place: (*place).to_owned() };
+            step.fault = Fault::FirstStart { failpoint: (*failpoint).to_owned() };
         }
         run::run(&schedule)
     };

@@ -44,10 +44,9 @@ pub(crate) struct Evidence {
     #[serde(default)]
     pub(crate) clocks_right_from: u64,
     /// The cluster status reported by the replicas during the run.
-    #[serde(rename = "sightings")]
     pub(crate) status_samples: Vec<StatusSample>,
     /// The health signals read during the run, in chronological order for each replica.
-    #[serde(default, rename = "signs")]
+    #[serde(default)]
     pub(crate) health_samples: Vec<HealthSample>,
     /// The operations of the expiry and delete-by-selector clients.
     #[serde(default)]
@@ -61,7 +60,7 @@ pub(crate) struct Evidence {
     /// The coverage that the run needs to be meaningful.
     pub(crate) due: RequiredCoverage,
     /// Set in runs of the `operator` nemesis.
-    #[serde(default, rename = "estate")]
+    #[serde(default)]
     pub(crate) operator_log: Option<OperatorLog>,
     /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
@@ -190,13 +189,9 @@ pub(crate) struct HealthSample {
     pub(crate) replica: String,
     /// How often its process was started.
     pub(crate) start: u32,
-    #[serde(rename = "board")]
     pub(crate) signal: HealthSignal,
-    #[serde(rename = "asked")]
     pub(crate) called: u64,
-    #[serde(rename = "told")]
     pub(crate) returned: u64,
-    #[serde(rename = "light")]
     pub(crate) level: HealthLevel,
     /// The reasons of all health issues; for `Ready`, the failing checks.
     pub(crate) reasons: Vec<String>,
@@ -224,11 +219,11 @@ pub(crate) struct RequiredCoverage {
     #[serde(default)]
     pub(crate) additions: u64,
     /// Longest allowed time under load without an acknowledged write; 0 disables the check.
-    #[serde(default, rename = "standstill_max")]
+    #[serde(default)]
     pub(crate) stall_max: u64,
     /// A fault that lasts this long must see an acknowledged write in its second half (an election
     /// may take the first); 0 disables the check.
-    #[serde(default, rename = "goes_on_after")]
+    #[serde(default)]
     pub(crate) written_after: u64,
     /// Like `written_after`, for successful scrapes.
     #[serde(default)]
@@ -244,7 +239,6 @@ pub(crate) struct RequiredCoverage {
     pub(crate) leader_changes_max: Option<u64>,
     pub(crate) snapshots_installed: u64,
     /// Failpoints at each of which a replica must have crashed.
-    #[serde(rename = "places")]
     pub(crate) failpoints: Vec<String>,
 }
 

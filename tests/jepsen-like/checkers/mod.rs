@@ -3,16 +3,18 @@
 //! A checker is a pure function of the history and the runner's evidence. It passes, fails with a
 //! counterexample, is undecided, or is skipped because the run does not exercise its property.
 
-mod answers;
 mod at_most_once;
 mod audit;
 mod availability;
 mod case;
+mod convergence;
 mod counters;
 mod coverage;
+mod diagnosis;
 mod evidence;
 mod failover;
 mod heals;
+mod health_signals;
 mod linearizable;
 mod minority;
 mod model;
@@ -20,21 +22,19 @@ mod monotone_reads;
 mod no_lost_push;
 mod no_phantom;
 mod one_cluster;
-mod one_truth;
 mod operator_log;
 mod order_by_index;
 mod push_times;
 mod raft_order;
+mod recovery_hint;
 mod resources;
 mod same_bytes;
 mod same_digest;
 mod search;
-mod signs;
 mod stable_term;
 mod sweeps;
-mod truth;
+mod valid_responses;
 mod verdict;
-mod way_out;
 mod writers;
 mod zones;
 
@@ -62,9 +62,9 @@ type Checker = fn(&Case<'_>) -> Finding;
 /// All checkers, the most informative first.
 const CHECKERS: [(&str, Checker); 27] = [
     (no_lost_push::NAME, no_lost_push::check),
-    (one_truth::NAME, one_truth::check),
+    (convergence::NAME, convergence::check),
     (one_cluster::NAME, one_cluster::check),
-    (way_out::NAME, way_out::check),
+    (recovery_hint::NAME, recovery_hint::check),
     (order_by_index::NAME, order_by_index::check),
     (zones::NAME, zones::check),
     (linearizable::NAME, linearizable::check),
@@ -78,13 +78,13 @@ const CHECKERS: [(&str, Checker); 27] = [
     (sweeps::NAME, sweeps::check),
     (same_digest::NAME, same_digest::check),
     (heals::NAME, heals::check),
-    (answers::NAME, answers::check),
+    (valid_responses::NAME, valid_responses::check),
     (minority::NAME, minority::check),
     (availability::NAME, availability::check),
     (stable_term::NAME, stable_term::check),
     (failover::NAME, failover::check),
-    (truth::NAME, truth::check),
-    (signs::NAME, signs::check),
+    (diagnosis::NAME, diagnosis::check),
+    (health_signals::NAME, health_signals::check),
     (resources::NAME, resources::check),
     (raft_order::NAME, raft_order::check),
     (coverage::NAME, coverage::check),
@@ -95,11 +95,11 @@ const ALWAYS_APPLICABLE: [&str; 9] = [
     no_lost_push::NAME,
     counters::NAME,
     writers::NAME,
-    one_truth::NAME,
+    convergence::NAME,
     one_cluster::NAME,
-    way_out::NAME,
-    answers::NAME,
-    signs::NAME,
+    recovery_hint::NAME,
+    valid_responses::NAME,
+    health_signals::NAME,
     coverage::NAME,
 ];
 

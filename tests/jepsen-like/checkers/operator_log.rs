@@ -27,7 +27,7 @@ pub(crate) enum EventKind {
     /// All founders held every push acknowledged so far.
     Level,
     Emptied,
-    PutBack,
+    RollBack,
     /// A copy of the disk was started beside the original.
     Copied,
     /// The disk was recovered or restored as a new cluster.
@@ -51,13 +51,11 @@ pub(crate) struct FinalState {
     pub(crate) replica: String,
     pub(crate) ready: bool,
     /// Why it is not ready.
-    #[serde(rename = "says")]
     pub(crate) reason: String,
     pub(crate) cluster: String,
     /// How often its disk was replaced.
     pub(crate) disk: u32,
     /// Whether it accepted a test push.
-    #[serde(rename = "takes")]
     pub(crate) accepts_pushes: bool,
     /// A hash of its scrape body.
     pub(crate) bytes: u64,
@@ -70,12 +68,9 @@ pub(crate) struct FinalState {
 pub(crate) struct OperatorLog {
     pub(crate) founders: usize,
     /// In chronological order.
-    #[serde(rename = "deeds")]
     pub(crate) events: Vec<OperatorEvent>,
     /// When the correct flags were restored and all replicas were started.
-    #[serde(rename = "put_right")]
     pub(crate) restored_at: u64,
-    #[serde(rename = "stands")]
     pub(crate) final_states: Vec<FinalState>,
 }
 

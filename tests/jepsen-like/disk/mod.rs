@@ -1,6 +1,6 @@
 //! A replica's disk: its own file system on a loop device if possible, else a plain directory.
 
-pub(crate) mod damage;
+pub(crate) mod corrupt;
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;

@@ -11,7 +11,6 @@ use super::{History, Op};
 #[derive(Serialize, Deserialize)]
 struct Head {
     started: u64,
-    #[serde(rename = "patience")]
     timeout: u64,
     job: String,
 }

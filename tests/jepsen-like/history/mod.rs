@@ -160,7 +160,6 @@ pub(crate) struct Op {
     pub(crate) key: Option<String>,
     pub(crate) outcome: Outcome,
     /// The contents of a successful scrape.
-    #[serde(rename = "picture")]
     pub(crate) scraped: Option<Arc<ScrapeContents>>,
     /// Whether this is a final read, made at each replica after the workload.
     pub(crate) last: bool,

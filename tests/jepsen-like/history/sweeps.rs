@@ -21,7 +21,6 @@ pub(crate) enum SweepAction {
 /// One operation of these clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SweepOp {
-    #[serde(rename = "deed")]
     pub(crate) action: SweepAction,
     pub(crate) called: u64,
     pub(crate) returned: u64,

@@ -1,10 +1,11 @@
 //! Faults and their nemeses. A fault is plain data, so that a schedule can be stored and replayed; its
 //! nemesis injects it, verifies that it took effect, and heals it.
 
+mod candidate;
 mod cgroups;
 mod clock;
 mod connections;
-pub(crate) mod damage;
+pub(crate) mod corrupt;
 mod delete_dir;
 mod disks;
 mod kill;
@@ -24,7 +25,6 @@ mod rotate;
 mod sync;
 pub(crate) mod targets;
 mod transfer;
-mod winner;
 mod wipe;
 
 use std::time::Duration;
@@ -33,12 +33,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkers::Defect;
 use crate::disk::Disk;
-use crate::disk::damage::{Corruption, Part};
+use crate::disk::corrupt::{Corruption, Part};
 use crate::failpoints;
 use crate::net::shape::Shape;
 use crate::replica::StepId;
 use crate::world::{Setup, World};
 use connections::{RefuseFollower, ResetConnections};
+use delete_dir::DeleteDataDir;
+use network::Degrade;
 use operator::OperatorAction;
 use partition::Split;
 use targets::{Role, Selector};
@@ -48,67 +50,67 @@ use targets::{Role, Selector};
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub(crate) enum Fault {
     /// SIGKILL; healed by a restart.
-    Kill { aim: Selector },
+    Kill { target: Selector },
     /// SIGSTOP; healed by SIGCONT.
-    Pause { aim: Selector },
+    Pause { target: Selector },
     /// Links between replicas are cut.
     Partition { split: Split, draw: u64 },
     /// Clients cannot reach some replicas, which still reach each other.
-    NoClients { aim: Selector },
+    NoClients { target: Selector },
     /// Peer connections get TCP resets.
-    Reset { aim: Selector },
+    Reset { target: Selector },
     /// Established peer connections are reset repeatedly, while new ones succeed.
-    ResetConnections { aim: Selector },
+    ResetConnections { target: Selector },
     /// The leader refuses a follower's connections, and its own to that follower are reset repeatedly.
-    RefuseFollower { aim: Selector },
+    RefuseFollower { target: Selector },
     /// Peer proxies close their connections and their ports.
-    RestartProxy { aim: Selector },
+    RestartProxy { target: Selector },
     /// SIGKILL behind a peer proxy that keeps accepting connections; healed by a restart.
-    KillBehindProxy { aim: Selector },
+    KillBehindProxy { target: Selector },
     /// Additional clients push more than the cluster can commit in time.
     Overload,
     /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
-    Network { aim: Selector, shape: Shape },
+    Network { target: Selector, shape: Shape },
     /// Peer links drop large packets.
-    Mtu { aim: Selector },
+    Mtu { target: Selector },
     /// DNS lookups fail.
-    DnsError { aim: Selector },
+    DnsError { target: Selector },
     /// DNS lookups hang.
-    HungDns { aim: Selector },
+    HungDns { target: Selector },
     /// The wall clock is off.
-    Clock { aim: Selector, milliseconds: i64 },
+    Clock { target: Selector, milliseconds: i64 },
     /// The process is limited to a share of one CPU.
-    Cpu { aim: Selector, percent: u32 },
+    Cpu { target: Selector, percent: u32 },
     /// The kernel kills the process if it allocates more than this much additional memory.
-    Memory { aim: Selector, mebibytes: u32 },
+    Memory { target: Selector, mebibytes: u32 },
     /// The disk has only this many bytes left.
-    FullDisk { aim: Selector, left: u64 },
+    FullDisk { target: Selector, left: u64 },
     /// The disk stays full whatever the replica frees, while another replica is down.
-    FullForGood { aim: Selector },
+    DiskStaysFull { target: Selector },
     /// A running replica's data directory is deleted; healed by a restart.
-    GoneFolder { aim: Selector },
+    DeleteDataDir { target: Selector },
     /// One log read fails at startup, after `after` successful reads.
-    ReadError { aim: Selector, after: u64 },
+    ReadError { target: Selector, after: u64 },
     /// fsync fails.
-    SyncError { aim: Selector },
+    SyncError { target: Selector },
     /// fsync takes longer.
-    SlowSync { aim: Selector, milliseconds: u64 },
+    SlowSync { target: Selector, milliseconds: u64 },
     /// fsync hangs.
-    HungSync { aim: Selector },
+    HungSync { target: Selector },
     /// Reads of the data directory hang.
-    HungReads { aim: Selector },
+    HungReads { target: Selector },
     /// The disk is limited to this many writes per second.
-    SlowDisk { aim: Selector, writes: u32 },
+    SlowDisk { target: Selector, writes: u32 },
     /// The disk blocks all writes.
-    HungDisk { aim: Selector },
+    HungDisk { target: Selector },
     /// The process dies and its unsynced data is lost.
-    PowerCut { aim: Selector },
-    /// The process dies at the failpoint `place`, and its unsynced data is lost.
-    PowerCutAt { aim: Selector, place: String, empty_disk: bool },
+    PowerCut { target: Selector },
+    /// The process dies at `failpoint`, and its unsynced data is lost.
+    PowerCutAt { target: Selector, failpoint: String, empty_disk: bool },
     /// The leader dies during a membership change, and its unsynced data is lost.
     PowerCutInChange,
-    /// All replicas die at the failpoint `place` during cluster bootstrap.
-    FirstStart { place: String },
+    /// All replicas die at `failpoint` during cluster bootstrap.
+    FirstStart { failpoint: String },
     /// Leadership is transferred.
     Transfer,
     /// SIGTERM to the leader; healed by a restart.
@@ -118,25 +120,25 @@ pub(crate) enum Fault {
     /// The CA for mutual TLS between replicas is rotated.
     Rotate,
     /// A member is removed; healed by rejoining with an empty disk.
-    Remove { aim: Selector },
+    Remove { target: Selector },
     /// A spare replica joins; healed by removing it.
     Add,
     /// A spare replica replaces a permanently lost one.
-    Replace { aim: Selector },
+    Replace { target: Selector },
     /// A replica starts with an empty disk.
-    Wipe { aim: Selector },
+    Wipe { target: Selector },
     /// A replica starts with an older copy of its disk.
-    OldDisk { aim: Selector },
+    OldDisk { target: Selector },
     /// A stopped replica's files are corrupted.
-    Damage { aim: Selector, part: Part, harm: Corruption, draw: u64 },
+    CorruptFile { target: Selector, part: Part, corruption: Corruption, draw: u64 },
     /// An up-to-date replica's log is corrupted while the others are down or lagging.
-    DamagedWinner { aim: Selector, part: Part, harm: Corruption, draw: u64 },
+    CorruptCandidate { target: Selector, part: Part, corruption: Corruption, draw: u64 },
     /// The replicas are rolled to another version; healed by rolling back.
     MixedVersions { draw: u64 },
     /// An operator action, correct or mistaken.
-    Operate { act: OperatorAction, on: Vec<usize>, draw: u64 },
+    Operate { action: OperatorAction, on: Vec<usize>, draw: u64 },
     /// Each snapshot sent to a wiped replica is corrupted in transit.
-    CorruptSnapshot { aim: Selector },
+    CorruptSnapshot { target: Selector },
 }
 
 /// The replicas that a fault affected.
@@ -192,47 +194,49 @@ impl Fault {
     /// Creates the nemesis for this fault. `holder` is the number of its step.
     pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
         use targets::Targets;
-        let hit = |aim: &Selector| Targets::new(*aim, holder);
-        let preloaded = |aim, mode: &str| Box::new(sync::Survivable::new(hit(aim), mode));
+        let hit = |target: &Selector| Targets::new(*target, holder);
+        let preloaded = |target, mode: &str| Box::new(sync::Survivable::new(hit(target), mode));
         match self {
-            Fault::Kill { aim } => Box::new(kill::Kill::new(hit(aim))),
-            Fault::Pause { aim } => Box::new(pause::Pause::new(hit(aim))),
+            Fault::Kill { target } => Box::new(kill::Kill::new(hit(target))),
+            Fault::Pause { target } => Box::new(pause::Pause::new(hit(target))),
             Fault::Partition { split, draw } => {
                 Box::new(partition::Partition::new(*split, *draw, holder))
             }
-            Fault::NoClients { aim } => Box::new(partition::NoClients::new(hit(aim))),
-            Fault::Reset { aim } => Box::new(network::Reset::new(hit(aim))),
-            Fault::ResetConnections { aim } => Box::new(ResetConnections::new(hit(aim))),
-            Fault::RefuseFollower { aim } => Box::new(RefuseFollower::new(hit(aim))),
-            Fault::RestartProxy { aim } => Box::new(proxy::RestartProxy::new(hit(aim))),
-            Fault::KillBehindProxy { aim } => Box::new(proxy::KillBehindProxy::new(hit(aim))),
+            Fault::NoClients { target } => Box::new(partition::NoClients::new(hit(target))),
+            Fault::Reset { target } => Box::new(network::Reset::new(hit(target))),
+            Fault::ResetConnections { target } => Box::new(ResetConnections::new(hit(target))),
+            Fault::RefuseFollower { target } => Box::new(RefuseFollower::new(hit(target))),
+            Fault::RestartProxy { target } => Box::new(proxy::RestartProxy::new(hit(target))),
+            Fault::KillBehindProxy { target } => Box::new(proxy::KillBehindProxy::new(hit(target))),
             Fault::Overload => Box::new(overload::Overload::default()),
-            Fault::Network { aim, shape } => Box::new(network::Degrade::new(hit(aim), *shape)),
-            Fault::Clock { aim, milliseconds } => {
-                Box::new(clock::Shift::new(hit(aim), *milliseconds))
+            Fault::Network { target, shape } => Box::new(Degrade::new(hit(target), *shape)),
+            Fault::Clock { target, milliseconds } => {
+                Box::new(clock::Shift::new(hit(target), *milliseconds))
             }
-            Fault::Cpu { aim, percent } => Box::new(cgroups::Cpu::new(hit(aim), *percent)),
-            Fault::Memory { aim, mebibytes } => {
-                Box::new(cgroups::Memory::new(hit(aim), *mebibytes))
+            Fault::Cpu { target, percent } => Box::new(cgroups::Cpu::new(hit(target), *percent)),
+            Fault::Memory { target, mebibytes } => {
+                Box::new(cgroups::Memory::new(hit(target), *mebibytes))
             }
-            Fault::FullDisk { aim, left } => Box::new(disks::Full::new(hit(aim), *left)),
-            Fault::FullForGood { aim } => Box::new(disks::StaysFull::new(hit(aim))),
-            Fault::GoneFolder { aim } => Box::new(delete_dir::DeleteDataDir::new(hit(aim))),
-            Fault::ReadError { aim, after } => Box::new(read::Failing::new(hit(aim), *after)),
-            Fault::SyncError { aim } => Box::new(sync::Failing::new(hit(aim))),
-            Fault::SlowSync { aim, milliseconds } => {
-                preloaded(aim, &format!("slow {milliseconds}"))
+            Fault::FullDisk { target, left } => Box::new(disks::Full::new(hit(target), *left)),
+            Fault::DiskStaysFull { target } => Box::new(disks::StaysFull::new(hit(target))),
+            Fault::DeleteDataDir { target } => Box::new(DeleteDataDir::new(hit(target))),
+            Fault::ReadError { target, after } => Box::new(read::Failing::new(hit(target), *after)),
+            Fault::SyncError { target } => Box::new(sync::Failing::new(hit(target))),
+            Fault::SlowSync { target, milliseconds } => {
+                preloaded(target, &format!("slow {milliseconds}"))
             }
-            Fault::HungSync { aim } => preloaded(aim, "hang"),
-            Fault::HungReads { aim } => preloaded(aim, "hang-reads"),
-            Fault::DnsError { aim } => preloaded(aim, "dns-fail"),
-            Fault::HungDns { aim } => preloaded(aim, "dns-hang"),
-            Fault::Mtu { aim } => Box::new(network::Mtu(hit(aim))),
-            Fault::SlowDisk { aim, writes } => Box::new(cgroups::SlowDisk::new(hit(aim), *writes)),
-            Fault::HungDisk { aim } => Box::new(disks::Hung::new(hit(aim))),
-            Fault::PowerCut { aim } => Box::new(power::PowerCut::new(hit(aim))),
-            Fault::PowerCutAt { aim, place, empty_disk } => {
-                Box::new(power::PowerCutAt::new(hit(aim), place.clone(), *empty_disk))
+            Fault::HungSync { target } => preloaded(target, "hang"),
+            Fault::HungReads { target } => preloaded(target, "hang-reads"),
+            Fault::DnsError { target } => preloaded(target, "dns-fail"),
+            Fault::HungDns { target } => preloaded(target, "dns-hang"),
+            Fault::Mtu { target } => Box::new(network::Mtu(hit(target))),
+            Fault::SlowDisk { target, writes } => {
+                Box::new(cgroups::SlowDisk::new(hit(target), *writes))
+            }
+            Fault::HungDisk { target } => Box::new(disks::Hung::new(hit(target))),
+            Fault::PowerCut { target } => Box::new(power::PowerCut::new(hit(target))),
+            Fault::PowerCutAt { target, failpoint, empty_disk } => {
+                Box::new(power::PowerCutAt::new(hit(target), failpoint.clone(), *empty_disk))
             }
             Fault::PowerCutInChange => Box::new(power::PowerCutInChange::new(holder)),
             Fault::FirstStart { .. } => Box::new(power::FirstStart),
@@ -240,22 +244,22 @@ impl Fault {
             Fault::StopLeader => Box::new(rolling::StopLeader::new(holder)),
             Fault::Rolling => Box::new(rolling::Rolling::new(holder)),
             Fault::Rotate => Box::new(rotate::Rotate::default()),
-            Fault::Remove { aim } => Box::new(member::Remove::new(hit(aim))),
+            Fault::Remove { target } => Box::new(member::Remove::new(hit(target))),
             Fault::Add => Box::new(member::Add::new(holder)),
-            Fault::Replace { aim } => Box::new(member::Replace::new(hit(aim))),
-            Fault::Wipe { aim } => Box::new(wipe::Wipe::new(hit(aim))),
-            Fault::OldDisk { aim } => Box::new(wipe::OldDisk::new(hit(aim))),
-            Fault::Damage { aim, part, harm, draw } => {
-                Box::new(damage::Damage::new(hit(aim), *part, *harm, *draw))
+            Fault::Replace { target } => Box::new(member::Replace::new(hit(target))),
+            Fault::Wipe { target } => Box::new(wipe::Wipe::new(hit(target))),
+            Fault::OldDisk { target } => Box::new(wipe::OldDisk::new(hit(target))),
+            Fault::CorruptFile { target, part, corruption, draw } => {
+                Box::new(corrupt::CorruptFile::new(hit(target), *part, *corruption, *draw))
             }
-            Fault::DamagedWinner { aim, part, harm, draw } => {
-                Box::new(winner::CorruptWinner::new(hit(aim), *part, *harm, *draw))
+            Fault::CorruptCandidate { target, part, corruption, draw } => {
+                Box::new(candidate::CorruptCandidate::new(hit(target), *part, *corruption, *draw))
             }
             Fault::MixedVersions { draw } => Box::new(mixed::Mixed::new(*draw, holder)),
-            Fault::Operate { act, on, draw } => {
-                Box::new(operator::Operator::new(*act, on, *draw, holder))
+            Fault::Operate { action, on, draw } => {
+                Box::new(operator::Operator::new(*action, on, *draw, holder))
             }
-            Fault::CorruptSnapshot { aim } => Box::new(wipe::CorruptSnapshot::new(hit(aim))),
+            Fault::CorruptSnapshot { target } => Box::new(wipe::CorruptSnapshot::new(hit(target))),
         }
     }
 
@@ -268,7 +272,7 @@ impl Fault {
             Fault::HungSync { .. } | Fault::HungDisk { .. } => Defect::HungSync,
             Fault::HungReads { .. } => Defect::HungReads,
             Fault::FullDisk { .. } => Defect::FullDisk,
-            Fault::Mtu { aim } if aim.role == Role::TwoFollowers => Defect::FollowerLink,
+            Fault::Mtu { target } if target.role == Role::TwoFollowers => Defect::FollowerLink,
             Fault::Mtu { .. } => Defect::Links,
             Fault::DnsError { .. } | Fault::HungDns { .. } => Defect::Dns,
             _ => return None,
@@ -294,8 +298,8 @@ impl Fault {
             }
             Fault::Add | Fault::Replace { .. } => setup.spares = 1,
             Fault::Operate { .. } => (setup.spares, setup.operated) = (1, true),
-            Fault::FirstStart { place } if failpoints::ENABLED && Disk::can_mount().is_ok() => {
-                setup.first_crash = Some(place.clone());
+            Fault::FirstStart { failpoint } if failpoints::ENABLED && Disk::can_mount().is_ok() => {
+                setup.first_crash = Some(failpoint.clone());
             }
             _ => {}
         }

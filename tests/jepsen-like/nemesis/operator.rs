@@ -23,7 +23,7 @@ pub(crate) enum OperatorAction {
     /// Takes a point-in-time copy of each running target's disk.
     BackUp,
     /// Replaces the disk with its backup.
-    PutBack,
+    RollBack,
     /// A copy of the disk is started beside the original.
     Clone,
     Empty,
@@ -35,15 +35,15 @@ pub(crate) enum OperatorAction {
     Rename,
     Move,
     /// Another `--cluster.join`.
-    Relist,
+    ChangeJoin,
     /// No `--cluster.*` at all.
-    Unflag,
+    Standalone,
     /// Another `--cluster.bootstrap-expect`.
     Expect,
 }
 
 pub(super) struct Operator {
-    act: OperatorAction,
+    action: OperatorAction,
     on: Vec<usize>,
     draw: u64,
     holder: StepId,
@@ -51,18 +51,18 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    pub(super) fn new(act: OperatorAction, on: &[usize], draw: u64, holder: StepId) -> Operator {
-        Operator { act, on: on.to_vec(), draw, holder, done: Vec::new() }
+    pub(super) fn new(action: OperatorAction, on: &[usize], draw: u64, holder: StepId) -> Operator {
+        Operator { action, on: on.to_vec(), draw, holder, done: Vec::new() }
     }
 
     /// Whether the action only changes flags, so that the targets run during the fault.
     fn changes_flags(&self) -> bool {
         matches!(
-            self.act,
+            self.action,
             OperatorAction::Rename
                 | OperatorAction::Move
-                | OperatorAction::Relist
-                | OperatorAction::Unflag
+                | OperatorAction::ChangeJoin
+                | OperatorAction::Standalone
                 | OperatorAction::Expect
         )
     }
@@ -70,17 +70,17 @@ impl Operator {
     fn flag_overrides(&self, world: &World, number: usize) -> FlagOverrides {
         let one_of = |count: u64| usize::try_from(self.draw % count).unwrap();
         let default = FlagOverrides::default();
-        match self.act {
+        match self.action {
             OperatorAction::Rename => {
                 FlagOverrides { name: Some(format!("other-{}", number + 1)), ..default }
             }
             OperatorAction::Move => FlagOverrides { moved: true, ..default },
-            OperatorAction::Relist => {
+            OperatorAction::ChangeJoin => {
                 let others = (0..world.founders).filter(|other| *other != number);
                 let lists = [vec![number], others.take(1).collect(), (0..world.count()).collect()];
                 FlagOverrides { join: Some(lists[one_of(3)].clone()), ..default }
             }
-            OperatorAction::Unflag => FlagOverrides { standalone: true, ..default },
+            OperatorAction::Standalone => FlagOverrides { standalone: true, ..default },
             OperatorAction::Expect => {
                 FlagOverrides { bootstrap_expect: Some([1, 2, 5, 0][one_of(4)]), ..default }
             }
@@ -91,13 +91,13 @@ impl Operator {
     /// Applies the action to a stopped replica's disk, and describes the result.
     fn apply_to_disk(&self, world: &mut World, number: usize) -> Result<String, String> {
         let name = world.name(number).to_owned();
-        Ok(match self.act {
-            OperatorAction::PutBack => {
+        Ok(match self.action {
+            OperatorAction::RollBack => {
                 let disk = &world.replicas[number].disk;
                 let copy = disk.backup_path();
                 world.wipe(number)?;
                 tools::copy_dir(&copy, &world.replicas[number].disk.data())?;
-                world.record(EventKind::PutBack, number);
+                world.record(EventKind::RollBack, number);
                 format!("{name} has an old disk")
             }
             OperatorAction::Empty => {
@@ -124,7 +124,7 @@ impl Operator {
 impl Nemesis for Operator {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         world.record_if_replicated();
-        if self.act == OperatorAction::Rest {
+        if self.action == OperatorAction::Rest {
             world.rest();
             self.done.push("all replicas had time to settle".to_owned());
             return Ok(Affected::default());
@@ -136,17 +136,17 @@ impl Nemesis for Operator {
             // The targeted clone has not been started yet.
             self.on.push(usize::try_from(self.draw).unwrap() % world.founders);
         }
-        match self.act {
-            OperatorAction::PutBack => self.on.retain(has_copy),
+        match self.action {
+            OperatorAction::RollBack => self.on.retain(has_copy),
             OperatorAction::BackUp | OperatorAction::Clone | OperatorAction::Recover => {
                 self.on.retain(has_disk);
             }
             _ => {}
         }
-        if self.on.is_empty() || self.act == OperatorAction::Restore && !world.save() {
+        if self.on.is_empty() || self.action == OperatorAction::Restore && !world.save() {
             return Err(InjectError::NoTarget);
         }
-        match self.act {
+        match self.action {
             OperatorAction::BackUp => {
                 world.copy_disks(self.holder, &self.on)?;
                 self.done.push(format!("copied {}", world.names(&self.on)));
@@ -184,7 +184,7 @@ impl Nemesis for Operator {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        if self.act == OperatorAction::Rest {
+        if self.action == OperatorAction::Rest {
             return Ok(());
         }
         if self.changes_flags() {

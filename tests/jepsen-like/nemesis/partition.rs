@@ -23,9 +23,9 @@ pub(crate) enum Split {
     /// Each replica reaches only its two neighbours.
     Ring,
     /// The leader's outgoing traffic is dropped.
-    LeaderUnheard,
+    LeaderNoEgress,
     /// The leader's incoming traffic is dropped.
-    LeaderDeaf,
+    LeaderNoIngress,
     /// Every replica is isolated.
     All,
 }
@@ -41,7 +41,7 @@ impl Partition {
         Partition { split, draw, holder }
     }
 
-    fn aim(&self, role: Role, world: &World) -> Result<usize, InjectError> {
+    fn select(&self, role: Role, world: &World) -> Result<usize, InjectError> {
         Ok(Selector { role, draw: self.draw }.resolve(world)?[0])
     }
 
@@ -51,18 +51,18 @@ impl Partition {
         Random::new(self.draw).shuffle(&mut order);
         let position = |replica: usize| order.iter().position(|at| *at == replica).unwrap();
         let leader = match self.split {
-            Split::IsolateLeader | Split::LeaderUnheard | Split::LeaderDeaf => {
-                self.aim(Role::Leader, world)?
+            Split::IsolateLeader | Split::LeaderNoEgress | Split::LeaderNoIngress => {
+                self.select(Role::Leader, world)?
             }
-            Split::IsolateAny => self.aim(Role::Any, world)?,
+            Split::IsolateAny => self.select(Role::Any, world)?,
             Split::Halves | Split::Bridge | Split::Ring | Split::All => 0,
         };
         let half = (count - 1) / 2;
         // Whether what `from` sends to `to` is lost.
         let lost = |from: usize, to: usize| match self.split {
             Split::IsolateLeader | Split::IsolateAny => from == leader || to == leader,
-            Split::LeaderUnheard => from == leader,
-            Split::LeaderDeaf => to == leader,
+            Split::LeaderNoEgress => from == leader,
+            Split::LeaderNoIngress => to == leader,
             Split::Halves => (position(from) < half) != (position(to) < half),
             Split::Bridge => {
                 let side = |replica: usize| position(replica).cmp(&half);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::damage::check_rejection;
+use super::corrupt::check_rejection;
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
 use crate::support::eventually;

@@ -31,7 +31,6 @@ pub(crate) enum Role {
 /// Selects replicas by role; `draw` seeds the choice among replicas with that role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Selector {
-    #[serde(rename = "whom")]
     pub(crate) role: Role,
     pub(crate) draw: u64,
 }
@@ -84,8 +83,8 @@ pub(crate) struct Targets {
 }
 
 impl Targets {
-    pub(crate) fn new(aim: Selector, holder: StepId) -> Targets {
-        Targets { selector: aim, holder, on: Vec::new() }
+    pub(crate) fn new(selector: Selector, holder: StepId) -> Targets {
+        Targets { selector, holder, on: Vec::new() }
     }
 
     /// Turns off the targets' injected I/O errors, and starts them.

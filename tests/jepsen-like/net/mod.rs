@@ -22,7 +22,7 @@ pub(crate) const WEB_PORT: u16 = 9091;
 pub(crate) const PEER_PORT: u16 = 9092;
 
 /// The environment variable that selects the network type.
-pub(crate) const NETWORK_VAR: &str = "QUORUMGATE_PLACE";
+pub(crate) const NETWORK_VAR: &str = "QUORUMGATE_TEST_NETWORK";
 
 /// Whether loopback is requested even if namespaces are available.
 pub(crate) fn wants_loopback() -> bool {

@@ -152,11 +152,11 @@ impl Netns {
             let bucket = ["rate", &rate, "burst", "16kb", "latency", "400ms"];
             inside("tc", &[&["qdisc", "add", "dev", "eth0", "root", "tbf"], &bucket[..]].concat())?;
         }
-        if shape.repeat_percent > 0 {
+        if shape.duplicate_percent > 0 {
             let mut rules =
                 "table ip again { chain out { type filter hook output priority 0;\n".to_owned();
             for other in (0..self.altering.len()).filter(|other| *other != replica) {
-                let (to, percent) = (self.ip(other), shape.repeat_percent);
+                let (to, percent) = (self.ip(other), shape.duplicate_percent);
                 let _ = writeln!(
                     rules,
                     "ip daddr {to} meta l4proto tcp numgen random mod 100 < {percent} counter dup to {to} device \"eth0\""

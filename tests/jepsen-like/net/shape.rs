@@ -11,7 +11,7 @@ pub(crate) struct Shape {
     pub(crate) loss_percent: u64,
     /// The share of packets that are delayed behind later ones.
     pub(crate) reorder_percent: u64,
-    pub(crate) repeat_percent: u64,
+    pub(crate) duplicate_percent: u64,
     pub(crate) kilobits: Option<u64>,
     /// Flips a bit in each packet that starts a snapshot file.
     pub(crate) corrupt_snapshots: bool,

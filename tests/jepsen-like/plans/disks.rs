@@ -1,7 +1,7 @@
 //! Plans with disk faults: full, failing, hung, without power, or corrupt.
 
-use super::{DEFAULTS, Plan, aim, damage};
-use crate::disk::damage::Part;
+use super::{DEFAULTS, Plan, corrupt, select};
+use crate::disk::corrupt::Part;
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
 
@@ -9,13 +9,13 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "power-cut-any",
         description: "a power cut of one replica",
-        fault: |r, _| Fault::PowerCut { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::PowerCut { target: select(r, Role::Any) },
         ..DEFAULTS
     },
     Plan {
         name: "power-cut-majority",
         description: "a power cut of a majority that includes the leader",
-        fault: |r, _| Fault::PowerCut { aim: aim(r, Role::Majority) },
+        fault: |r, _| Fault::PowerCut { target: select(r, Role::Majority) },
         changes_leader: true,
         stays_available: false,
         ..DEFAULTS
@@ -24,7 +24,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "power-cut-all",
         description: "a power cut of all replicas at once",
         hold_ms: (0, 1500),
-        fault: |r, _| Fault::PowerCut { aim: aim(r, Role::All) },
+        fault: |r, _| Fault::PowerCut { target: select(r, Role::All) },
         changes_leader: true,
         stays_available: false,
         ..DEFAULTS
@@ -33,14 +33,14 @@ pub(super) const ALL: &[Plan] = &[
         name: "full-disk",
         description: "the disk of one replica has no space left",
         hold_ms: (2000, 5000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Any), left: 0 },
+        fault: |r, _| Fault::FullDisk { target: select(r, Role::Any), left: 0 },
         ..DEFAULTS
     },
     Plan {
         name: "full-disk-leader",
         description: "the disk of the leader has no space left",
         hold_ms: (2000, 5000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::Leader), left: 0 },
+        fault: |r, _| Fault::FullDisk { target: select(r, Role::Leader), left: 0 },
         changes_leader: true,
         ..DEFAULTS
     },
@@ -48,27 +48,27 @@ pub(super) const ALL: &[Plan] = &[
         name: "full-disk-all",
         description: "no disk has any space left",
         hold_ms: (2000, 4000),
-        fault: |r, _| Fault::FullDisk { aim: aim(r, Role::All), left: 0 },
+        fault: |r, _| Fault::FullDisk { target: select(r, Role::All), left: 0 },
         stays_available: false,
         ..DEFAULTS
     },
     Plan {
-        name: "full-for-good",
+        name: "disk-stays-full",
         description: "a disk stays full, whatever is freed, while another replica is down",
         hold_ms: (8000, 12_000),
         fault: |r, round| {
             let role = if round.is_multiple_of(2) { Role::Leader } else { Role::Follower };
-            Fault::FullForGood { aim: aim(r, role) }
+            Fault::DiskStaysFull { target: select(r, role) }
         },
         stays_available: false,
         ..DEFAULTS
     },
     Plan {
-        name: "gone-folder",
+        name: "delete-data-dir",
         description: "the data directory of a running replica is deleted, and it starts with an empty disk",
         hold_ms: (0, 2000),
         gap_ms: (3500, 5000),
-        fault: |r, _| Fault::GoneFolder { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::DeleteDataDir { target: select(r, Role::Any) },
         sends_snapshot: true,
         ..DEFAULTS
     },
@@ -78,7 +78,7 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (0, 1500),
         fault: |r, round| {
             let role = if round.is_multiple_of(2) { Role::All } else { Role::Any };
-            Fault::ReadError { aim: aim(r, role), after: r.between(0, 7) }
+            Fault::ReadError { target: select(r, role), after: r.between(0, 7) }
         },
         stays_available: false,
         ..DEFAULTS
@@ -86,7 +86,7 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "sync-error",
         description: "fsync fails on the leader",
-        fault: |r, _| Fault::SyncError { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::SyncError { target: select(r, Role::Leader) },
         changes_leader: true,
         ..DEFAULTS
     },
@@ -96,7 +96,7 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (3000, 6000),
         fault: |r, _| {
             let milliseconds = r.between(50, 400);
-            Fault::SlowSync { aim: aim(r, Role::Leader), milliseconds }
+            Fault::SlowSync { target: select(r, Role::Leader), milliseconds }
         },
         ..DEFAULTS
     },
@@ -104,14 +104,14 @@ pub(super) const ALL: &[Plan] = &[
         name: "slow-disk",
         description: "20 writes a second on the leader's disk",
         hold_ms: (3000, 6000),
-        fault: |r, _| Fault::SlowDisk { aim: aim(r, Role::Leader), writes: 20 },
+        fault: |r, _| Fault::SlowDisk { target: select(r, Role::Leader), writes: 20 },
         ..DEFAULTS
     },
     Plan {
         name: "hung-disk",
         description: "the leader's disk blocks all writes for up to 8 s",
         hold_ms: (3000, 8000),
-        fault: |r, _| Fault::HungDisk { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::HungDisk { target: select(r, Role::Leader) },
         ..DEFAULTS
     },
     Plan {
@@ -119,7 +119,7 @@ pub(super) const ALL: &[Plan] = &[
         description: "a replica starts with an empty disk",
         hold_ms: (0, 2000),
         gap_ms: (3500, 5000),
-        fault: |r, _| Fault::Wipe { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::Wipe { target: select(r, Role::Any) },
         sends_snapshot: true,
         ..DEFAULTS
     },
@@ -128,31 +128,31 @@ pub(super) const ALL: &[Plan] = &[
         description: "a replica starts with an older copy of its disk",
         hold_ms: (2500, 4000),
         gap_ms: (4000, 6000),
-        fault: |r, _| Fault::OldDisk { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::OldDisk { target: select(r, Role::Any) },
         ..DEFAULTS
     },
     Plan {
-        name: "damage-log",
+        name: "corrupt-log",
         description: "a stopped replica's log is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
-        fault: |r, round| damage(r, Part::Log, round),
+        fault: |r, round| corrupt(r, Part::Log, round),
         ..DEFAULTS
     },
     Plan {
-        name: "damage-state",
+        name: "corrupt-state",
         description: "a stopped replica's state database is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
-        fault: |r, round| damage(r, Part::State, round),
+        fault: |r, round| corrupt(r, Part::State, round),
         ..DEFAULTS
     },
     Plan {
-        name: "damage-snapshot",
+        name: "corrupt-snap-file",
         description: "a stopped replica's snapshot is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
-        fault: |r, round| damage(r, Part::Snapshots, round),
+        fault: |r, round| corrupt(r, Part::Snapshots, round),
         ..DEFAULTS
     },
     Plan {
@@ -160,7 +160,7 @@ pub(super) const ALL: &[Plan] = &[
         description: "each snapshot is corrupted in transit to a replica with an empty disk",
         hold_ms: (2500, 4000),
         gap_ms: (4000, 6000),
-        fault: |r, _| Fault::CorruptSnapshot { aim: aim(r, Role::Follower) },
+        fault: |r, _| Fault::CorruptSnapshot { target: select(r, Role::Follower) },
         sends_snapshot: true,
         ..DEFAULTS
     },

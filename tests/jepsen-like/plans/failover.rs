@@ -1,7 +1,7 @@
 //! Plans for fast failover: faults that resemble the leader's exit, and real exits. Their checks depend
 //! on the machine's load, so neither the short suite nor `chaos` uses them.
 
-use super::{DEFAULTS, Plan, aim};
+use super::{DEFAULTS, Plan, select};
 use crate::checkers::Guarantee;
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
@@ -23,14 +23,14 @@ pub(super) const ALL: &[Plan] = &[
         name: "reset-connections",
         description: "the leader's established peer connections are reset every 100 ms",
         hold_ms: (3000, 5000),
-        fault: |r, _| Fault::ResetConnections { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::ResetConnections { target: select(r, Role::Leader) },
         ..STABLE_TERM
     },
     Plan {
         name: "refuse-follower",
         description: "the leader refuses one follower's connections, and its own to that follower are reset",
         hold_ms: (2500, 4000),
-        fault: |r, _| Fault::RefuseFollower { aim: aim(r, Role::Follower) },
+        fault: |r, _| Fault::RefuseFollower { target: select(r, Role::Follower) },
         ..STABLE_TERM
     },
     Plan {
@@ -39,7 +39,7 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (20, 100),
         gap_ms: (500, 1200),
         fault: |r, round| Fault::RestartProxy {
-            aim: aim(r, [Role::Leader, Role::Follower, Role::All][round % 3]),
+            target: select(r, [Role::Leader, Role::Follower, Role::All][round % 3]),
         },
         ..STABLE_TERM
     },
@@ -54,13 +54,13 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "failover",
         description: "kill -9 of the leader; no write at a survivor may fail",
-        fault: |r, _| Fault::Kill { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::Kill { target: select(r, Role::Leader) },
         ..FAILOVER
     },
     Plan {
         name: "failover-sidecar",
         description: "kill -9 of the leader behind a proxy that still accepts connections for the dead process",
-        fault: |r, _| Fault::KillBehindProxy { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::KillBehindProxy { target: select(r, Role::Leader) },
         ..FAILOVER
     },
 ];

@@ -1,6 +1,6 @@
 //! Plans with membership changes, failpoint crashes, and overlapping faults.
 
-use super::{DEFAULTS, NEVER_MS, Plan, aim};
+use super::{DEFAULTS, NEVER_MS, Plan, select};
 use crate::failpoints;
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
@@ -12,7 +12,7 @@ pub(super) const ALL: &[Plan] = &[
         gap_ms: (2000, 3000),
         fault: |r, round| {
             let role = if round.is_multiple_of(2) { Role::Leader } else { Role::Any };
-            Fault::Remove { aim: aim(r, role) }
+            Fault::Remove { target: select(r, role) }
         },
         sends_snapshot: true,
         ..DEFAULTS
@@ -29,7 +29,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "member-replace",
         description: "another replica replaces a permanently lost one",
         gap_ms: (2000, 3000),
-        fault: |r, _| Fault::Replace { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::Replace { target: select(r, Role::Any) },
         sends_snapshot: true,
         ..DEFAULTS
     },
@@ -39,20 +39,20 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (0, 1000),
         gap_ms: (2500, 4000),
         fault: |r, round| {
-            let aim = aim(r, Role::Any);
-            if round.is_multiple_of(2) { Fault::Rolling } else { Fault::Wipe { aim } }
+            let target = select(r, Role::Any);
+            if round.is_multiple_of(2) { Fault::Rolling } else { Fault::Wipe { target } }
         },
         changes_leader: true,
         sends_snapshot: true,
         ..DEFAULTS
     },
     Plan {
-        name: "crash-places",
+        name: "crash-failpoints",
         description: "a crash at a failpoint, and a power cut",
         hold_ms: (0, 1000),
         fault: |r, round| {
-            let (place, empty_disk) = failpoints::ALL[round % failpoints::ALL.len()];
-            let role = match place {
+            let (failpoint, empty_disk) = failpoints::ALL[round % failpoints::ALL.len()];
+            let role = match failpoint {
                 // A restarted leader saves a vote when it follows its successor.
                 "vote-save-before" | "vote-save-after" => Role::Leader,
                 // Only a follower forwards, and a restarted leader may be reelected at once.
@@ -61,7 +61,11 @@ pub(super) const ALL: &[Plan] = &[
                 "respond" => Role::All,
                 _ => Role::Any,
             };
-            Fault::PowerCutAt { aim: aim(r, role), place: place.to_owned(), empty_disk }
+            Fault::PowerCutAt {
+                target: select(r, role),
+                failpoint: failpoint.to_owned(),
+                empty_disk,
+            }
         },
         stays_available: false,
         ..DEFAULTS
@@ -82,8 +86,8 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (0, 100),
         gap_ms: (NEVER_MS, NEVER_MS + 1),
         fault: |_, round| {
-            let place = failpoints::BOOTSTRAP[round % failpoints::BOOTSTRAP.len()].to_owned();
-            Fault::FirstStart { place }
+            let failpoint = failpoints::BOOTSTRAP[round % failpoints::BOOTSTRAP.len()].to_owned();
+            Fault::FirstStart { failpoint }
         },
         stays_available: false,
         ..DEFAULTS

@@ -10,7 +10,7 @@ mod partial;
 mod processes;
 
 use crate::checkers::Guarantee;
-use crate::disk::damage::{Corruption, Part};
+use crate::disk::corrupt::{Corruption, Part};
 use crate::failpoints;
 use crate::nemesis::Fault;
 use crate::nemesis::partition::Split;
@@ -58,7 +58,7 @@ const DEFAULTS: Plan = Plan {
     gap_ms: (2000, 4000),
     lanes: 1,
     audits: 0,
-    fault: |random, _| Fault::Kill { aim: aim(random, Role::Any) },
+    fault: |random, _| Fault::Kill { target: select(random, Role::Any) },
     stays_available: true,
     changes_leader: false,
     leader_changes_max: None,
@@ -66,7 +66,7 @@ const DEFAULTS: Plan = Plan {
     guarantee: None,
 };
 
-fn aim(random: &mut Random, role: Role) -> Selector {
+fn select(random: &mut Random, role: Role) -> Selector {
     Selector { role, draw: random.next() >> 32 }
 }
 
@@ -75,13 +75,14 @@ fn split(random: &mut Random, split: Split) -> Fault {
 }
 
 fn degrade(random: &mut Random, role: Role, shape: Shape) -> Fault {
-    Fault::Network { aim: aim(random, role), shape }
+    Fault::Network { target: select(random, role), shape }
 }
 
-fn damage(random: &mut Random, part: Part, round: usize) -> Fault {
-    let harm = [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail][round % 3];
-    let aim = aim(random, if round.is_multiple_of(2) { Role::Follower } else { Role::Leader });
-    Fault::Damage { aim, part, harm, draw: random.next() >> 32 }
+fn corrupt(random: &mut Random, part: Part, round: usize) -> Fault {
+    let corruption = [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail][round % 3];
+    let target =
+        select(random, if round.is_multiple_of(2) { Role::Follower } else { Role::Leader });
+    Fault::CorruptFile { target, part, corruption, draw: random.next() >> 32 }
 }
 
 const SHAPE: Shape = Shape {
@@ -89,7 +90,7 @@ const SHAPE: Shape = Shape {
     jitter_ms: 0,
     loss_percent: 0,
     reorder_percent: 0,
-    repeat_percent: 0,
+    duplicate_percent: 0,
     kilobits: None,
     corrupt_snapshots: false,
 };
@@ -104,7 +105,7 @@ fn overlapping() -> Vec<&'static Plan> {
     let mut plans = singles();
     let member = |plan: &&Plan| match plan.name {
         "member-remove" | "member-add" | "member-replace" => true,
-        "crash-places" => failpoints::ENABLED,
+        "crash-failpoints" => failpoints::ENABLED,
         _ => false,
     };
     plans.extend(members::ALL.iter().filter(member));

@@ -1,21 +1,22 @@
 //! Plans with multi-step faults that involve all replicas.
 
 use super::failover::STABLE_TERM;
-use super::{DEFAULTS, Plan, aim};
-use crate::disk::damage::{Corruption, Part};
+use super::{DEFAULTS, Plan, select};
+use crate::disk::corrupt::{Corruption, Part};
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
 
 pub(super) const ALL: &[Plan] = &[
     Plan {
-        name: "damaged-winner",
+        name: "corrupt-candidate",
         description: "the would-be leader's log is corrupted while one replica lags and the third is down",
         hold_ms: (4000, 7000),
         gap_ms: (3000, 5000),
-        fault: |r, round| Fault::DamagedWinner {
-            aim: aim(r, if round.is_multiple_of(2) { Role::Follower } else { Role::Leader }),
+        fault: |r, round| Fault::CorruptCandidate {
+            target: select(r, if round.is_multiple_of(2) { Role::Follower } else { Role::Leader }),
             part: if r.percent(25) { Part::Log } else { Part::LogEnd },
-            harm: [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail][round % 3],
+            corruption: [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail]
+                [round % 3],
             draw: r.next() >> 32,
         },
         changes_leader: true,
@@ -36,7 +37,7 @@ pub(super) const ALL: &[Plan] = &[
         hold_ms: (3500, 5000),
         gap_ms: (1000, 2500),
         fault: |r, round| match round % 3 {
-            2 => Fault::Kill { aim: aim(r, Role::Leader) },
+            2 => Fault::Kill { target: select(r, Role::Leader) },
             _ => Fault::Rotate,
         },
         ..DEFAULTS

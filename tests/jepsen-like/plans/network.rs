@@ -1,6 +1,6 @@
 //! Plans with network partitions and degraded links.
 
-use super::{DEFAULTS, Plan, SHAPE, aim, degrade, split};
+use super::{DEFAULTS, Plan, SHAPE, degrade, select, split};
 use crate::nemesis::Fault;
 use crate::nemesis::partition::Split;
 use crate::nemesis::targets::Role;
@@ -30,7 +30,7 @@ pub(super) const ALL: &[Plan] = &[
         ..DEFAULTS
     },
     Plan {
-        name: "apart",
+        name: "isolate-all",
         description: "every replica is isolated",
         fault: |r, _| split(r, Split::All),
         stays_available: false,
@@ -52,31 +52,31 @@ pub(super) const ALL: &[Plan] = &[
         ..DEFAULTS
     },
     Plan {
-        name: "leader-unheard",
+        name: "leader-no-egress",
         description: "the leader's outgoing peer traffic is dropped",
         hold_ms: (1500, 5000),
-        fault: |r, _| split(r, Split::LeaderUnheard),
+        fault: |r, _| split(r, Split::LeaderNoEgress),
         changes_leader: true,
         ..DEFAULTS
     },
     Plan {
-        name: "leader-deaf",
+        name: "leader-no-ingress",
         description: "the leader's incoming peer traffic is dropped",
         hold_ms: (1500, 5000),
-        fault: |r, _| split(r, Split::LeaderDeaf),
+        fault: |r, _| split(r, Split::LeaderNoIngress),
         changes_leader: true,
         ..DEFAULTS
     },
     Plan {
         name: "no-clients",
         description: "clients do not reach the leader; the replicas reach each other",
-        fault: |r, _| Fault::NoClients { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::NoClients { target: select(r, Role::Leader) },
         ..DEFAULTS
     },
     Plan {
         name: "reset",
         description: "peer connections to the leader get TCP resets",
-        fault: |r, _| Fault::Reset { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::Reset { target: select(r, Role::Leader) },
         ..DEFAULTS
     },
     Plan {
@@ -87,7 +87,7 @@ pub(super) const ALL: &[Plan] = &[
         ..DEFAULTS
     },
     Plan {
-        name: "far",
+        name: "high-latency",
         description: "peer traffic is delayed by 75 ± 50 ms",
         hold_ms: (3000, 6000),
         fault: |r, _| degrade(r, Role::All, Shape { delay_ms: 75, jitter_ms: 50, ..SHAPE }),
@@ -110,7 +110,7 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "duplicate",
         description: "25 percent of the packets are duplicated",
-        fault: |r, _| degrade(r, Role::All, Shape { repeat_percent: 25, ..SHAPE }),
+        fault: |r, _| degrade(r, Role::All, Shape { duplicate_percent: 25, ..SHAPE }),
         ..DEFAULTS
     },
     Plan {
@@ -120,7 +120,7 @@ pub(super) const ALL: &[Plan] = &[
         ..DEFAULTS
     },
     Plan {
-        name: "narrow",
+        name: "low-bandwidth",
         description: "the leader's outgoing traffic is limited to 250 kbit/s",
         hold_ms: (3000, 6000),
         fault: |r, _| degrade(r, Role::Leader, Shape { kilobits: Some(250), ..SHAPE }),

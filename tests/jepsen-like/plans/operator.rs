@@ -9,20 +9,20 @@ use crate::random::Random;
 const FOUNDERS: usize = 3;
 
 /// The actions and their relative weights.
-const ACTS: [(OperatorAction, u64); 14] = [
+const ACTIONS: [(OperatorAction, u64); 14] = [
     (OperatorAction::Rest, 6),
     (OperatorAction::Stop, 12),
     (OperatorAction::Kill, 10),
     (OperatorAction::BackUp, 13),
-    (OperatorAction::PutBack, 12),
+    (OperatorAction::RollBack, 12),
     (OperatorAction::Clone, 9),
     (OperatorAction::Empty, 9),
     (OperatorAction::Recover, 7),
     (OperatorAction::Restore, 5),
     (OperatorAction::Rename, 3),
     (OperatorAction::Move, 5),
-    (OperatorAction::Relist, 5),
-    (OperatorAction::Unflag, 5),
+    (OperatorAction::ChangeJoin, 5),
+    (OperatorAction::Standalone, 5),
     (OperatorAction::Expect, 5),
 ];
 
@@ -33,7 +33,7 @@ pub(super) const ALL: &[Plan] = &[Plan {
     gap_ms: (300, 4000),
     lanes: 2,
     fault: |random, _| Fault::Operate {
-        act: act(random),
+        action: action(random),
         on: targets(random),
         draw: random.next() >> 32,
     },
@@ -41,14 +41,14 @@ pub(super) const ALL: &[Plan] = &[Plan {
     ..DEFAULTS
 }];
 
-fn act(random: &mut Random) -> OperatorAction {
-    let mut left = random.below(ACTS.iter().map(|(_, share)| share).sum());
-    let chosen = ACTS.iter().find(|(_, share)| {
+fn action(random: &mut Random) -> OperatorAction {
+    let mut left = random.below(ACTIONS.iter().map(|(_, share)| share).sum());
+    let chosen = ACTIONS.iter().find(|(_, share)| {
         let is_here = left < *share;
         left = left.saturating_sub(*share);
         is_here
     });
-    chosen.map_or(OperatorAction::Stop, |(act, _)| *act)
+    chosen.map_or(OperatorAction::Stop, |(action, _)| *action)
 }
 
 /// Chooses the targets: usually one, sometimes two, occasionally all founders.

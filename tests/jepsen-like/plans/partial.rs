@@ -1,6 +1,6 @@
 //! Plans with partial failures, each of which is audited: see `run/audit.rs`.
 
-use super::{DEFAULTS, Plan, aim};
+use super::{DEFAULTS, Plan, select};
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
 
@@ -16,46 +16,48 @@ pub(super) const ALL: &[Plan] = &[
         description: "fsync takes 2 s, and finally 0.5 to 1 s on all replicas",
         audits: 4,
         fault: |r, round| match round {
-            3 => Fault::SlowSync { aim: aim(r, Role::All), milliseconds: r.between(500, 1000) },
-            _ => Fault::SlowSync { aim: aim(r, ROLES[round]), milliseconds: 2000 },
+            3 => {
+                Fault::SlowSync { target: select(r, Role::All), milliseconds: r.between(500, 1000) }
+            }
+            _ => Fault::SlowSync { target: select(r, ROLES[round]), milliseconds: 2000 },
         },
         ..AUDITED
     },
     Plan {
         name: "partial-hung-sync",
         description: "fsync hangs",
-        fault: |r, round| Fault::HungSync { aim: aim(r, ROLES[round]) },
+        fault: |r, round| Fault::HungSync { target: select(r, ROLES[round]) },
         ..AUDITED
     },
     Plan {
         name: "partial-hung-reads",
         description: "reads of the data directory hang",
-        fault: |r, round| Fault::HungReads { aim: aim(r, ROLES[round]) },
+        fault: |r, round| Fault::HungReads { target: select(r, ROLES[round]) },
         ..AUDITED
     },
     Plan {
         name: "partial-full-disk",
         description: "less than half of the disk reserve is free",
-        fault: |r, round| Fault::FullDisk { aim: aim(r, ROLES[round]), left: 20 << 20 },
+        fault: |r, round| Fault::FullDisk { target: select(r, ROLES[round]), left: 20 << 20 },
         ..AUDITED
     },
     Plan {
         name: "partial-mtu",
         description: "links drop large packets, finally only between two followers",
         audits: 4,
-        fault: |r, round| Fault::Mtu { aim: aim(r, ROLES[round]) },
+        fault: |r, round| Fault::Mtu { target: select(r, ROLES[round]) },
         ..AUDITED
     },
     Plan {
         name: "partial-dns-error",
         description: "lookups of the peers' names fail",
-        fault: |r, round| Fault::DnsError { aim: aim(r, ROLES[round]) },
+        fault: |r, round| Fault::DnsError { target: select(r, ROLES[round]) },
         ..AUDITED
     },
     Plan {
         name: "partial-hung-dns",
         description: "lookups of the peers' names hang",
-        fault: |r, round| Fault::HungDns { aim: aim(r, ROLES[round]) },
+        fault: |r, round| Fault::HungDns { target: select(r, ROLES[round]) },
         ..AUDITED
     },
 ];

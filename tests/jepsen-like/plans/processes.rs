@@ -1,6 +1,6 @@
 //! Plans that kill, stop, pause or throttle processes, or shift their clocks.
 
-use super::{DEFAULTS, Plan, aim};
+use super::{DEFAULTS, Plan, select};
 use crate::nemesis::Fault;
 use crate::nemesis::targets::Role;
 
@@ -9,7 +9,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "kill-leader",
         description: "kill -9 of the leader",
         hold_ms: (0, 3000),
-        fault: |r, _| Fault::Kill { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::Kill { target: select(r, Role::Leader) },
         changes_leader: true,
         ..DEFAULTS
     },
@@ -22,7 +22,7 @@ pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "kill-majority",
         description: "kill -9 of a majority that includes the leader",
-        fault: |r, _| Fault::Kill { aim: aim(r, Role::Majority) },
+        fault: |r, _| Fault::Kill { target: select(r, Role::Majority) },
         changes_leader: true,
         stays_available: false,
         ..DEFAULTS
@@ -31,7 +31,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "kill-all",
         description: "kill -9 of all replicas at once",
         hold_ms: (0, 2000),
-        fault: |r, _| Fault::Kill { aim: aim(r, Role::All) },
+        fault: |r, _| Fault::Kill { target: select(r, Role::All) },
         changes_leader: true,
         stays_available: false,
         ..DEFAULTS
@@ -40,7 +40,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "pause-leader",
         description: "SIGSTOP of the leader, SIGCONT later",
         hold_ms: (200, 4000),
-        fault: |r, _| Fault::Pause { aim: aim(r, Role::Leader) },
+        fault: |r, _| Fault::Pause { target: select(r, Role::Leader) },
         changes_leader: true,
         ..DEFAULTS
     },
@@ -48,7 +48,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "pause-any",
         description: "SIGSTOP of any replica, SIGCONT later",
         hold_ms: (200, 5000),
-        fault: |r, _| Fault::Pause { aim: aim(r, Role::Any) },
+        fault: |r, _| Fault::Pause { target: select(r, Role::Any) },
         ..DEFAULTS
     },
     Plan {
@@ -79,7 +79,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "cpu",
         description: "8 percent of one CPU for the leader",
         hold_ms: (3000, 6000),
-        fault: |r, _| Fault::Cpu { aim: aim(r, Role::Leader), percent: 8 },
+        fault: |r, _| Fault::Cpu { target: select(r, Role::Leader), percent: 8 },
         stays_available: false,
         ..DEFAULTS
     },
@@ -87,7 +87,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "memory",
         description: "no more than 1 MiB of new memory for one replica; the kernel kills it at the limit",
         hold_ms: (4000, 7000),
-        fault: |r, _| Fault::Memory { aim: aim(r, Role::Any), mebibytes: 1 },
+        fault: |r, _| Fault::Memory { target: select(r, Role::Any), mebibytes: 1 },
         stays_available: false,
         ..DEFAULTS
     },
@@ -95,7 +95,7 @@ pub(super) const ALL: &[Plan] = &[
         name: "clock-jump",
         description: "the leader's wall clock is off by up to an hour",
         fault: |r, round| Fault::Clock {
-            aim: aim(r, Role::Leader),
+            target: select(r, Role::Leader),
             milliseconds: [3_600_000, -3_600_000, 30_000, -30_000][round % 4],
         },
         leader_changes_max: Some(0),
@@ -110,7 +110,7 @@ pub(super) const ALL: &[Plan] = &[
         fault: |r, round| {
             let off = i64::try_from(r.between(50, 450)).unwrap();
             let milliseconds = if round.is_multiple_of(2) { off } else { -off };
-            Fault::Clock { aim: aim(r, Role::Any), milliseconds }
+            Fault::Clock { target: select(r, Role::Any), milliseconds }
         },
         leader_changes_max: Some(0),
         stays_available: false,

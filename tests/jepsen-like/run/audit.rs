@@ -1,5 +1,5 @@
 //! Audits a partial failure: asks the signals and tools at every replica, kills as many replicas as
-//! they can spare, and tries the rest. The checkers `availability` and `truth` judge the record.
+//! they can spare, and tries the rest. The checkers `availability` and `diagnosis` judge the record.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;

@@ -232,8 +232,8 @@ impl<'a> NemesisRunner<'a> {
 /// The fault's name in reports and evidence.
 fn name(fault: &Fault) -> String {
     let json = serde_json::to_value(fault).unwrap();
-    let targets = json["aim"]["whom"].as_str().or_else(|| json["split"].as_str());
-    let detail = ["place", "part", "act"].iter().find_map(|key| json[key].as_str());
+    let targets = json["target"]["role"].as_str().or_else(|| json["split"].as_str());
+    let detail = ["failpoint", "part", "action"].iter().find_map(|key| json[key].as_str());
     let words = [json["kind"].as_str(), targets, detail];
     words.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }

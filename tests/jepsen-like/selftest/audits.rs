@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::signs::{SECOND, op};
+use super::health_signals::{SECOND, op};
 use super::{Failed, verdict_of};
 use crate::checkers::{Audit, Defect, Evidence, Finding, StatusSample, View};
 use crate::history::{Action, History, Op};
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 const AVAILABILITY: &[&str] = &["availability"];
-const TRUTH: &[&str] = &["truth"];
-const BOTH: &[&str] = &["availability", "truth"];
+const DIAGNOSIS: &[&str] = &["diagnosis"];
+const BOTH: &[&str] = &["availability", "diagnosis"];
 
 struct Record {
     audit: Audit,
@@ -83,8 +83,8 @@ const ROWS: &[Row] = &[
     (slow, |_| (), &[]),
     (slow, |it| it.terms = [1, 2], AVAILABILITY),
     (slow, |it| _ = it.fail_after_stop(), BOTH),
-    (slow, |it| it.view("b").rollout_passed = false, TRUTH),
-    (slow, |it| it.view("b").tolerance = Some(0), TRUTH),
+    (slow, |it| it.view("b").rollout_passed = false, DIAGNOSIS),
+    (slow, |it| it.view("b").tolerance = Some(0), DIAGNOSIS),
     (hung, |it| it.terms = [1, 2], &[]),
     (hung, |it| it.fail_push(8, "a"), &[]),
     (hung, |it| it.fail_push(11, "c"), &[]),
@@ -92,18 +92,18 @@ const ROWS: &[Row] = &[
     (hung, |it| it.ops[0].returned = 11 * SECOND, AVAILABILITY),
     (hung, |it| it.ops[3].returned = 11 * SECOND, AVAILABILITY),
     (hung, |it| it.audit.errors.push("503".to_owned()), AVAILABILITY),
-    (hung, |it| it.view("c").unready = None, TRUTH),
-    (hung, |it| it.view("b").tolerance = None, TRUTH),
-    (hung, |it| it.view("b").status.clear(), TRUTH),
-    (hung, |it| it.view("b").alerts.clear(), TRUTH),
-    (hung, |it| drop(it.view("a").metric.insert("c".to_owned(), "link".to_owned())), TRUTH),
-    (hung, |it| drop(it.view("c").status.insert("b".to_owned(), "disk".to_owned())), TRUTH),
-    (hung, |it| it.fail_after_stop().view("c").rollout_passed = true, TRUTH),
+    (hung, |it| it.view("c").unready = None, DIAGNOSIS),
+    (hung, |it| it.view("b").tolerance = None, DIAGNOSIS),
+    (hung, |it| it.view("b").status.clear(), DIAGNOSIS),
+    (hung, |it| it.view("b").alerts.clear(), DIAGNOSIS),
+    (hung, |it| drop(it.view("a").metric.insert("c".to_owned(), "link".to_owned())), DIAGNOSIS),
+    (hung, |it| drop(it.view("c").status.insert("b".to_owned(), "disk".to_owned())), DIAGNOSIS),
+    (hung, |it| it.fail_after_stop().view("c").rollout_passed = true, DIAGNOSIS),
     (all_hung, |it| it.fail_after_stop().view("c").rollout_passed = true, &[]),
-    (all_hung, |it| it.fail_after_stop().view("c").tolerance = Some(1), TRUTH),
+    (all_hung, |it| it.fail_after_stop().view("c").tolerance = Some(1), DIAGNOSIS),
     (all_full, |it| it.fail_push(11, "a"), &[]),
     (all_full, |it| _ = it.fail_after_stop(), AVAILABILITY),
-    (all_full, |it| it.view("a").unready = Some(String::new()), TRUTH),
+    (all_full, |it| it.view("a").unready = Some(String::new()), DIAGNOSIS),
 ];
 
 pub(super) fn each_violation_is_caught() -> Result<(), Failed> {

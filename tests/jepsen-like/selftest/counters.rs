@@ -44,8 +44,8 @@ pub(super) const BAD: [Bad; 15] = [
     counted("lost_before_a_wipe", &[Acknowledged(0), Scrape(&[]), Wipe], "acknowledged"),
     counted("lost_after_a_wipe", &[Wipe, Acknowledged(0), Scrape(&[])], "acknowledged"),
     counted("retry_after_a_wipe", &[Acknowledged(0), Wipe, Acknowledged(0), Scrape(&[0])], "wipe"),
-    ("addition_not_found", &[Rejected(0, 404)], "answers", "404"),
-    ("addition_in_conflict", &[Rejected(0, 409)], "answers", "409"),
+    ("addition_not_found", &[Rejected(0, 404)], "valid_responses", "404"),
+    ("addition_in_conflict", &[Rejected(0, 409)], "valid_responses", "409"),
 ];
 
 const fn counted(name: &'static str, steps: &'static [Step], text: &'static str) -> Bad {
@@ -149,9 +149,9 @@ pub(super) fn legal() -> Result<(), Failed> {
 pub(super) fn mixed_versions() -> Result<(), Failed> {
     let evidence = Evidence { has_other_version: true, ..Evidence::default() };
     let counted = history(&[Rejected(0, 404), Rejected(1, 409), Scrape(&[1])]);
-    require(&verdict_of(&counted, &evidence, "answers"), None)?;
+    require(&verdict_of(&counted, &evidence, "valid_responses"), None)?;
     require(&verdict_of(&counted, &evidence, "counters"), Some("rejected"))?;
-    require(&verdict_of(&history(&[Rejected(0, 400)]), &evidence, "answers"), Some("400"))
+    require(&verdict_of(&history(&[Rejected(0, 400)]), &evidence, "valid_responses"), Some("400"))
 }
 
 /// An operator's actions may excuse a lost increment, but none that counts twice.

@@ -6,8 +6,8 @@ use std::process::ExitStatus;
 
 use super::Failed;
 use crate::checkers::StatusSample;
-use crate::disk::damage::{Corruption, Part, corrupt};
-use crate::nemesis::damage::check_rejection;
+use crate::disk::corrupt::{Corruption, Part, corrupt};
+use crate::nemesis::corrupt::check_rejection;
 use crate::nemesis::partition::minority;
 use crate::net::{Cut, alter};
 use crate::plans;
@@ -44,12 +44,12 @@ pub(super) fn schedules() -> Result<(), Failed> {
 pub(super) fn minorities() -> Result<(), Failed> {
     let link = |from, to| Cut::Link { from, to };
     let isolated = [link(0, 1), link(1, 0), link(0, 2), link(2, 0)];
-    let unheard = [link(0, 1), link(0, 2)];
+    let no_egress = [link(0, 1), link(0, 2)];
     let bridge = [link(0, 1), link(1, 0)];
     let apart: Vec<Cut> = (0..3).flat_map(|a| (0..3).map(move |b| link(a, b))).collect();
     for (cuts, expected) in [
         (&isolated[..], vec![0]),
-        (&unheard, vec![0]),
+        (&no_egress, vec![0]),
         (&bridge, vec![]),
         (&apart, vec![0, 1, 2]),
         (&[Cut::Clients { to: 0 }], vec![]),

@@ -6,11 +6,11 @@ mod counters;
 mod evidence;
 mod failover;
 mod faults;
+mod health_signals;
 mod mutate;
 mod operator;
 mod oracle;
 mod plain;
-mod signs;
 mod simulate;
 mod sweeps;
 mod writers;
@@ -257,20 +257,50 @@ static BROKEN: [Broken; 66] = [
     broken("stuck", Style::Puts, evidence::stuck, &["coverage"]),
     broken("unreadable", Style::Puts, evidence::unreadable, &["coverage"]),
     broken("unrecorded", Style::Puts, evidence::unrecorded, &["coverage"]),
-    broken("unexpected_response", Style::Mix, evidence::unexpected_response, &["answers"]),
+    broken("unexpected_response", Style::Mix, evidence::unexpected_response, &["valid_responses"]),
     broken("idle", Style::Puts, evidence::idle, &["coverage"]),
-    broken("silent_alert", Style::Puts, signs::silent_alert, &["signs"]),
-    broken("silent_status", Style::Puts, signs::silent_status, &["signs"]),
-    broken("ready_while_pushes_fail", Style::Puts, signs::ready_while_pushes_fail, &["signs"]),
-    broken("ready_without_a_quorum", Style::Puts, signs::ready_without_a_quorum, &["signs"]),
-    broken("lasting_alert", Style::Puts, signs::lasting_alert, &["signs"]),
-    broken("never_ready_again", Style::Puts, signs::never_ready_again, &["signs"]),
-    broken("ready_with_a_full_disk", Style::Puts, signs::ready_with_a_full_disk, &["signs"]),
-    broken("different_final_states", Style::Puts, operator::different_final_states, &["one_truth"]),
-    broken("one_sided_push", Style::Puts, operator::one_sided_push, &["one_truth"]),
-    broken("intact_but_unavailable", Style::Puts, operator::intact_but_unavailable, &["one_truth"]),
+    broken("silent_alert", Style::Puts, health_signals::silent_alert, &["health_signals"]),
+    broken("silent_status", Style::Puts, health_signals::silent_status, &["health_signals"]),
+    broken(
+        "ready_while_pushes_fail",
+        Style::Puts,
+        health_signals::ready_while_pushes_fail,
+        &["health_signals"],
+    ),
+    broken(
+        "ready_without_a_quorum",
+        Style::Puts,
+        health_signals::ready_without_a_quorum,
+        &["health_signals"],
+    ),
+    broken("lasting_alert", Style::Puts, health_signals::lasting_alert, &["health_signals"]),
+    broken(
+        "never_ready_again",
+        Style::Puts,
+        health_signals::never_ready_again,
+        &["health_signals"],
+    ),
+    broken(
+        "ready_with_a_full_disk",
+        Style::Puts,
+        health_signals::ready_with_a_full_disk,
+        &["health_signals"],
+    ),
+    broken(
+        "different_final_states",
+        Style::Puts,
+        operator::different_final_states,
+        &["convergence"],
+    ),
+    broken("one_sided_push", Style::Puts, operator::one_sided_push, &["convergence"]),
+    broken(
+        "intact_but_unavailable",
+        Style::Puts,
+        operator::intact_but_unavailable,
+        &["convergence"],
+    ),
     broken("split_brain", Style::Puts, operator::split_brain, &["one_cluster"]),
-    broken("no_remedy", Style::Puts, operator::no_remedy, &["way_out"]),
+    broken("no_remedy", Style::Puts, operator::no_remedy, &["recovery_hint"]),
     broken("lost_with_one_disk", Style::Puts, operator::lost_with_one_disk, &["no_lost_push"]),
 ];
 
@@ -346,7 +376,7 @@ fn all() -> Vec<Test> {
         test("audits::each_violation_is_caught", audits::each_violation_is_caught),
         test("failover::terms", failover::terms),
         test("failover::writes", failover::writes),
-        test("signs::valid", signs::valid),
+        test("health_signals::valid", health_signals::valid),
         test("operator::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)
         }),

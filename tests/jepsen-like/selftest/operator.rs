@@ -95,7 +95,7 @@ pub(super) fn split_brain(run: &Run) -> Option<Run> {
 
 /// A push is lost although only one disk was rolled back, after full replication.
 pub(super) fn lost_with_one_disk(run: &Run) -> Option<Run> {
-    Some(operated(&mutate::lost_push(run)?, &[(EventKind::Level, "c"), (EventKind::PutBack, "a")]))
+    Some(operated(&mutate::lost_push(run)?, &[(EventKind::Level, "c"), (EventKind::RollBack, "a")]))
 }
 
 /// Pushes may be lost if two of three disks were emptied, or one while the others may have lagged.

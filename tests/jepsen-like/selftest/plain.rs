@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::simulate::{Script, Style, simulate};
-use super::{Failed, signs};
+use super::{Failed, health_signals};
 use crate::checkers::Evidence;
 use crate::client::perform;
 use crate::history::{Action, Cell, History, MIXED, Outcome};
@@ -39,7 +39,7 @@ pub(super) fn files() -> Result<(), Failed> {
         relayed: 10,
     };
     let (history, evidence) =
-        signs::never_ready_again(&simulate(&script)).ok_or("no health samples")?;
+        health_signals::never_ready_again(&simulate(&script)).ok_or("no health samples")?;
     let dir = tempfile::tempdir().map_err(text)?;
     let (ops, rest) = (dir.path().join("history"), dir.path().join("evidence"));
     history.write(&ops).map_err(text)?;

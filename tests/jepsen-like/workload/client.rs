@@ -53,18 +53,18 @@ pub(super) struct Client {
 
 impl Client {
     /// Retries `retry` at the next replica, or performs a new operation. Returns the next retry, if any.
-    pub(super) fn act(&mut self, retry: Option<Retry>) -> Option<Retry> {
+    pub(super) fn step(&mut self, retry: Option<Retry>) -> Option<Retry> {
         let retry = if let Some(retry) = retry {
             Retry { replica: retry.replica + 1, left: retry.left - 1, ..retry }
         } else {
-            let Step { action, repeats } = self.plan.step(self.shared.now());
+            let Step { action, retries } = self.plan.step(self.shared.now());
             self.turn += usize::from(self.hops);
-            if repeats == 0 {
+            if retries == 0 {
                 self.attempt(self.turn, &action, None);
                 return None;
             }
             let key = format!("{}-{}-{}", self.shared.job, self.plan.number, self.ops.len());
-            Retry { action, key, left: repeats, replica: self.turn }
+            Retry { action, key, left: retries, replica: self.turn }
         };
         self.attempt(retry.replica, &retry.action, Some(retry.key.clone()));
         (retry.left > 0).then_some(retry)

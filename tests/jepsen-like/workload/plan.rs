@@ -13,7 +13,7 @@ const CHANGES_PER_GROUP: u64 = 250;
 /// `Churn` performs only one in this many wipes, so that thousands of groups accumulate.
 const WIPES_MADE: u64 = 8;
 /// An indeterminate wipe would excuse the loss of any later push, so wipes are retried this often.
-const WIPE_REPEATS: u32 = 8;
+const WIPE_RETRIES: u32 = 8;
 const LARGE_GROUPS: u64 = 4;
 /// A series of a large body has about four hundred bytes.
 const LARGE_SERIES_MIN: u64 = 2_500;
@@ -28,7 +28,7 @@ type Choice = (u64, fn(&mut Generator, u64) -> Action);
 pub(super) struct Step {
     pub(super) action: Action,
     /// Retries with the same key after the first attempt.
-    pub(super) repeats: u32,
+    pub(super) retries: u32,
 }
 
 /// One client's operation generator.
@@ -76,14 +76,14 @@ impl Generator {
                 )
             }
         };
-        let repeats = match action {
-            Action::Wipe => WIPE_REPEATS,
+        let retries = match action {
+            Action::Wipe => WIPE_RETRIES,
             _ if self.kind == Kind::Retries && action != Action::Scrape => {
                 u32::try_from(self.random.below(4)).unwrap_or(0)
             }
             _ => 0,
         };
-        Step { action, repeats }
+        Step { action, retries }
     }
 
     /// The per-mille share of scrapes that yields about one scrape per second.

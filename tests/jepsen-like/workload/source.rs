@@ -37,14 +37,14 @@ pub(super) struct Source {
     number: u64,
     /// Send times and retry delays use separate random streams from the operations.
     timing: Random,
-    repeating: Random,
+    retry_timing: Random,
     /// Mean nanoseconds between two operations.
     pause: f64,
     /// When the next operation is due.
     due: u64,
     workers: Vec<Worker>,
     /// Pending retries and their due times.
-    repeats: Vec<(u64, Retry)>,
+    retries: Vec<(u64, Retry)>,
     /// Retries requested by clients and not yet scheduled; at most one per client.
     retry_requests: (SyncSender<Retry>, Receiver<Retry>),
 }
@@ -58,10 +58,10 @@ impl Source {
             load: load.clone(),
             number,
             timing: Random::stream(load.seed, 3 * load.stream(number) + 1),
-            repeating: Random::stream(load.seed, 3 * load.stream(number) + 2),
+            retry_timing: Random::stream(load.seed, 3 * load.stream(number) + 2),
             pause: 1e9 * sources / f64::from(load.ops_per_second),
             workers: Vec::new(),
-            repeats: Vec::new(),
+            retries: Vec::new(),
             retry_requests: sync_channel(CLIENTS_MAX),
         }
     }
@@ -106,10 +106,10 @@ impl Source {
     fn repeat_due(&mut self) -> Option<Retry> {
         let now = self.shared.now();
         for retry in self.retry_requests.1.try_iter() {
-            self.repeats.push((now + retry_delay(&mut self.repeating), retry));
+            self.retries.push((now + retry_delay(&mut self.retry_timing), retry));
         }
-        let at = self.repeats.iter().position(|(at, _)| *at <= now)?;
-        Some(self.repeats.swap_remove(at).1)
+        let at = self.retries.iter().position(|(at, _)| *at <= now)?;
+        Some(self.retries.swap_remove(at).1)
     }
 
     /// Adds a client unless the limit is reached, and returns its index.
@@ -159,7 +159,7 @@ fn serve(
     retry_requests: &SyncSender<Retry>,
 ) -> Vec<Op> {
     for retry in inbox {
-        if let Some(retry) = client.act(retry) {
+        if let Some(retry) = client.step(retry) {
             // The source outlives its clients.
             let _sent = retry_requests.send(retry);
         }

@@ -91,7 +91,7 @@ fn perform(target: &Target, action: SweepAction, epoch: Instant) -> SweepOp {
             let ttl = Vec::from_iter(ttl.as_deref().map(|ttl| ("X-Pushgateway-TTL", ttl)));
             http::request(
                 "PUT",
-                &format!("/metrics/job/swept/batch/{batch}/place/{position}"),
+                &format!("/metrics/job/swept/batch/{batch}/position/{position}"),
                 &ttl,
                 b"",
             )
@@ -109,7 +109,7 @@ fn perform(target: &Target, action: SweepAction, epoch: Instant) -> SweepOp {
     let listed = response.and_then(|response| {
         let document: Value = serde_json::from_slice(&response.body).ok()?;
         let number = |group: &Value, label| group["labels"][label].as_str()?.parse().ok();
-        let member = |group| number(group, "batch").zip(number(group, "place"));
+        let member = |group| number(group, "batch").zip(number(group, "position"));
         document["data"]["groups"].as_array()?.iter().map(member).collect()
     });
     SweepOp { action, called, returned, index, listed }

@@ -4,7 +4,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use super::World;
-use crate::nemesis::damage::EXIT_REJECTED;
+use crate::nemesis::corrupt::EXIT_REJECTED;
 use crate::replica::StepId;
 
 /// How long after a fault an exit is still excused, since a failing process first drains its work.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::World;
 use crate::checkers::{EventKind, FinalState, OperatorEvent};
-use crate::nemesis::damage::EXIT_REJECTED;
+use crate::nemesis::corrupt::EXIT_REJECTED;
 use crate::replica::overrides::FlagOverrides;
 use crate::replica::{StepId, status};
 use crate::support::{eventually, http, process, tools};

@@ -34,7 +34,12 @@ pub(crate) enum Corruption {
 const END_BYTES: u64 = 16 << 10;
 
 /// Corrupts one file and describes the change; `None` if there was nothing to corrupt.
-pub(crate) fn corrupt(data: &Path, part: Part, harm: Corruption, draw: u64) -> Option<String> {
+pub(crate) fn corrupt(
+    data: &Path,
+    part: Part,
+    corruption: Corruption,
+    draw: u64,
+) -> Option<String> {
     let dir = data.join(match part {
         Part::Log | Part::LogEnd => "raft-log",
         Part::State => "state",
@@ -63,7 +68,7 @@ pub(crate) fn corrupt(data: &Path, part: Part, harm: Corruption, draw: u64) -> O
     let before = std::fs::read(&file).ok()?;
     let mut bytes = before.clone();
     let (at, used) = (usize::try_from(at).ok()?, usize::try_from(used).ok()?);
-    match harm {
+    match corruption {
         Corruption::BitFlip => bytes[at] ^= 1 << (random.next() % 8),
         Corruption::ZeroedPage => {
             let page = at / 4096 * 4096;
@@ -80,7 +85,7 @@ pub(crate) fn corrupt(data: &Path, part: Part, harm: Corruption, draw: u64) -> O
     }
     std::fs::write(&file, bytes).ok()?;
     let name = file.strip_prefix(data).unwrap_or(&file).display().to_string();
-    Some(format!("{harm:?} in {name} near byte {at} of {used}"))
+    Some(format!("{corruption:?} in {name} near byte {at} of {used}"))
 }
 
 /// The file's length without trailing zeroes.

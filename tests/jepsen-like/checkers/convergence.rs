@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::case::Case;
 use super::{FinalState, Finding, OperatorLog, StatusSample};
 
-pub(super) const NAME: &str = "one_truth";
+pub(super) const NAME: &str = "convergence";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let Some(operator_log) = &case.evidence.operator_log else {

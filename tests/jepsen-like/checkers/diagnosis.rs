@@ -5,7 +5,7 @@ use super::Finding;
 use super::audit::{Audit, Defect, View, check_each};
 use super::case::Case;
 
-pub(super) const NAME: &str = "truth";
+pub(super) const NAME: &str = "diagnosis";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     check_each(case, |audit| {

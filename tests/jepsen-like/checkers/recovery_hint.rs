@@ -3,7 +3,7 @@
 use super::Finding;
 use super::case::Case;
 
-pub(super) const NAME: &str = "way_out";
+pub(super) const NAME: &str = "recovery_hint";
 
 /// Verbs that mark an instruction to the operator.
 const STEPS: [&str; 10] = [

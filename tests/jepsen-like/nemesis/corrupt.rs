@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
-use crate::disk::damage::{self, Corruption, Part};
+use crate::disk::corrupt::{Corruption, Part, corrupt};
 use crate::replica::{StepId, status};
 use crate::support::eventually;
 use crate::world::World;
@@ -16,17 +16,17 @@ pub(crate) const EXIT_REJECTED: i32 = 1;
 /// How long a replica may take to become ready or exit.
 const STARTUP_LIMIT: Duration = Duration::from_secs(8);
 
-pub(super) struct Damage {
+pub(super) struct CorruptFile {
     hit: Targets,
     part: Part,
-    harm: Corruption,
+    corruption: Corruption,
     draw: u64,
     done: Option<String>,
 }
 
-impl Damage {
-    pub(super) fn new(hit: Targets, part: Part, harm: Corruption, draw: u64) -> Damage {
-        Damage { hit, part, harm, draw, done: None }
+impl CorruptFile {
+    pub(super) fn new(hit: Targets, part: Part, corruption: Corruption, draw: u64) -> CorruptFile {
+        CorruptFile { hit, part, corruption, draw, done: None }
     }
 }
 
@@ -89,14 +89,14 @@ pub(crate) fn check_rejection(kept_down: bool, log: &str, exit: Option<ExitStatu
     violations
 }
 
-impl Nemesis for Damage {
+impl Nemesis for CorruptFile {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         self.hit.resolve(world)?;
         let number = self.hit.on[0];
         world.await_full_redundancy()?;
         world.kill(self.hit.holder, &[number]);
         let data = world.replicas[number].disk.data();
-        self.done = damage::corrupt(&data, self.part, self.harm, self.draw);
+        self.done = corrupt(&data, self.part, self.corruption, self.draw);
         if let Some(done) = &self.done {
             world.replicas[number].note(done);
         }

@@ -51,7 +51,7 @@ impl Scenario<'_> {
         for tenth in 0..300 {
             let (at, second) = (BEGIN + tenth * SECOND / 10, tenth / 10);
             let fails = self.fail.0 <= second && second < self.fail.1;
-            let push = || Action::Put { group: Arc::from("signs"), cells: [].into() };
+            let push = || Action::Put { group: Arc::from("health_signals"), cells: [].into() };
             history.ops.extend([
                 op(at, "a", push(), !fails),
                 op(at + 1, "b", push(), self.others_accept),
@@ -130,7 +130,7 @@ const VALID: [Scenario<'static>; 8] = [
 pub(super) fn valid() -> Result<(), Failed> {
     for (number, scenario) in VALID.iter().enumerate() {
         let (history, evidence) = scenario.append_to(&Run::default());
-        match verdict_of(&history, &evidence, "signs") {
+        match verdict_of(&history, &evidence, "health_signals") {
             Finding::Pass => {}
             other => return Err(format!("scenario {number}: {other:?}")),
         }

@@ -8,7 +8,7 @@ use super::case::Case;
 use super::{Finding, HealthLevel, HealthSample, HealthSignal};
 use crate::history::{Action, Op};
 
-pub(super) const NAME: &str = "signs";
+pub(super) const NAME: &str = "health_signals";
 
 const SECOND: u64 = 1_000_000_000;
 /// An outage must be reported within 2 s for an election plus 3 s.

@@ -4,7 +4,7 @@ use super::Finding;
 use super::case::Case;
 use crate::history::{Op, Outcome};
 
-pub(super) const NAME: &str = "answers";
+pub(super) const NAME: &str = "valid_responses";
 
 /// Unavailable or overloaded, and disk nearly full.
 const EXCUSED: [u16; 2] = [503, 507];

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use super::targets::Targets;
-use super::{Affected, InjectError, Nemesis, damage};
-use crate::disk::damage::{self as files, Corruption, Part};
+use super::{Affected, InjectError, Nemesis, corrupt};
+use crate::disk::corrupt::{self as files, Corruption, Part};
 use crate::net::Cut;
 use crate::random::Random;
 use crate::replica::status;
@@ -18,10 +18,10 @@ const BEHIND: (u64, u64) = (30, 250);
 /// How long to wait for that lag. At low push rates a smaller lag is accepted.
 const BEHIND_LIMIT: Duration = Duration::from_secs(5);
 
-pub(super) struct CorruptWinner {
+pub(super) struct CorruptCandidate {
     hit: Targets,
     part: Part,
-    harm: Corruption,
+    corruption: Corruption,
     draw: u64,
     /// The other up-to-date replicas, which are kept down.
     down: Vec<usize>,
@@ -30,9 +30,22 @@ pub(super) struct CorruptWinner {
     log_offset: usize,
 }
 
-impl CorruptWinner {
-    pub(super) fn new(hit: Targets, part: Part, harm: Corruption, draw: u64) -> CorruptWinner {
-        CorruptWinner { hit, part, harm, draw, down: Vec::new(), done: None, log_offset: 0 }
+impl CorruptCandidate {
+    pub(super) fn new(
+        hit: Targets,
+        part: Part,
+        corruption: Corruption,
+        draw: u64,
+    ) -> CorruptCandidate {
+        CorruptCandidate {
+            hit,
+            part,
+            corruption,
+            draw,
+            down: Vec::new(),
+            done: None,
+            log_offset: 0,
+        }
     }
 
     /// Chooses the followers that will lag: few enough to leave a quorum, and enough to form one with
@@ -67,7 +80,7 @@ impl CorruptWinner {
     }
 }
 
-impl Nemesis for CorruptWinner {
+impl Nemesis for CorruptCandidate {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         world.await_full_redundancy()?;
         self.hit.resolve(world)?;
@@ -84,13 +97,13 @@ impl Nemesis for CorruptWinner {
         let distance = self.await_behind(world, &behind)?;
         world.kill(holder, &[winner]);
         let data = world.replicas[winner].disk.data();
-        let done = files::corrupt(&data, self.part, self.harm, self.draw)
+        let done = files::corrupt(&data, self.part, self.corruption, self.draw)
             .ok_or_else(|| format!("{:?} has nothing to corrupt", self.part))?;
         world.replicas[winner].note(&done);
         self.done = Some(format!("{done}, {distance} entries ahead of {}", world.names(&behind)));
         world.kill(holder, &self.down);
         world.uncut(holder);
-        self.log_offset = damage::restart(world, holder, winner);
+        self.log_offset = corrupt::restart(world, holder, winner);
         Ok(Affected::on([self.hit.on.clone(), self.down.clone()].concat()))
     }
 
@@ -112,7 +125,7 @@ impl Nemesis for CorruptWinner {
         world.revive(holder, &self.down);
         match winner {
             Some(winner) if self.done.is_some() => {
-                damage::await_outcome(world, holder, winner, self.log_offset)
+                corrupt::await_outcome(world, holder, winner, self.log_offset)
             }
             _ => {
                 world.revive(holder, &self.hit.on);
