@@ -6,7 +6,7 @@
 //!
 //! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. Options:
 //! - `--only=ingest,scrapes,memory,restart,additions,cumulative,baselines,turnover,shards,tokens`
-//!   selects parts with targets, and `--only=otlp,pushes,durable,tls,manners` others.
+//!   selects parts with targets, and `--only=otlp,pushes,durable,tls,misbehaving` others.
 //!   `--rows=TEXT` selects rows. `--only=targets` runs what the table of targets needs.
 //! - `QUORUMGATE_BIN` selects the binary, and `--base=PATH` the earlier build.
 
@@ -127,7 +127,7 @@ async fn measure(effort: Effort) -> Vec<Table> {
     if starts("tls", false) {
         tables.push(tls::measure(effort).await);
     }
-    if starts("manners", false) {
+    if starts("misbehaving", false) {
         tables.push(misbehaving_clients::measure(effort).await);
     }
     tables.push(targets.table());

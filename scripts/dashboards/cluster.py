@@ -50,7 +50,7 @@ def overview() -> Panels:
         card("Series", "Bounded by --limits.series.", "short", f"max({self_metric('series')})"),
         card("Stored", "Bounded by --limits.state-bytes.", "bytes", f"max({self_metric('state_bytes')})"),
         states(
-            "Who leads",
+            "Replica roles",
             "The role of each replica, as reported by that replica.",
             query(f"max by (instance) ({role})", REPLICA),
             {"down": "red", "no leader": "orange", "follower": "blue", "leader": "green"},

@@ -72,7 +72,7 @@ def probes(chart: Chart) -> None:
     "every port referenced by name, including the community chart's names, exists in the pod",
     ("templates/statefulset.yaml", 'include "pushgateway.portName" .', '"http"'),
     ("templates/podmonitor.yaml", 'include "pushgateway.portName" .', '"http"'),
-    ("templates/_refuse.tpl", "not (has $target $names)", "false"),
+    ("templates/_validate.tpl", "not (has $target $names)", "false"),
 )
 def named_ports(chart: Chart) -> None:
     for name, values in examples(chart):

@@ -30,7 +30,7 @@ def uploaded(chart: Chart) -> None:
 
 @check(
     "a bucket that cannot work is rejected, or gets a warning",
-    ("templates/_refuse.tpl", 'include "pushgateway.refuseBucket" .', '""'),
+    ("templates/_validate.tpl", 'include "pushgateway.refuseBucket" .', '""'),
     ("templates/_warnings.tpl", "(not $network.extraEgress)", "false"),
 )
 def mistakes(chart: Chart) -> None:

@@ -134,8 +134,8 @@ def subchart(chart: Chart) -> None:
 
 @check(
     "useless replica counts and autoscaling are rejected",
-    ("templates/_refuse.tpl", "eq (mod $count 2) 0", "eq $count 2"),
-    ("templates/_refuse.tpl", "(.Values.autoscaling).enabled", "false"),
+    ("templates/_validate.tpl", "eq (mod $count 2) 0", "eq $count 2"),
+    ("templates/_validate.tpl", "(.Values.autoscaling).enabled", "false"),
 )
 def counts(chart: Chart) -> None:
     for count in (2, 4, 6, 9):

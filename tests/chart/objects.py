@@ -189,7 +189,7 @@ def versions(chart: Chart) -> None:
 
 @check(
     "a sidecar cannot use the peer port",
-    ("templates/_refuse.tpl", "$.Values.peerPort", "9999"),
+    ("templates/_validate.tpl", "$.Values.peerPort", "9999"),
 )
 def sidecar(chart: Chart) -> None:
     values = {"extraContainers": [{"name": "login", "image": "login", "ports": [{"containerPort": 9092}]}]}

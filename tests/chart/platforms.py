@@ -29,7 +29,7 @@ def migration_advice(release: Release) -> str:
 
 @check(
     "without `lookup`, the chart's passwords are stable, differ from each other and depend on the users' passwords",
-    ("templates/credentials.yaml", "print $seed $who", "print $who"),
+    ("templates/credentials.yaml", "print $seed $client", "print $client"),
 )
 def stable_passwords(chart: Chart) -> None:
     def passwords(source: Chart, values: Values) -> list[str]:

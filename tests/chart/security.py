@@ -141,7 +141,7 @@ def kept(chart: Chart) -> None:
 
 @check(
     "peer TLS can only be enabled and disabled one step at a time",
-    ("templates/_refuse-security.tpl", "list -1 0 1", "list -1 0 1 2"),
+    ("templates/_validate-security.tpl", "list -1 0 1", "list -1 0 1 2"),
 )
 def steps(chart: Chart) -> None:
     modes = ("accept", "prefer", "require")

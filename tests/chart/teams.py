@@ -75,7 +75,7 @@ def egress(chart: Chart) -> None:
 
 @check(
     "workloadIdentity is rejected if it would have no effect, or would lock out clients with credentials",
-    ("templates/_refuse-security.tpl", '{{ include "pushgateway.refuseIdentity" . }}', ""),
+    ("templates/_validate-security.tpl", '{{ include "pushgateway.refuseIdentity" . }}', ""),
 )
 def rejected(chart: Chart) -> None:
     chart.rejects(IDENTITY | {"auth": {"existingSecret": "own"}}, "your own auth file")

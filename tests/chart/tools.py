@@ -25,7 +25,7 @@ def endpoints(pod: Manifest) -> list[str]:
     ("templates/tests/push.yaml", 'if include "pushgateway.servesDirectly" .', "if true"),
     ("templates/backup.yaml", 'include "pushgateway.endpoints" .', '"http://gate-pushgateway:80"'),
 )
-def asked(chart: Chart) -> None:
+def direct_endpoints(chart: Chart) -> None:
     prefixed: Values = {"liveness": {"probe": {"httpGet": {"path": "/gate/-/healthy"}}}, "service": {"port": 80}}
     login = {"name": "login", "image": "login", "ports": [{"name": "login", "containerPort": 4180}]}
     cases: list[tuple[Values, str, list[str]]] = [
@@ -64,7 +64,7 @@ def like_replicas(chart: Chart) -> None:
 @check(
     "backups need an existing volume: with a claim from the chart, `helm --wait` would block until the first backup",
     ("templates/_backup.tpl", "toYaml .volume", "toYaml dict"),
-    ("templates/_refuse.tpl", "if and .Values.backup.enabled", "if and false"),
+    ("templates/_validate.tpl", "if and .Values.backup.enabled", "if and false"),
     ("templates/backup.yaml", '"--keep" (toString $backup.keep)', ""),
 )
 def saved(chart: Chart) -> None:
@@ -87,13 +87,13 @@ def saved(chart: Chart) -> None:
     ("templates/_backup.tpl", '"--if-new"', '"--force"'),
     ("templates/_backup.tpl", "pushgateway.storagePath", "pushgateway.name"),
     ("templates/_backup.tpl", 'include "pushgateway.storageMount" . | fromYaml', 'dict "name" "storage-volume"'),
-    ("templates/_refuse.tpl", "if gt $count 1", "if false"),
-    ("templates/_refuse.tpl", "else if (.Values.restore).file", "else if false"),
+    ("templates/_validate.tpl", "if gt $count 1", "if false"),
+    ("templates/_validate.tpl", "else if (.Values.restore).file", "else if false"),
 )
 def restored(chart: Chart) -> None:
     claim = {"existingClaim": "old"}
     one: Values = {"replicaCount": 1, "restore": claim, "persistentVolume": {"subPath": "gate"}}
-    first = {"name": "mend", "image": "mend"}
+    first = {"name": "repair", "image": "repair"}
     cases: list[tuple[Values, str, str]] = [
         ({}, "/restore/", "/data"),
         ({"restore": {"file": "/metrics"}, "extraArgs": ["--storage.path=/data/a"]}, "/restore/metrics", "/data/a"),

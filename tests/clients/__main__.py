@@ -16,12 +16,12 @@ import compose_balancer
 import nginx_retries
 from prometheus_client.parser import text_string_to_metric_families
 from push import CITY, HELP, Push
-from replicas import PATIENCE, PROGRAM, Site, get, new_site, run
-from ways import Clients
+from replicas import PROGRAM, TIMEOUT, Site, get, new_site, run
+from senders import Clients
 
 # Longer than the ten minutes for which cloud load balancers keep an idle connection.
 QUIET_SECONDS = 615
-TIMEOUTS = f"--limits.request-timeout={PATIENCE // 2}s", f"--read.timeout={PATIENCE // 2}s"
+TIMEOUT_FLAGS = f"--limits.request-timeout={TIMEOUT // 2}s", f"--read.timeout={TIMEOUT // 2}s"
 
 
 def log(text: str) -> None:
@@ -30,7 +30,7 @@ def log(text: str) -> None:
 
 class Soak:
     def __init__(self, site: Site) -> None:
-        self.replicas = site.cluster(*TIMEOUTS)
+        self.replicas = site.cluster(*TIMEOUT_FLAGS)
         self.balancer_addresses = balancers.start(site, self.replicas)
         self.clients = Clients(site)
         self.stored: dict[tuple[str, str], int] = {}
@@ -49,36 +49,36 @@ class Soak:
             for sample in family.samples
         )
         wanted: Counter[tuple[str, str, str, tuple[tuple[str, str], ...], float]] = Counter(
-            (way, "gauge", HELP, (("city", CITY), ("instance", via), ("job", way)), value)
-            for (way, via), value in self.stored.items()
+            (sender, "gauge", HELP, (("city", CITY), ("instance", via), ("job", sender)), value)
+            for (sender, via), value in self.stored.items()
         )
         assert found == wanted, f"{replica} lacks {list(wanted - found)} and has {list(found - wanted)}"
 
-    def send(self, way: str, via: str, address: str, delete: bool = False) -> None:
+    def send(self, sender: str, via: str, address: str, delete: bool = False) -> None:
         number = self.counts.total() + self.failed
-        push = Push(address, way, via, number)
+        push = Push(address, sender, via, number)
         try:
             if delete:
-                self.clients.deletes[way](push)
-                self.stored.pop((way, via), None)
+                self.clients.deletes[sender](push)
+                self.stored.pop((sender, via), None)
             else:
-                self.clients.pushes[way](push)
-                self.stored[way, via] = number
+                self.clients.pushes[sender](push)
+                self.stored[sender, via] = number
             self.compare(self.replicas[number // 2 % 3])
         except (AssertionError, OSError) as error:
-            self.fail(f"{way}{' (delete)' * delete} by {via}: {error!r}")
+            self.fail(f"{sender}{' (delete)' * delete} by {via}: {error!r}")
         else:
-            self.counts[way] += 1
+            self.counts[sender] += 1
 
     def round(self) -> None:
         """Sends with each client through each balancer, and over the direct connections to the replicas."""
-        for way, (via, address) in itertools.product(self.clients.pushes, self.balancer_addresses.items()):
-            self.send(way, via, address)
-            if way in self.clients.deletes:
-                self.send(way, via, address, delete=True)
-                self.send(way, via, address)
-        for way, (n, address) in itertools.product(("kept", "opened_ahead"), enumerate(self.replicas)):
-            self.send(way, f"gate-{n}", address)
+        for sender, (via, address) in itertools.product(self.clients.pushes, self.balancer_addresses.items()):
+            self.send(sender, via, address)
+            if sender in self.clients.deletes:
+                self.send(sender, via, address, delete=True)
+                self.send(sender, via, address)
+        for sender, (n, address) in itertools.product(("kept", "opened_ahead"), enumerate(self.replicas)):
+            self.send(sender, f"gate-{n}", address)
 
     def busy(self, seconds: float) -> None:
         end = time.monotonic() + seconds
@@ -92,15 +92,15 @@ class Soak:
         """Idles, then checks the sockets with `ss`: a balancer silently reopens a closed connection."""
         before = balancers.connections(self.replicas)
         time.sleep(seconds)
-        kept = {way: ports & before[way] for way, ports in balancers.connections(self.replicas).items()}
+        kept = {route: ports & before[route] for route, ports in balancers.connections(self.replicas).items()}
         log(f"{seconds:.0f} s idle; the balancers kept {sum(map(len, kept.values()))} connections")
-        if lost := [way for way, ports in kept.items() if not ports]:
+        if lost := [route for route, ports in kept.items() if not ports]:
             self.fail(f"no connection was kept: {lost}")
 
 
 def check_aggregation() -> None:
     with new_site() as site:
-        replicas = site.cluster(*TIMEOUTS, *compose_balancer.FLAGS)
+        replicas = site.cluster(*TIMEOUT_FLAGS, *compose_balancer.FLAGS)
         retries = compose_balancer.retries_count_once, nginx_retries.documented_key_counts_once
         for check in adding.totals_reach_prometheus, *retries:
             check(site, replicas)
@@ -124,8 +124,8 @@ def main() -> None:
         for _ in range(periods):
             soak.quiet(quiet)
             soak.busy(busy)
-        for way, count in soak.counts.items():
-            print(f"{count:6} {way}")
+        for sender, count in soak.counts.items():
+            print(f"{count:6} {sender}")
         print(f"{soak.counts.total()} passed, {soak.failed} failed", flush=True)
         assert not soak.failed, "see FAIL above"
 

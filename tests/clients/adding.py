@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 
 from prometheus_client import CollectorRegistry, Counter, Histogram, push_to_gateway
 from prometheus_client.parser import text_string_to_metric_families
-from replicas import DEPS, PATIENCE, Site, await_ready, eventually, get, request
+from replicas import DEPS, TIMEOUT, Site, await_ready, eventually, get, request
 
 ZEROS = "--enable-feature=created-timestamp-zero-ingestion"
 # Distinct powers of two, so that the total shows which increment is missing or doubled.
@@ -55,13 +55,13 @@ def python(address: str, amounts: list[int]) -> None:
         registry = CollectorRegistry()
         Counter("events", "Events.", registry=registry).inc(amount)
         Histogram("call_seconds", "Calls.", buckets=[1, 2], registry=registry).observe(0.5)
-        push_to_gateway(address, "functions", registry, timeout=PATIENCE)
+        push_to_gateway(address, "functions", registry, timeout=TIMEOUT)
 
 
 def node(address: str, amounts: list[int]) -> None:
     command = ["node", str(Path(__file__).with_name("add.js")), address, *map(str, amounts)]
     env = os.environ | {"NODE_PATH": str(DEPS / "page/node_modules")}
-    done = subprocess.run(command, capture_output=True, text=True, env=env, timeout=PATIENCE, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, env=env, timeout=TIMEOUT, check=False)
     assert done.returncode == 0, done.stderr
 
 

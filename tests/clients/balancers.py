@@ -1,6 +1,6 @@
 """HAProxy and nginx, configured to keep connections open and never to retry, which would hide failures."""
 
-from replicas import DEPS, PATIENCE, Site, await_ready, run
+from replicas import DEPS, TIMEOUT, Site, await_ready, run
 
 # Each balancer connects from its own source address, which identifies its connections.
 SOURCES = {"haproxy": "127.0.0.2", "nginx": "127.0.0.3"}
@@ -15,8 +15,8 @@ global
 listen gateway
     bind {address}
     mode http
-    timeout connect {PATIENCE}s
-    timeout server {PATIENCE}s
+    timeout connect {TIMEOUT}s
+    timeout server {TIMEOUT}s
     timeout client 1h
     retries 0
     retry-on none
@@ -53,7 +53,7 @@ def nginx(site: Site, address: str, replicas: list[str]) -> None:
             proxy_http_version 1.1;
             proxy_set_header Connection "";
             proxy_next_upstream off;
-            proxy_read_timeout {PATIENCE}s;
+            proxy_read_timeout {TIMEOUT}s;
         }}
     }}
 """

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from adding import Prometheus, add_counter, stored
 from otlp_sdks import WAVE, kill_leader_during, restart
-from replicas import DEPS, PATIENCE, Site, eventually, get
+from replicas import DEPS, TIMEOUT, Site, eventually, get
 
 HERE = Path(__file__).parent
 LANGUAGES = (sys.executable, HERE / "writer.py"), ("node", HERE / "writer.js")
@@ -37,7 +37,7 @@ class Writer:
         assert self.process.stdout and self.process.stdout.readline() == "sent\n", self.log.read_text()
 
     def stop(self) -> None:
-        self.process.communicate(timeout=PATIENCE)
+        self.process.communicate(timeout=TIMEOUT)
         assert self.process.returncode == 0, self.log.read_text()
 
 
@@ -94,5 +94,5 @@ def totals_survive_failover(site: Site, replicas: list[str], balancer: str, wave
 def forked_workers(site: Site, replica: str) -> None:
     """forked Python workers count once, with and without multiprocess mode"""
     for job, variables in ("forked", {}), ("multiprocess", {"PROMETHEUS_MULTIPROC_DIR": str(site.directory)}):
-        status = site.start(job, sys.executable, HERE / "workers.py", replica, job, **variables).wait(PATIENCE)
+        status = site.start(job, sys.executable, HERE / "workers.py", replica, job, **variables).wait(TIMEOUT)
         assert (found := (status, stored(replica, job))) == (0, {"events_total": 20}), f"{job}: {found}"

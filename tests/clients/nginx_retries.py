@@ -3,7 +3,7 @@
 from adding import stored
 from balancers import start_nginx
 from compose_balancer import lossy_relay
-from replicas import PATIENCE, ROOT, Site, await_ready, request
+from replicas import ROOT, TIMEOUT, Site, await_ready, request
 
 
 def documented_key_counts_once(site: Site, replicas: list[str]) -> None:
@@ -16,7 +16,7 @@ def documented_key_counts_once(site: Site, replicas: list[str]) -> None:
 
     def start(name: str, settings: str) -> str:
         address = site.address()
-        server = f"listen {address}; location / {{ proxy_pass http://replicas; proxy_read_timeout {PATIENCE}s; }}"
+        server = f"listen {address}; location / {{ proxy_pass http://replicas; proxy_read_timeout {TIMEOUT}s; }}"
         start_nginx(site, name, f"{settings} upstream replicas {{ {servers} }} server {{ {server} }}")
         await_ready(address)
         return address

@@ -10,9 +10,9 @@ import cumulative
 import otlp_prometheus
 import otlp_sdks
 from otlp_sdks import WAVE, WAVES_MAX
-from replicas import PATIENCE, Site, await_ready, new_site
+from replicas import TIMEOUT, Site, await_ready, new_site
 
-FLAGS = "--otlp.enable", f"--read.timeout={PATIENCE // 2}s"
+FLAGS = "--otlp.enable", f"--read.timeout={TIMEOUT // 2}s"
 
 
 def check_replica() -> None:

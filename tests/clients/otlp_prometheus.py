@@ -18,7 +18,7 @@ from adding import Prometheus
 from google.protobuf.json_format import ParseDict  # type: ignore[import-untyped]
 from opentelemetry.proto.collector.metrics.v1 import metrics_service_pb2
 from otlp_table import Case, Json, attributes, cases
-from replicas import PATIENCE, ROOT, Site, await_ready, eventually, get, request
+from replicas import ROOT, TIMEOUT, Site, await_ready, eventually, get, request
 
 RECORDING = ROOT / "tests/data/otlp/prometheus.txt"
 ENCODINGS = "json", "x-protobuf"
@@ -45,9 +45,9 @@ def encode(service: str, case: Case, metrics: list[Json], start: int, encoding: 
 
 def export(address: str, path: str, body: bytes, encoding: str) -> str:
     """Returns the status and the body of the response. Retries a 503 as an SDK does."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while True:
-        with closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
+        with closing(http.client.HTTPConnection(address, timeout=TIMEOUT)) as connection:
             connection.request("POST", path, body, {"Content-Type": f"application/{encoding}"})
             response = connection.getresponse()
             if response.status != 503 or time.monotonic() > deadline:

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from prometheus_client.parser import text_string_to_metric_families
-from replicas import DEPS, PATIENCE, Site, await_ready, eventually, get
+from replicas import DEPS, TIMEOUT, Site, await_ready, eventually, get
 
 # The processes of a wave export at the same time, each to a series of its own and to one shared histogram.
 WAVE = 10
@@ -47,7 +47,7 @@ class Export:
 
     def is_acknowledged(self) -> bool:
         """Waits for the exit. Fails if the export was rejected."""
-        status, errors = self.process.wait(PATIENCE), self.log.read_text()
+        status, errors = self.process.wait(TIMEOUT), self.log.read_text()
         assert status == 0 and (not errors or GAVE_UP.search(errors)), f"{self.process.args!r}: {status} {errors}"
         return not errors
 

@@ -4,7 +4,7 @@ import json
 import time
 from pathlib import Path
 
-from replicas import PATIENCE, PROGRAM, Site, await_ready, eventually, new_site, request
+from replicas import PROGRAM, TIMEOUT, Site, await_ready, eventually, new_site, request
 from tools import COUNTER, NAMES, ctl, push_and_run, samples
 
 SUM = "/sum/1700000000-a/metrics/job/j"
@@ -88,7 +88,7 @@ def check(old: Path) -> None:
         cluster.total += 5
         cluster.use(sum_statuses=(200,))
         cluster.restart(NAMES[0], old)
-        assert site.processes[NAMES[0]].wait(PATIENCE) == 1
+        assert site.processes[NAMES[0]].wait(TIMEOUT) == 1
         assert "format 5" in (site.directory / f"{NAMES[0]}.log").read_text()
         cluster.restart(NAMES[0], PROGRAM)
         cluster.use(sum_statuses=(200,))

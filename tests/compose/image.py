@@ -113,7 +113,7 @@ def holds_only_what_it_needs() -> str:
     return f"{len(files)} files and directories"
 
 
-def says_what_it_is() -> str:
+def labels_match_version() -> str:
     """the image's labels match `--version`"""
     labels = inspect(IMAGE)["Config"]["Labels"]
     version = docker("run", "--rm", IMAGE, "--version").splitlines()[0]
@@ -212,7 +212,7 @@ def keeps_data_beside_the_originals_file() -> None:
 CHECKS = (
     is_small,
     holds_only_what_it_needs,
-    says_what_it_is,
+    labels_match_version,
     runs_confined,
     reports_its_health,
     stops_in_order,

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pages import PAGES, blocks, read
 from plan import NOT_RUN, RUN
-from replicas import PATIENCE, PROGRAM, ROOT
+from replicas import PROGRAM, ROOT, TIMEOUT
 
 # The network namespace frees the documented ports, and the PID namespace ends every process with the shell.
 UNSHARE = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc", *(["--map-root-user"] if os.getuid() else [])]
@@ -59,7 +59,7 @@ def execute(steps: dict[str, str]) -> tuple[int, str]:
             "QUORUMGATE_BIN": str(PROGRAM),
         }
         done = subprocess.run(
-            [*UNSHARE, "timeout", "--foreground", "--verbose", "--kill-after=5", str(PATIENCE), "bash", "-c", script],
+            [*UNSHARE, "timeout", "--foreground", "--verbose", "--kill-after=5", str(TIMEOUT), "bash", "-c", script],
             cwd=empty,
             env=env,
             stdin=subprocess.DEVNULL,

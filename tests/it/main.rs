@@ -42,7 +42,6 @@ mod http_server;
 mod import;
 mod job;
 mod job_limits;
-mod life;
 mod lifecycle;
 mod limits;
 mod listeners;
@@ -59,6 +58,7 @@ mod safety;
 mod scrapers;
 mod self_metrics;
 mod slow_readers;
+mod split_brain;
 #[path = "../support/mod.rs"]
 mod support;
 mod tidy;

@@ -6,7 +6,7 @@ QuorumgateBackupOverdue:
     series:
       quorumgate_backup_last_success_timestamp_seconds{backup="a"}: 0+0x1560
       quorumgate_backup_last_success_timestamp_seconds{backup="b"}: 0+0x1440 86400+0x120
-    says: The last successful backup of a was 1d 2h 0m 0s ago.
+    fires: The last successful backup of a was 1d 2h 0m 0s ago.
     labels: {backup: a}
   - when: a backup is slow
     at: 24h50m
@@ -17,7 +17,7 @@ QuorumgateBackupMissing:
   - when: no backup has ever succeeded
     at: 26h
     series: {}
-    says: No successful backup is recorded.
+    fires: No successful backup is recorded.
     labels: {}
   - when: the first backup is not due yet
     at: 24h

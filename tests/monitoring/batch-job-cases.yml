@@ -5,7 +5,7 @@ BatchJobFailure:
     at: 6m
     series:
       batch_job_success{job="log-cleanup"}: 0+0x6
-    says: The last run of log-cleanup failed.
+    fires: The last run of log-cleanup failed.
     labels: {job: log-cleanup}
   - when: its retry succeeds
     at: 6m
@@ -28,7 +28,7 @@ BatchJobFailure:
       push_time_seconds{job="etl",job_id="running"}: 3x6
       batch_job_success{job="etl",job_id="c",instance="other"}: 1x6
       push_time_seconds{job="etl",job_id="c",instance="other"}: 4x6
-    says: The last run of etl failed.
+    fires: The last run of etl failed.
     labels: {job: etl, job_id: b}
   - when: the next run fails too, before the alert fires
     at: 6m
@@ -37,7 +37,7 @@ BatchJobFailure:
       push_time_seconds{job="etl",job_id="a"}: 1x6
       batch_job_success{job="etl",job_id="b"}: _x3 0+0x3
       push_time_seconds{job="etl",job_id="b"}: _x3 180x3
-    says: The last run of etl failed.
+    fires: The last run of etl failed.
     labels: {job: etl, job_id: a}
 
 BatchJobDurationHigh:
@@ -50,13 +50,13 @@ BatchJobDurationHigh:
       push_time_seconds{job="etl",job_id="b"}: 2x2
       batch_job_duration_seconds{job="etl",job_id="c"}: 301x2
       push_time_seconds{job="etl",job_id="c"}: 3x2
-    says: The last run of etl took 5m 1s.
+    fires: The last run of etl took 5m 1s.
     labels: {job: etl, job_id: c}
   - when: it takes more than five minutes
     at: 2m
     series:
       batch_job_duration_seconds{job="backup"}: 301x2
-    says: The last run of backup took 5m 1s.
+    fires: The last run of backup took 5m 1s.
     labels: {job: backup}
   - when: it takes five
     at: 2m
@@ -73,7 +73,7 @@ BatchJobDurationHigh:
       batch_job_duration_seconds{job="backup",db="users"}: 61x2
       batch_job_max_duration_seconds{job="backup",db="users"}: 60x2
       batch_job_duration_seconds{job="backup",db="orders"}: 61x2
-    says: The last run of backup took 1m 1s.
+    fires: The last run of backup took 1m 1s.
     labels: {job: backup, db: users}
   - when: a later run with another job_id stays within its own threshold
     at: 2m
@@ -93,12 +93,12 @@ BatchJobMissing:
     at: 66m
     series:
       push_time_seconds{job="my-cron-job",instance="old"}: 1x66
-    says: my-cron-job has not pushed for an hour.
+    fires: my-cron-job has not pushed for an hour.
     labels: {job: my-cron-job}
   - when: it has no group
     at: 6m
     series: {}
-    says: my-cron-job has not pushed for an hour.
+    fires: my-cron-job has not pushed for an hour.
     labels: {job: my-cron-job}
   - when: it has pushed from another pod
     at: 66m
@@ -111,12 +111,12 @@ BatchJobNotRunning:
     at: 31m
     series:
       push_time_seconds{job="daily-backup"}: -86401x31
-    says: daily-backup has not pushed for a day.
+    fires: daily-backup has not pushed for a day.
     labels: {job: daily-backup}
   - when: it has no group
     at: 31m
     series: {}
-    says: daily-backup has not pushed for a day.
+    fires: daily-backup has not pushed for a day.
     labels: {job: daily-backup}
   - when: it is ten minutes late
     at: 31m

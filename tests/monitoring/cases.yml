@@ -1,24 +1,24 @@
 # Cases for `promtool test rules`, with one sample per minute. @a expands to the labels of replica a.
-# A case with `says` fires exactly one alert, with that description and `labels`; any other case fires none.
+# A case with `fires` fires exactly one alert, with that description and `labels`; any other case fires none.
 
 QuorumgateDown:
   - when: scrapes fail
     at: 5m
     series:
       up{job="pushgateway"}: 1 0+0x5
-    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
+    fires: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
   - when: the target is gone
     at: 5m
     series: {}
-    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
+    fires: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
   - when: one shard fails
     at: 5m
     series:
       up{job="pushgateway",instance="gate:9091/shard-0"}: 1x6
       up{job="pushgateway",instance="gate:9091/shard-1"}: 1 0+0x5
-    says: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
+    fires: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
   - when: one of two complete targets fails
     at: 5m
@@ -31,12 +31,12 @@ QuorumgateDown:
       up{job="pushgateway"}: 1 1 0
 
 QuorumgateNoLeader:
-  - when: nobody has one
+  - when: no replica has a leader
     at: 3m
     series:
       quorumgate_has_leader{@a}: 1 0+0x3
       quorumgate_has_leader{@b}: 1 0+0x3
-    says: No replica of quorumgate accepts a push.
+    fires: No replica of quorumgate accepts a push.
     labels: {job: quorumgate}
   - when: one replica is cut off
     at: 3m
@@ -55,7 +55,7 @@ QuorumgateQuorumAtRisk:
       quorumgate_cluster_voters_reachable{@a}: 2x20
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: quorumgate needs each of the 2 voters that it has left.
+    fires: quorumgate needs each of the 2 voters that it has left.
     labels: {job: quorumgate}
   - when: three of five are left
     at: 16m
@@ -63,7 +63,7 @@ QuorumgateQuorumAtRisk:
       quorumgate_cluster_voters_reachable{@a}: 3x20
       quorumgate_cluster_voters{@a}: 5x20
       quorumgate_is_leader{@a}: 1x20
-    says: quorumgate needs each of the 3 voters that it has left.
+    fires: quorumgate needs each of the 3 voters that it has left.
     labels: {job: quorumgate}
   - when: four of five are left
     at: 16m
@@ -91,7 +91,7 @@ QuorumgateTooFewVoters:
       quorumgate_cluster_voters{@a}: 1x20
       quorumgate_cluster_voters_wanted{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: quorumgate is 2 short of its target voter count.
+    fires: quorumgate is 2 short of its target voter count.
     labels: {job: quorumgate}
   - when: the cluster scales up
     at: 16m
@@ -125,7 +125,7 @@ QuorumgateMemberFault:
       quorumgate_member_fault{@a,member="g2",cause="disk"}: _ 1
       quorumgate_member_fault{@b,member="g2",cause="disk"}: _ 1
       quorumgate_member_fault{@b,member="g3",cause="unreachable"}: 1 1
-    says: "g2 of quorumgate does not count as up. Cause: disk."
+    fires: "g2 of quorumgate does not count as up. Cause: disk."
     labels: {job: quorumgate, member: g2, cause: disk}
   - when: the name of a running replica does not resolve
     at: 2m
@@ -134,7 +134,7 @@ QuorumgateMemberFault:
       quorumgate_cluster_members{@a}: 2x3
       up{@a}: 1x3
       up{@b}: 1x3
-    says: "g2 of quorumgate does not count as up. Cause: dns."
+    fires: "g2 of quorumgate does not count as up. Cause: dns."
     labels: {job: quorumgate, member: g2, cause: dns}
   - when: a pod was deleted after its last scrape
     at: 2m
@@ -156,7 +156,7 @@ QuorumgateLinkDown:
     at: 2m
     series:
       quorumgate_trouble{@a,reason="link_down",severity="warning"}: 0 1 1
-    says: quorumgate may not survive the loss of its leader.
+    fires: quorumgate may not survive the loss of its leader.
     labels: {job: quorumgate}
   - when: a scrape meets a restart
     at: 2m
@@ -172,10 +172,10 @@ QuorumgateReplicaDown:
       quorumgate_cluster_voters_reachable{@a}: 4x6 3x13
       quorumgate_cluster_voters{@a}: 5x20
       quorumgate_is_leader{@a}: 1x20
-  - when: another one is gone as well
+  - when: another replica is down as well
     at: 15m
     series: *stalled
-    says: A replica of quorumgate is unreachable or is not replicating.
+    fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: Prometheus and the leader both miss it
     at: 6m
@@ -185,7 +185,7 @@ QuorumgateReplicaDown:
       quorumgate_cluster_voters_reachable{@a}: 2x20
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: b of quorumgate is unreachable or is not replicating.
+    fires: b of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate, instance: b}
   - when: its target is gone
     at: 6m
@@ -194,12 +194,12 @@ QuorumgateReplicaDown:
       quorumgate_cluster_voters_reachable{@a}: 2x20
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 1x20
-    says: A replica of quorumgate is unreachable or is not replicating.
+    fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: none is scraped
     at: 6m
     series: {}
-    says: A replica of quorumgate is unreachable or is not replicating.
+    fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
   - when: it restarts
     at: 6m
@@ -215,7 +215,7 @@ QuorumgateReplicaNotServing:
     series:
       quorumgate_trouble{@a,reason="removed",severity="critical"}: 1x6
       quorumgate_has_leader{@b}: 1x6
-    says: a reports removed.
+    fires: a reports removed.
     labels: {job: quorumgate, instance: a, reason: removed}
   - when: there is no leader, which has its own alert
     at: 6m
@@ -240,7 +240,7 @@ QuorumgateReplicaLags:
     series:
       quorumgate_has_leader{@b}: 1x6
       quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
-    says: a stays more than 5 s behind the leader.
+    fires: a stays more than 5 s behind the leader.
     labels: {job: quorumgate, instance: a, reason: behind}
   - when: it catches up in between
     at: 6m
@@ -253,15 +253,15 @@ QuorumgateReplicasDisagree:
     at: 7m
     series:
       quorumgate_replicas_disagree{@a}: 0 1x7
-    says: Digests in quorumgate differ at the same index, persistently or repeatedly.
+    fires: Digests in quorumgate differ at the same index, persistently or repeatedly.
     labels: {job: quorumgate}
   - when: it recurs
     at: 70m
     series:
       quorumgate_replicas_disagree{@a}: 0 1 0+0x58 1 0+0x10
-    says: Digests in quorumgate differ at the same index, persistently or repeatedly.
+    fires: Digests in quorumgate differ at the same index, persistently or repeatedly.
     labels: {job: quorumgate}
-  - when: a replica mends itself once
+  - when: a replica repairs itself once
     at: 20m
     series:
       quorumgate_replicas_disagree{@a}: 0 1 1 0+0x20
@@ -272,7 +272,7 @@ QuorumgateForeignReplica:
     series:
       quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 1x6
       quorumgate_trouble{@b,reason="foreign_replica",severity="warning"}: 0+0x6
-    says: a rejects a replica of another cluster. If clients reach both clusters, this is a split brain.
+    fires: a rejects a replica of another cluster. If clients reach both clusters, this is a split brain.
     labels: {job: quorumgate, instance: a, reason: foreign_replica}
   - when: a pod address is reused for a moment, twice
     at: 6m
@@ -289,7 +289,7 @@ QuorumgateLeaderFlaps:
     at: 20m
     series:
       quorumgate_leader_changes_total{@a}: 0+1x20
-    says: quorumgate had more than 10 leaders in 15 minutes.
+    fires: quorumgate had more than 10 leaders in 15 minutes.
     labels: {job: quorumgate}
   - when: seven replicas restart
     at: 15m
@@ -302,7 +302,7 @@ QuorumgatePushesSlow:
     series:
       quorumgate_trouble{@a,reason="slow",severity="warning"}: 1x5 0+0x5
       quorumgate_trouble{@b,reason="slow",severity="warning"}: 0+0x5 1x5
-    says: Commits of quorumgate keep taking more than 500 ms.
+    fires: Commits of quorumgate keep taking more than 500 ms.
     labels: {job: quorumgate}
   - when: it has only begun
     at: 11m
@@ -310,12 +310,12 @@ QuorumgatePushesSlow:
       quorumgate_trouble{@a,reason="slow",severity="warning"}: 0+0x5 1x5
 
 QuorumgatePushesRefused:
-  - when: one is refused
+  - when: one request is rejected
     at: 5m
     series:
       quorumgate_refused_requests_total{@a,reason="full"}: 0 0 1x3
       quorumgate_refused_requests_total{@a,reason="labels"}: 4x5
-    says: 'quorumgate has rejected requests in the last 15 minutes: full.'
+    fires: 'quorumgate has rejected requests in the last 15 minutes: full.'
     labels: {job: quorumgate, reason: full}
   - when: that is long ago, and a replica stops
     at: 20m
@@ -329,14 +329,14 @@ QuorumgatePushesInvalid:
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: _x20 1x10
-    says: quorumgate has rejected pushes with status 400 in the last 15 minutes.
+    fires: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
   - when: another one comes
     at: 25m
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: 1x20 2x10
-    says: quorumgate has rejected pushes with status 400 in the last 15 minutes.
+    fires: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
   - when: that is long ago
     at: 25m
@@ -350,11 +350,11 @@ QuorumgatePushesInvalid:
       pushgateway_http_requests_total{@a,handler="push",code="400"}: 3x30
 
 QuorumgatePushesRedirected:
-  - when: one is
+  - when: one request has such a path
     at: 5m
     series:
       quorumgate_redirected_pushes_total{@a}: 0 1x20
-    says: A client of quorumgate sends a path with //, or with an empty job, and gets 400.
+    fires: A client of quorumgate sends a path with //, or with an empty job, and gets 400.
     labels: {job: quorumgate}
   - when: that is long ago
     at: 20m
@@ -367,7 +367,7 @@ QuorumgateLastPushFailed:
     series:
       push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
       push_time_seconds{job="backup",instance="db"}: 10x7
-    says: The last push of backup on db was not stored.
+    fires: The last push of backup on db was not stored.
     labels: {job: backup, instance: db}
   - when: a good one has followed
     at: 7m
@@ -376,11 +376,11 @@ QuorumgateLastPushFailed:
       push_time_seconds{job="backup",instance="db"}: 10 10 120x5
 
 QuorumgatePushOverdue:
-  - when: it stays away
+  - when: the push never arrives
     at: 7m
     series:
       push_overdue{job="backup",instance="db"}: 0 1x7
-    says: The next push of backup on db is overdue.
+    fires: The next push of backup on db is overdue.
     labels: {job: backup, instance: db}
   - when: it comes three minutes late
     at: 7m
@@ -394,7 +394,7 @@ QuorumgateJobNearLimit:
       quorumgate_job_limit_usage_ratio{@a,pushed_job="ci",limit="series"}: 0.85x10
       quorumgate_job_limit_usage_ratio{@b,pushed_job="ci",limit="series"}: 0.85x10
       quorumgate_job_limit_usage_ratio{@a,pushed_job="ci",limit="groups"}: 0.5x10
-    says: ci uses 85% of its limit on series.
+    fires: ci uses 85% of its limit on series.
     labels: {job: quorumgate, pushed_job: ci, limit: series}
   - when: a job stays at the threshold
     at: 6m
@@ -411,14 +411,14 @@ QuorumgateDiskFilling:
     series:
       quorumgate_disk_reserve_bytes{@a}: 67108864x60
       quorumgate_disk_free_bytes{@a}: 104857600x60
-    says: a has 100MiB left.
+    fires: a has 100MiB left.
     labels: {job: quorumgate, instance: a}
   - when: 8 MiB go each minute
     at: 60m
     series:
       quorumgate_disk_reserve_bytes{@a}: 67108864x60
       quorumgate_disk_free_bytes{@a}: 1073741824-8388608x60
-    says: a has 544MiB left.
+    fires: a has 544MiB left.
     labels: {job: quorumgate, instance: a}
   - when: 1 MiB goes each minute
     at: 60m
@@ -433,7 +433,7 @@ QuorumgateFsyncSlow:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+900x15
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="1"}: 0+1000x15
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
-    says: The p99 fsync latency is 950ms at a.
+    fires: The p99 fsync latency is 950ms at a.
     labels: {job: quorumgate, instance: a}
   - when: one in a thousand is slow
     at: 15m
@@ -448,7 +448,7 @@ QuorumgateStateDatabaseDown:
     series:
       quorumgate_state_db_up{@a}: 0+0x31
       quorumgate_has_leader{@a}: 1x31
-    says: a loses no data, but its next start takes longer.
+    fires: a loses no data, but its next start takes longer.
     labels: {job: quorumgate, instance: a}
   - when: the replica waits for a cluster
     at: 31m
@@ -462,13 +462,13 @@ QuorumgateCertificateExpiring:
     series:
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="web"}: 1124400x20
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 1296000x20
-    says: The web certificate of a has 13d 0h 0m 0s left.
+    fires: The web certificate of a has 13d 0h 0m 0s left.
     labels: {job: quorumgate, instance: a, use: web}
-  - when: it has ended
+  - when: it has expired
     at: 20m
     series:
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 600x20
-    says: The cluster certificate of a has -10m 0s left.
+    fires: The cluster certificate of a has -10m 0s left.
     labels: {job: quorumgate, instance: a, use: cluster}
   - when: it was renewed
     at: 20m
@@ -481,7 +481,7 @@ QuorumgateReloadFailed:
     series:
       quorumgate_config_last_reload_successful{@a,config="auth"}: 1 0+0x7
       quorumgate_config_last_reload_successful{@a,config="web"}: 1x8
-    says: a still uses its last valid auth configuration, and would fail to restart.
+    fires: a still uses its last valid auth configuration, and would fail to restart.
     labels: {job: quorumgate, instance: a, config: auth}
   - when: a key comes a moment after its certificate
     at: 2m
@@ -494,7 +494,7 @@ QuorumgateIssuerRefreshFailing:
     series:
       quorumgate_issuer_refresh_failing{@a,issuer="cluster"}: 0 1x17
       quorumgate_issuer_refresh_failing{@a,issuer="github"}: 0+0x18
-    says: a rejects tokens that cluster signs with a new key.
+    fires: a rejects tokens that cluster signs with a new key.
     labels: {job: quorumgate, instance: a, issuer: cluster}
   - when: the API server restarts
     at: 3m
@@ -506,7 +506,7 @@ QuorumgateAuditLogFailing:
     at: 4m
     series:
       quorumgate_audit_failing{@a}: 0 1x4
-    says: a keeps audit records in memory until its buffer is full.
+    fires: a keeps audit records in memory until its buffer is full.
     labels: {job: quorumgate, instance: a}
   - when: one write fails
     at: 2m
@@ -518,7 +518,7 @@ QuorumgateAuditLinesLost:
     at: 32m
     series:
       quorumgate_audit_lines_lost_total{@a}: 0 0 1x30
-    says: a has not recorded all requests of the last hour.
+    fires: a has not recorded all requests of the last hour.
     labels: {job: quorumgate, instance: a}
   - when: that was long ago
     at: 70m

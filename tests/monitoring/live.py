@@ -144,9 +144,9 @@ def documented(monitored: MonitoredCluster) -> None:
     assert reasons and not missing, f"docs/runbooks.md lacks {missing}"
 
 
-def whole(monitored: MonitoredCluster) -> None:
+def healthy(monitored: MonitoredCluster) -> None:
     """a healthy cluster raises only alerts caused by its clients and its issuer, and the panels show the pushed data"""
-    cluster: dict[str, list[float]] = {"Leader": [1], "Quorum margin": [1], "Who leads": [2, 2, 3]}
+    cluster: dict[str, list[float]] = {"Leader": [1], "Quorum margin": [1], "Replica roles": [2, 2, 3]}
     jobs: dict[str, list[float]] = {"Error rate": [0.25], "Mean duration": [180], "Failed jobs": [0, 0, 0]}
 
     def as_pushed() -> None:
@@ -162,7 +162,7 @@ def one_lost(monitored: MonitoredCluster) -> None:
     """with one of three replicas killed, the replica-down and quorum-at-risk alerts are active"""
     monitored.site.kill("gate-2")
     alerts = LOAD_ALERTS | {"QuorumgateReplicaDown", "QuorumgateQuorumAtRisk"}
-    eventually(lambda: monitored.expect(alerts, {"Leader": [1], "Quorum margin": [0], "Who leads": [0, 2, 3]}))
+    eventually(lambda: monitored.expect(alerts, {"Leader": [1], "Quorum margin": [0], "Replica roles": [0, 2, 3]}))
     assert monitored.values('quorumgate_member_fault{member="gate-2",cause="unreachable"}'), "gate-2 is not named"
 
 
@@ -173,11 +173,11 @@ def two_lost(monitored: MonitoredCluster) -> None:
     alerts = {f"Quorumgate{name}" for name in (*names, "IssuerRefreshFailing")}
 
     def outage_is_reported() -> None:
-        monitored.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Who leads": [0, 0, 1]})
+        monitored.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Replica roles": [0, 0, 1]})
         assert monitored.values("quorumgate_scrape_failures_total > 0"), "failed scrapes are not counted"
 
     eventually(outage_is_reported)
 
 
 # The order matters: the last checks kill replicas.
-CHECKS = (queries, documented, whole, one_lost, two_lost)
+CHECKS = (queries, documented, healthy, one_lost, two_lost)

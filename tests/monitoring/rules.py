@@ -19,8 +19,8 @@ def well_formed(_: Site) -> None:
 def for_promtool(name: str, case: dict[str, Any]) -> dict[str, Any]:
     """Converts a case into a promtool test, which must list all labels and annotations, even constant ones."""
     rule, expected = ALERTS[name], []
-    if "says" in case:
-        annotations = rule["annotations"] | {"description": case["says"]}
+    if "fires" in case:
+        annotations = rule["annotations"] | {"description": case["fires"]}
         expected = [{"exp_labels": rule["labels"] | case["labels"], "exp_annotations": annotations}]
     given = [
         {"series": re.sub(r"@(\w+)", r'job="quorumgate",instance="\1"', series), "values": values}
@@ -33,7 +33,8 @@ def for_promtool(name: str, case: dict[str, Any]) -> dict[str, Any]:
 def fire_and_stay_silent(site: Site) -> None:
     """each alert fires and stays silent where it should, by `promtool test rules`"""
     for name in ALERTS:
-        assert {"says" in case for case in CASES.get(name, [])} == {True, False}, f"{name} needs a firing and a silent case"
+        outcomes = {"fires" in case for case in CASES.get(name, [])}
+        assert outcomes == {True, False}, f"{name} needs a firing and a silent case"
     tests = [for_promtool(name, case) for name, cases in CASES.items() for case in cases]
     file = site.write("cases.json", json.dumps({"rule_files": list(map(str, RULE_FILES)), "tests": tests}))
     run(PROMTOOL, "test", "rules", file)

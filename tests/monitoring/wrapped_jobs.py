@@ -5,7 +5,7 @@ import subprocess
 from typing import Any
 from urllib.parse import urlencode
 
-from replicas import DEPS, PATIENCE, PROGRAM, Site, await_ready, eventually, get
+from replicas import DEPS, PROGRAM, TIMEOUT, Site, await_ready, eventually, get
 from shipped import ALERTS, DASHBOARDS
 
 # The alerts on any group. They fire without delay here; rules.py checks their `for`.
@@ -52,7 +52,7 @@ class MonitoredJobs:
         endpoint = self.pushgateway if db == "plain" else self.gateway
         flags = f"--endpoint=http://{endpoint}", "--job=backup", f"--label=db={db}", f"--expect-every={every}"
         arguments = [str(PROGRAM), "run", *flags, "--fail-on-push-error", "--", *command]
-        done = subprocess.run(arguments, capture_output=True, text=True, timeout=PATIENCE, check=False)
+        done = subprocess.run(arguments, capture_output=True, text=True, timeout=TIMEOUT, check=False)
         assert done.returncode == status, f"{arguments}: exit status {done.returncode}: {done.stderr}"
 
     def query(self, expression: str) -> Any:

@@ -8,7 +8,7 @@ from typing import Any
 import requests
 import schemathesis
 import yaml
-from replicas import PATIENCE, ROOT
+from replicas import ROOT, TIMEOUT
 from schemathesis import checks
 
 # The round trip through JSON turns YAML aliases into copies.
@@ -72,7 +72,7 @@ class Client:
         headers, query = request.pop("headers", {}), request.pop("query", {})
         url = f"http://{address}{template.format(**request)}"
         response = self.session.request(
-            method, url, params=query, data=body, headers=headers, allow_redirects=False, timeout=PATIENCE
+            method, url, params=query, data=body, headers=headers, allow_redirects=False, timeout=TIMEOUT
         )
         call = f"{method} {response.url}: {response.status_code}"
         assert response.status_code == status, f"{call}, not {status}: {response.text[:500]}"

@@ -17,13 +17,13 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 DEPS = TARGET / "test-deps"
 PROGRAM = Path(os.environ.get("QUORUMGATE_BIN") or TARGET / "debug/quorumgate").resolve()
 # Timeout in seconds for every wait; generous enough for a busy machine.
-PATIENCE = 120
+TIMEOUT = 120
 
 
 def request(
     address: str, method: str, path: str, body: str | None = None, headers: dict[str, str] | None = None
 ) -> tuple[int, str]:
-    with closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
+    with closing(http.client.HTTPConnection(address, timeout=TIMEOUT)) as connection:
         connection.request(method, path, body and body.encode(), headers or {})
         response = connection.getresponse()
         return response.status, response.read().decode()
@@ -35,7 +35,7 @@ def get(address: str, path: str) -> str:
     return text
 
 
-def eventually(check: Callable[[], object], seconds: float = PATIENCE) -> None:
+def eventually(check: Callable[[], object], seconds: float = TIMEOUT) -> None:
     """Retries a check until it passes, and raises its last error on timeout."""
     deadline = time.monotonic() + seconds
     while True:
@@ -49,7 +49,7 @@ def eventually(check: Callable[[], object], seconds: float = PATIENCE) -> None:
             return
 
 
-def await_ready(address: str, seconds: float = PATIENCE) -> None:
+def await_ready(address: str, seconds: float = TIMEOUT) -> None:
     eventually(lambda: get(address, "/-/ready"), seconds)
 
 

@@ -61,7 +61,7 @@ class Prometheus:
                 for one in given:
                     one["series"] = re.sub("|".join(real), lambda found: real[found[0]], one["series"])
                 firing = f'count(ALERTS{{alertname="{name}",alertstate="firing"}}) or vector(0)'
-                check = {"expr": firing, "eval_time": case["at"], "exp_samples": [{"value": int("says" in case)}]}
+                check = {"expr": firing, "eval_time": case["at"], "exp_samples": [{"value": int("fires" in case)}]}
                 tests.append({"interval": "1m", "input_series": given, "promql_expr_test": [check]})
         cases = self.gateway.site.write("cases.json", json.dumps({"rule_files": ["rules.json"], "tests": tests}))
         run(PROMTOOL, "test", "rules", cases)

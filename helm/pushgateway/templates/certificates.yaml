@@ -48,14 +48,14 @@ spec:
   "annotations" (dict "helm.sh/resource-policy" "keep") "data" (dict "tls.crt" $ca.Cert "tls.key" $ca.Key)) }}
 {{- end }}
 {{- $kept := lookup "v1" "Secret" $namespace $secret }}
-{{- $terms := toJson (list $one.names $ca.Cert) | sha256sum }}
+{{- $checksum := toJson (list $one.names $ca.Cert) | sha256sum }}
 {{- $pair := dict "Cert" (dig "data" "tls.crt" "" $kept | b64dec) "Key" (dig "data" "tls.key" "" $kept | b64dec) }}
-{{- if ne (dig "metadata" "annotations" "checksum/names-and-ca" "" $kept) $terms }}
+{{- if ne (dig "metadata" "annotations" "checksum/names-and-ca" "" $kept) $checksum }}
 {{- $pair = genSignedCert $secret nil $one.names $days $ca }}
 {{- end }}
 {{- $_ := set $made $volume (dict "ca.crt" $ca.Cert "tls.crt" $pair.Cert "tls.key" $pair.Key) }}
 {{- include "pushgateway.secret" (dict "root" $ "name" $secret "type" "kubernetes.io/tls"
-  "annotations" (dict "checksum/names-and-ca" $terms) "data" (get $made $volume)) }}
+  "annotations" (dict "checksum/names-and-ca" $checksum) "data" (get $made $volume)) }}
 {{- if not $kept }}
 {{- include "pushgateway.randomSecret" (dict "root" $ "name" $secret "hint" (get $hints $volume)) }}
 {{- end }}

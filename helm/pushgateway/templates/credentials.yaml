@@ -29,15 +29,15 @@ Tokens are not, because their rights differ; nor is anything derived from hashes
 {{- $seed = derivePassword 1 "maximum" (toJson $web.basicAuthUsers) (include "pushgateway.namespace" .) (include "pushgateway.fullname" .) }}
 {{- end }}
 {{- $hints := dict "tools" "tools.existingSecret" "scrape" (eq $security.login "token" | ternary "serviceMonitor.authorization" "serviceMonitor.basicAuth") }}
-{{- range $who, $about := $own }}
-{{- $name := printf "%s-%s" (include "pushgateway.fullname" $) $who }}
-{{- $user := printf "chart-%s" $who }}
+{{- range $client, $about := $own }}
+{{- $name := printf "%s-%s" (include "pushgateway.fullname" $) $client }}
+{{- $user := printf "chart-%s" $client }}
 {{- $kept := lookup "v1" "Secret" ($about.namespace | default (include "pushgateway.namespace" $)) $name }}
-{{- $new := $seed | empty | ternary (randAlphaNum 40) (print $seed $who | sha256sum | trunc 40) }}
+{{- $new := $seed | empty | ternary (randAlphaNum 40) (print $seed $client | sha256sum | trunc 40) }}
 {{- $secret := dig "data" $security.login "" $kept | b64dec | default $new }}
 {{- include "pushgateway.secret" (dict "root" $ "name" $name "namespace" $about.namespace "data" (dict "username" $user $security.login $secret)) }}
 {{- if not (or $kept $seed) }}
-{{- include "pushgateway.randomSecret" (dict "root" $ "name" $name "hint" (get $hints $who)) }}
+{{- include "pushgateway.randomSecret" (dict "root" $ "name" $name "hint" (get $hints $client)) }}
 {{- end }}
 {{- if eq $security.login "password" }}
 {{- $_ := set $users $user $secret }}

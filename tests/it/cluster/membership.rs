@@ -81,7 +81,7 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
         load.wait_for_writes(SOME);
         let endpoint = format!("http://{}", cluster.server("g1").addr());
         let keep = ["ctl", "member", "keep", "g1,g2,g3", "--drain=2s", "--endpoint", &endpoint];
-        let shrink = quorumgate_command().args(keep).stdout(Stdio::piped()).spawn().unwrap();
+        let scale_down = quorumgate_command().args(keep).stdout(Stdio::piped()).spawn().unwrap();
         // Drain them as a load balancer with readiness probes would.
         for name in &FIVE[3..] {
             eventually(WAIT_TIMEOUT, "the departing members to report not ready", || {
@@ -89,7 +89,7 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
             });
             balancer.drain(name);
         }
-        let admin_ok = shrink.wait_with_output().unwrap();
+        let admin_ok = scale_down.wait_with_output().unwrap();
         assert!(admin_ok.status.success());
         assert!(admin_ok.stdout.ends_with(b"\nremoved g4, g5\n"), "{admin_ok:?}");
         cluster.until_voters(remaining, remaining);

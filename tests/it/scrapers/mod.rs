@@ -36,7 +36,7 @@ type Expected = fn(&Samples) -> Samples;
 /// The kinds of scrape: name, whether to keep classic buckets beside native ones, and what to expect.
 const SCRAPES: [(&str, bool, Expected); 3] = [
     ("text", false, samples::in_text),
-    ("native", false, samples::without_classic_twins),
+    ("native", false, samples::without_classic_duplicates),
     ("both", true, Samples::clone),
 ];
 

@@ -46,7 +46,7 @@ pub(super) fn in_text(samples: &Samples) -> Samples {
 }
 
 /// By default, Prometheus ignores the classic series of a native histogram.
-pub(super) fn without_classic_twins(samples: &Samples) -> Samples {
+pub(super) fn without_classic_duplicates(samples: &Samples) -> Samples {
     let mut kept = samples.clone();
     kept.retain(|(name, labels), _| {
         let mut labels = labels.clone();

@@ -9,11 +9,11 @@ from stories import (
     losses,
     migration,
     names,
+    namespaces,
     restarts,
     security,
     sizes,
     tools,
-    twins,
     upgrades,
 )
 from stories.gate import Gate
@@ -47,7 +47,7 @@ STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
     "bucket": bucket.bucket,
     "migration": migration.migration,
     "argo-cd": argo_cd.argo_cd,
-    "two-namespaces": twins.two_namespaces,
+    "two-namespaces": namespaces.two_namespaces,
     "identity": identity.identity,
 }
 ALL = {**SHARED, **STANDALONE}

@@ -40,7 +40,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self._flawed("hangs up"):
             self.close_connection = True
             return
-        if self._flawed("refuses"):
+        if self._flawed("rejects"):
             self._respond(503, "no quorum")
             return
         self.server.before = dict(self.server.stored)
@@ -87,7 +87,7 @@ class LoadTest(unittest.TestCase):
         for flaw, word in {
             "forgets": "stale response",
             "serves stale data": "stale response",
-            "refuses": "503",
+            "rejects": "503",
             "hangs up": "RemoteDisconnected",
         }.items():
             with self.subTest(flaw):
@@ -108,7 +108,7 @@ class GapTest(unittest.TestCase):
 
 
 class MembersTest(unittest.TestCase):
-    def test_only_voters_that_answer_and_have_a_pod_will_do(self) -> None:
+    def test_voters_must_respond_and_have_a_pod(self) -> None:
         def member(name: str, **other: Any) -> dict[str, Any]:
             return {"name": name, "voter": True, "reachable": True} | other
 

@@ -1,4 +1,4 @@
-"""The clients and their ways of pushing. Each raises unless the client reports success."""
+"""One sender for each client and request variant. Each raises unless the client reports success."""
 
 import gzip
 import json
@@ -18,9 +18,9 @@ from prometheus_client import (
     pushadd_to_gateway,
 )
 from push import CITY, HELP, Push
-from replicas import DEPS, PATIENCE, Site, conda_tool, run
+from replicas import DEPS, TIMEOUT, Site, conda_tool, run
 
-Way = Callable[[Push], None]
+Sender = Callable[[Push], None]
 
 # PowerShell on Linux writes LF and UTF-8, so these commands request the Windows defaults explicitly.
 POWERSHELL_FILES = {
@@ -42,20 +42,20 @@ def send_command(process: subprocess.Popen[str], command: object) -> None:
     """Sends a command as a JSON line to a client process, and waits for its "ok"."""
     assert process.stdin and process.stdout
     print(json.dumps(command), file=process.stdin, flush=True)
-    assert select.select([process.stdout], [], [], PATIENCE)[0], "no response"
+    assert select.select([process.stdout], [], [], TIMEOUT)[0], "no response"
     response = process.stdout.readline()
     assert response == "ok\n", response
 
 
 def curl(push: Push, *options: str) -> None:
-    output = run("curl", "-qsS", "--max-time", str(PATIENCE), "--write-out", "%{http_code}", *options, push.url)
+    output = run("curl", "-qsS", "--max-time", str(TIMEOUT), "--write-out", "%{http_code}", *options, push.url)
     assert output.endswith("202" if "DELETE" in options else "200"), output
 
 
 def python(send: Callable[..., None], push: Push) -> None:
     registry = CollectorRegistry()
     Gauge(push.job, HELP, ["city"], registry=registry).labels(CITY).set(push.value)
-    send(push.address, push.job, registry, {"instance": push.instance}, PATIENCE)
+    send(push.address, push.job, registry, {"instance": push.instance}, TIMEOUT)
 
 
 class Clients:
@@ -68,7 +68,7 @@ class Clients:
         self.pwsh_process = site.start(
             "pwsh", *pwsh, POWERSHELL_TELEMETRY_OPTOUT="1", POWERSHELL_UPDATECHECK="Off", TERM="dumb"
         )
-        self.pushes: dict[str, Way] = {
+        self.pushes: dict[str, Sender] = {
             "kept": partial(self.on_old_connection, False),
             "opened_ahead": partial(self.on_old_connection, True),
             "curl": lambda push: curl(push, "--data-binary", push.text),
@@ -82,10 +82,10 @@ class Clients:
             "node_put": partial(self.node, "push", False),
             "node_post_gzip": partial(self.node, "pushAdd", True),
         }
-        self.deletes: dict[str, Way] = {
+        self.deletes: dict[str, Sender] = {
             "curl": lambda push: curl(push, "-X", "DELETE"),
             "python_put": lambda push: delete_from_gateway(
-                push.address, push.job, {"instance": push.instance}, PATIENCE
+                push.address, push.job, {"instance": push.instance}, TIMEOUT
             ),
             "node_put": partial(self.node, "delete", False),
             "node_post_gzip": partial(self.node, "delete", True),
@@ -105,7 +105,7 @@ class Clients:
 
     def on_old_connection(self, ahead: bool, push: Push) -> None:
         """Pushes over the previous push's connection, or one opened right after it, without a liveness check."""
-        connection = self.connections.pop((push.address, ahead), None) or HTTPConnection(push.address, timeout=PATIENCE)
+        connection = self.connections.pop((push.address, ahead), None) or HTTPConnection(push.address, timeout=TIMEOUT)
         try:
             connection.request("PUT", push.path, push.text.encode())
             response = connection.getresponse()

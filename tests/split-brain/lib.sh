@@ -1,18 +1,18 @@
 # shellcheck shell=bash
-# Shared by the stories in this directory. Each runs real processes and exits 0 if there was no split brain.
-# Any failed command fails the story. QUORUMGATE is the binary.
+# Shared by the scenarios in this directory. Each runs real processes and exits 0 if there was no split brain.
+# Any failed command fails the scenario. QUORUMGATE is the binary.
 set -Eeuo pipefail
 Q=${QUORUMGATE:-target/release/quorumgate}
 P=$("$(dirname "${BASH_SOURCE[0]}")/../support/ports" 20) # ten web ports, then ten peer ports
-D=$(mktemp -d -t life.XXXXXX)
-PATIENCE=60 # seconds to wait for a condition
+D=$(mktemp -d -t split-brain.XXXXXX)
+TIMEOUT=60 # seconds to wait for a condition
 peer() { echo "127.0.0.1:$((P + 10 + $1))"; }
 url() { echo "http://127.0.0.1:$((P + $1))"; }
 JOIN=$(peer 1),$(peer 2),$(peer 3)
 declare -A PID=()
 acknowledged=()
 
-fail() { echo "WRONG: $*" >&2; exit 1; }
+fail() { echo "FAILED: $*" >&2; exit 1; }
 clean_up() {
   local status=$? pid
   { for pid in "${PID[@]}"; do kill -9 "$pid" || true; done; wait; } 2> /dev/null
@@ -89,7 +89,7 @@ responds() { # PATTERN N...: whether the status of /-/ready matches at any of th
 }
 
 eventually() { # DESCRIPTION COMMAND...
-  local what=$1 deadline=$((SECONDS + PATIENCE)); shift
+  local what=$1 deadline=$((SECONDS + TIMEOUT)); shift
   until "$@"; do
     [ "$SECONDS" -lt "$deadline" ] || fail "timed out waiting for $what"
     sleep 0.1
@@ -132,12 +132,12 @@ push() { # N JOB: must be acknowledged
   try_push "$@"
   [ "${#acknowledged[@]}" != "$before" ] || fail "gate-$1 did not acknowledge $2"
 }
-lead() { curl -fsS -m 12 -o /dev/null -X PUT "$(url 1)/api/v1/admin/leader/transfer?member=gate-$1"; }
+transfer_leadership() { curl -fsS -m 12 -o /dev/null -X PUT "$(url 1)/api/v1/admin/leader/transfer?member=gate-$1"; }
 
 # Waits until the same replicas have been ready for six seconds.
 until_settled() { # N...
   local n _ now last='' same=0
-  for _ in $(seq "$PATIENCE"); do
+  for _ in $(seq "$TIMEOUT"); do
     until_responding "$@"
     now=$(for n in "$@"; do ready "$n"; done)
     if [ "$now" = "$last" ]; then same=$((same + 1)); else same=0; fi
@@ -150,7 +150,7 @@ until_settled() { # N...
 
 # Every replica is running, and every ready one shows all acknowledged pushes. With `serving`, at least one
 # accepts a push and is ready.
-one_truth() { # serving|waiting N...
+no_split_brain() { # serving|waiting N...
   local n job shown checked=0 before expect=$1; shift
   before=${#acknowledged[@]}
   until_settled "$@"
