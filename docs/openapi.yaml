@@ -12,6 +12,21 @@ info:
     431 for oversized headers, 501 for an unsupported `Transfer-Encoding`, and 500 for a bug.
     The paths below `/api/v1/admin/` return 404 or 405 unless `--web.enable-admin-api` is set,
     as do changes without a job in the path unless `--add.default-job` is set, and `/v1/metrics` unless `--otlp.enable` is.
+    A chunked body may have 16,384 chunks, plus one for every 8 bytes of its size. For a rejected token,
+    `WWW-Authenticate` has `error="invalid_token"` with 401, or `error="insufficient_scope"` with 403.
+
+    Retries are recognised by their `Idempotency-Key`. The cluster remembers the last 65,536 requests, plus older ones
+    from the last 30 seconds, up to 393,216 in total. If the clock jumps ahead by over 30 seconds, only the last 65,536
+    requests are remembered.
+
+    Responses count against `--limits.answer-bytes`. A compressed scrape counts up to its compressed size. JSON, the web
+    UI, uncompressed protobuf, scrapes with escaped names, and the first uncompressed scrape in ten minutes count almost
+    in full. A slow reader also keeps old cached text in memory, which is not counted.
+
+    Additions follow aggregation.md and these rules. A counter at 2^53 no longer grows by increments of 1. The newest
+    help text and exemplar are kept; a native histogram keeps ten exemplars. Two native histograms merge at the lower
+    resolution and the wider zero bucket of the two. The resolution is reduced further if the buckets exceed
+    `--limits.buckets-per-series`.
 servers:
   - url: http://localhost:9091
 security: [{}, {basic: []}, {bearer: []}, {certificate: []}]
@@ -388,6 +403,15 @@ paths:
     get:
       operationId: scrape
       summary: Scrape the pushed metrics
+      description: |
+        To compute a group's shard, sort the grouping labels bytewise by name, end each name and value with a zero byte,
+        and hash them with SHA-256. An empty label in the push path counts, but the `instance=""` that a scrape adds
+        does not. The shard is the first four bytes, as a big-endian number, modulo `shards`. For example, `printf '%s\0'
+        instance db1 job backup | sha256sum` starts with `e732424c`, which is shard 0 of 4.
+
+        The response is never OpenMetrics, which would rename existing series. Each created time would become another
+        series, and a gauge `a` could not coexist with a counter `a_total`. OpenMetrics would add only exemplars and
+        created times, which protobuf scrapes already have.
       parameters:
         - $ref: "#/components/parameters/match"
         - {name: shard, in: query, description: The part to return. Must be below `shards`., schema: {type: integer, minimum: 0, maximum: 1023}}
@@ -857,6 +881,9 @@ components:
         Selectors on the grouping key, of which one must match. `match` is an alias. Regular expressions have Go's
         syntax. `+` is a space in a form-encoded selector, and a plus in a literal one; an ambiguous request gets 400,
         so write `%20` or `%2B`.
+        A compiled expression may have 2 MiB, and only four may exceed 256 KiB. For each group, the length of an
+        expression times the length of the label value may be 10 million. For all groups that are created while a
+        deletion runs, these products may total 100 million; beyond that, the deletion gets 400 and can be retried.
       schema: {type: array, items: {type: string}}
       example: ['{job="ci"}']
     older_than:
@@ -909,6 +936,9 @@ components:
         aggregated group. The header has no effect until an upgrade from 0.3.0 or earlier has finished.
         With ENDED-SENT, as for a late result, a retried success does not replace a newer result; only the difference
         between the two times counts here.
+        A request that is delayed in transit can still replace a newer result. A retried failure is always stored. If
+        the job matches `--add.jobs`, a retried or spooled success does not replace any result that arrived after its
+        command ended.
       schema: {type: string}
     Content-Encoding:
       name: Content-Encoding

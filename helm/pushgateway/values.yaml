@@ -52,6 +52,8 @@ resizeHook:
 # A hook that rejects an upgrade or rollback whose restarts would lose the quorum. Disable it for an upgrade that
 # repairs the replica that is down. It also checks a migration under Argo CD. resizeHook.enabled=false also disables it.
 # The migration check needs image 0.4.0, and finds only a Service called NAME or RELEASE-prometheus-pushgateway.
+# The hook allows the upgrade if it cannot read the cluster's status, or if the quorum is already lost.
+# An image without `ctl rollout check` has neither this check nor the wait in terminationGracePeriodSeconds.
 rolloutGuard:
   enabled: true
 
@@ -128,9 +130,12 @@ backup:
   # Uploads each verified backup to this rclone path, such as ":s3:backups/pushgateway". A volume is then optional.
   bucket: ""
   # How many backups to keep in the bucket; 0 keeps all. Backups that are still on the volume are never deleted.
+  # A backup without groups is stored as empty.snapshot. It never displaces another backup, and is restored only
+  # if there is no other.
   bucketKeep: 0
   # The alerts fire after this long without a backup. 0 is 25 for a daily schedule, 169 for a weekly one, and so on.
   # With your own access rules or tools credentials, or image.digest, QuorumgateBackupMissing needs this or a bucket.
+  # The chart cannot tell in those cases whether the backup is able to report its success.
   maxAgeHours: 0
   # Defaults to the replicas' resources.
   resources: {}
@@ -306,7 +311,7 @@ workloadIdentity:
   enabled: false
   # The audience of the pods' projected tokens.
   audience: quorumgate
-  # If egress is restricted, the NetworkPolicy rules by which the replicas reach the API server.
+  # If egress is restricted, the NetworkPolicy rules by which the replicas fetch signing keys from the API server.
   # When empty, they may connect to the ports 443, 6443 and 8443 of any address.
   apiServerEgress: []
 
