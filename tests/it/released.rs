@@ -6,6 +6,7 @@
 //!
 //! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
 //! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
+//! Cumulative writers were stored with `--add.writer-retention=0`, so they have no deadline.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,10 +15,11 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::harness::http;
 use crate::harness::process::{Server, quorumgate_command};
 use crate::support::root;
 
-const FORMATS: &[&str] = &["format-1", "format-3", "format-4"];
+const FORMATS: &[&str] = &["format-1", "format-3", "format-4", "format-5"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
     let packed = root().join(format!("tests/data/released/{format}.tar.gz"));
@@ -102,17 +104,69 @@ fn a_single_replica_starts_on_released_data() {
     }
 }
 
+/// Restores the backup in `dir` to the data directory `new`.
+fn restore_backup(dir: &Path) {
+    let restore = ["ctl", "snapshot", "restore", "one.snapshot", "--storage.path=new"];
+    let restored = quorumgate_command().args(restore).current_dir(dir).output().unwrap();
+    assert!(restored.status.success(), "{restored:?}");
+}
+
 #[test]
 fn a_backup_is_restored() {
     for format in FORMATS {
         let dir = unpacked(format);
-        let restore = ["ctl", "snapshot", "restore", "one.snapshot", "--storage.path=new"];
-        let restored = quorumgate_command().args(restore).current_dir(dir.path()).output().unwrap();
-        assert!(restored.status.success(), "{restored:?}");
+        restore_backup(dir.path());
         let flags = ["--web.listen-address=127.0.0.1:0", "--storage.path=new"];
         let server = Server::start_bare(dir.path(), &flags);
         assert_matches_recording(&server, format, &dir.path().join("one"));
         assert_accepts_pushes(&server);
+    }
+}
+
+/// Pushes a total as each of the job's two stored writers, to `/sum` and by OTLP. Neither gets a warning.
+fn push_as_stored_writers(server: &Server, job: &str, total: u32) {
+    let target = format!("/sum/1700000000-a/metrics/job/{job}");
+    let body = format!("# TYPE tasks_total counter\ntasks_total{{kind=\"a\"}} {total}\n");
+    assert_eq!(server.send("POST", &target, &body).ok_text(), "");
+
+    let attributes = |key: &str, text: &str| json!([{"key": key, "value": {"stringValue": text}}]);
+    let point = json!({
+        "startTimeUnixNano": "1700000000000000000",
+        "attributes": attributes("kind", "a"),
+        "asDouble": total,
+    });
+    let sum = json!({"aggregationTemporality": 2, "isMonotonic": true, "dataPoints": [point]});
+    let export = json!({"resourceMetrics": [{
+        "resource": {"attributes": attributes("service.name", job)},
+        "scopeMetrics": [{"scope": {"name": "worker"}, "metrics": [{"name": "tasks", "sum": sum}]}],
+    }]});
+    let headers = [("Content-Type", "application/json")];
+    let request = http::request("POST", "/v1/metrics", &headers, export.to_string().as_bytes());
+    assert_eq!(http::exchange(server.addr(), &request).unwrap().ok_text(), "{}");
+}
+
+#[test]
+fn cumulative_writers_continue_from_their_released_baselines() {
+    let dir = unpacked("format-5");
+    restore_backup(dir.path());
+    for path in ["--storage.path=one", "--storage.path=new"] {
+        let flags = [
+            "--web.listen-address=127.0.0.1:0",
+            path,
+            "--otlp.enable",
+            "--otlp.cumulative=sum",
+            // A push sets the retention of all writers, so the default would forget the others.
+            "--add.writer-retention=0",
+        ];
+        let server = Server::start_bare(dir.path(), &flags);
+        for job in ["in-snapshot", "in-tail"] {
+            // Both writers last pushed 5.
+            for (total, sum) in [(5, 10), (6, 12)] {
+                push_as_stored_writers(&server, job, total);
+                let line = format!(r#"tasks_total{{instance="",job="{job}",kind="a"}} {sum}"#);
+                assert!(server.get("/metrics").lines().any(|it| it == line), "{path}: {line}");
+            }
+        }
     }
 }
 

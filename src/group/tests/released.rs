@@ -4,6 +4,9 @@
 //! base64 of snappy. They cover everything that a format fixes: all kinds of rejections with texts up
 //! to the maximum length, limits, retries and backward clock steps. Changing a rule or a text requires
 //! a new format (see `model/format.rs`).
+//!
+//! `entries-5.txt` also has entries of format 4, because format 5 has rules for the data that they leave,
+//! and for an older entry that follows the upgrade.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -15,22 +18,32 @@ const RELEASED: &[(BatchFormat, &str)] = &[
     (BatchFormat::V2, include_str!("../../../tests/data/released/entries-2.txt")),
     (BatchFormat::V3, include_str!("../../../tests/data/released/entries-3.txt")),
     (BatchFormat::V4, include_str!("../../../tests/data/released/entries-4.txt")),
+    (BatchFormat::V5, include_str!("../../../tests/data/released/entries-5.txt")),
 ];
+
+#[test]
+fn a_release_has_entries_of_its_newest_format() {
+    let is_prerelease = env!("CARGO_PKG_VERSION").contains('-');
+    let is_frozen = RELEASED.iter().any(|(format, _)| *format == BatchFormat::NEWEST);
+    assert!(is_prerelease || is_frozen, "freeze the newest log format: see docs/releasing.md");
+}
 
 #[test]
 fn released_entries_produce_the_recorded_digests() {
     for (format, entries) in RELEASED {
         let mut store = GroupStore::new(HASH_KEY);
+        let mut newest = None;
         for (line, index) in entries.lines().zip(1..) {
             let (digest, entry) = line.split_once(' ').unwrap();
             let entry = STANDARD_NO_PAD.decode(entry).unwrap();
             let entry = snap::raw::Decoder::new().decompress_vec(&entry).unwrap();
             let batch = Batch::decode(entry.clone().into()).unwrap();
-            assert_eq!(batch.terms.format, *format);
+            newest = newest.max(Some(batch.terms.format));
             assert_eq!(batch.encode(), entry, "entry {index} is written as it was");
             store.apply(index, &batch);
             assert_eq!(format!("{:032x}", store.view().digest()), digest, "{format:?}, {index}");
         }
+        assert_eq!(newest, Some(*format));
         assert!(store.view().applied_index() > 15);
         assert_index(&store);
     }
