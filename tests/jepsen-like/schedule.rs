@@ -88,7 +88,7 @@ impl Schedule {
         let (operations_per_second, clients) = if audited {
             (AUDITED_RATE * u32::try_from(replicas).unwrap(), AUDITED_CLIENTS)
         } else {
-            plans::load_of(kind, replicas)
+            plans::load_of(kind)
         };
         let (nemesis, workload) = (plan.name.to_owned(), kind.name().to_owned());
         Schedule {

@@ -122,12 +122,11 @@ pub(crate) fn named(name: &str) -> Option<&'static Plan> {
     all().into_iter().find(|plan| plan.name == name)
 }
 
-/// The operations per second and the number of clients. Large bodies get a low rate, lower still with
-/// five replicas, because an overloaded machine would distort healing times.
-pub(crate) fn load_of(kind: Kind, replicas: usize) -> (u32, u32) {
+/// The operations per second and the number of clients. Large bodies get a low rate, because a
+/// restarted replica catches up only if the machine has CPU to spare.
+pub(crate) fn load_of(kind: Kind) -> (u32, u32) {
     match kind {
-        Kind::Large if replicas > 3 => (2, 4),
-        Kind::Large => (8, 4),
+        Kind::Large => (2, 4),
         Kind::Churn => (200, 10),
         Kind::Puts
         | Kind::Expiry

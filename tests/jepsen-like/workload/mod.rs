@@ -23,8 +23,6 @@ pub(crate) use kind::Kind;
 use source::Source;
 pub(crate) use sweepers::ExpiryClients;
 
-/// The highest operation rate of the `large` workload.
-const LARGE_PER_SECOND: u32 = 4;
 /// How long a final read is retried.
 const LAST_READ_MAX: Duration = Duration::from_secs(10);
 const LAST_READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,10 +50,9 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// A copy with the rate and the number of clients clamped to their limits.
+    /// A copy with at least one client and one operation a second.
     fn bounded(&self) -> Load {
-        let max = if self.kind == Kind::Large { LARGE_PER_SECOND } else { u32::MAX };
-        let ops_per_second = self.ops_per_second.clamp(1, max);
+        let ops_per_second = self.ops_per_second.max(1);
         Load { ops_per_second, clients: self.clients.max(1), ..self.clone() }
     }
 
