@@ -14,7 +14,7 @@ image:
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
-  # Set it for your own build with a shell, or with a name or tag like the Pushgateway's: the chart then skips those checks.
+  # Skips the image checks. Set it if your build has a shell, or a name or tag like the Pushgateway's.
   custom: false
 imagePullSecrets: []
 
@@ -133,8 +133,8 @@ backup:
   # A backup without groups is stored as empty.snapshot. It never displaces another backup, and is restored only
   # if there is no other.
   bucketKeep: 0
-  # The alerts fire after this long without a backup. 0 is 25 for a daily schedule, 169 for a weekly one, and so on.
-  # With your own access rules or tools credentials, or image.digest, QuorumgateBackupMissing needs this or a bucket.
+  # The alerts fire after this long without a backup. 0 derives it from the schedule: 25 if daily, 169 if weekly.
+  # With your own access rules or tools credentials, or image.digest, QuorumgateBackupMissing needs maxAgeHours or a bucket.
   # The chart cannot tell in those cases whether the backup is able to report its success.
   maxAgeHours: 0
   # Defaults to the replicas' resources.
@@ -248,7 +248,7 @@ istioGateway:
 # The key is unset here, so that the chart can distinguish your values from these defaults.
 # networkPolicy:
 #   enabled: true
-#   # Whether every address may push and scrape, unless there are selectors. When unset it may, but Helm
+#   # Whether every address may push and scrape, unless there are selectors. The default is true, but Helm
 #   # stops if that would override the namespace's policies, and Argo CD stops a migration.
 #   allowAll: true
 #   # `namespaceSelector` and `podSelector` of the clients that may push and scrape.
@@ -353,7 +353,7 @@ serviceMonitor:
   additionalLabels: {}
   # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
-  # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and that of the backups.
+  # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and the backup metric.
   match: []
   # Divides the scrape into this many targets, up to 1024. Their `instance` labels end in /shard-0, /shard-1 and so on.
   shards: 1
@@ -411,7 +411,7 @@ dashboards:
 # The next three values also apply to the pods of hooks, tests and backups.
 podAnnotations: {}
 podLabels: {}
-# A replica uses 22 MiB empty, 30 MiB with 10,000 series and 90 MiB with 300,000; see docs/sizing.md.
+# Memory use grows with the stored series: see docs/sizing.md.
 # Request at least 100m of CPU and 128Mi. A CPU limit delays pushes.
 resources: {}
 # Annotations of the StatefulSet.

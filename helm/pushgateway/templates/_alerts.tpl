@@ -22,7 +22,7 @@
 {{- $namespace := include "pushgateway.namespace" .root }}
 {{- $gateway := ($given).gateway | default (printf `job=%q,namespace=%q` $name $namespace) }}
 {{- $replicas := ($given).replicas | default (printf `job="%s/%s"` (.root.Values.podMonitor.namespace | default $namespace) $name) }}
-{{- /* One kind for each expression, so that a release called quorumgate is not replaced twice. */}}
+{{- /* Replaces one kind of selector per expression, so that a release called quorumgate is not substituted twice. */}}
 {{- if contains `job="pushgateway"` .expr }}
 {{- replace `job="pushgateway"` $gateway .expr }}
 {{- else if contains `job="quorumgate"` .expr }}

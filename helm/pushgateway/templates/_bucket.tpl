@@ -44,7 +44,7 @@ volumeMounts:
 {{- include "pushgateway.bucketContainer" (dict "root" . "name" "download" "bucket" .Values.restore.bucket "env" $env "mounts" $mounts) }}
 {{- end }}
 
-{{- /* Takes the arguments of a pushgateway.toolPod that saves. Saves, uploads and reports; each step needs the one before. */}}
+{{- /* Takes the arguments of pushgateway.toolPod. Saves a backup, uploads it and reports it, and stops at the first failure. */}}
 {{- define "pushgateway.uploadPod" -}}
 {{- $backup := .root.Values.backup }}
 {{- $pod := include "pushgateway.toolPod" . | fromYaml }}
@@ -58,7 +58,7 @@ volumeMounts:
 {{- $_ = set $pod.spec "volumes" (concat $pod.spec.volumes (include "pushgateway.bucketVolumes" .root | fromYamlArray)) }}
 {{- /* A new pod would save again, and each retry would displace an older backup. */}}
 {{- $_ = set $pod.spec "restartPolicy" "OnFailure" }}
-{{- /* The account that also restores, for a cloud's workload identity. */}}
+{{- /* The replicas' service account, so that backups and restores share one cloud identity. */}}
 {{- $_ = set $pod.spec "serviceAccountName" (include "pushgateway.serviceAccountName" .root) }}
 {{- toYaml $pod }}
 {{- end }}
@@ -66,7 +66,7 @@ volumeMounts:
 {{- define "pushgateway.refuseBucket" -}}
 {{- $restore := .Values.restore | default dict }}
 {{- if and $restore.bucket (or $restore.existingClaim $restore.volume) }}
-{{- fail "\n\nrestore: it names both a bucket and a volume. Remove the one that you do not want to restore from.\n" }}
+{{- fail "\n\nrestore: both a bucket and a volume are set. Remove the one that you do not want to restore from.\n" }}
 {{- end }}
 {{- /* rclone would treat a path without a remote as a directory in the pod. */}}
 {{- range $key, $command := dict "backup" "uploadCommand" "restore" "downloadCommand" }}

@@ -62,9 +62,9 @@ projected:
 {{- fail "\n\nworkloadIdentity: the chart cannot add to your own auth file. Move its content to auth.principals and auth.rules. Or disable workloadIdentity, set automountServiceAccountToken, and follow docs/security/workload-identity.md.\n" }}
 {{- else if not $auth.rules }}
 {{- if $webFile }}
-{{- fail "\n\nworkloadIdentity: the users in your own web configuration file would lose their access. Grant it in auth.principals and auth.rules.\n" }}
+{{- fail "\n\nworkloadIdentity: the users in your own web configuration file would lose their access. Grant access in auth.principals and auth.rules.\n" }}
 {{- else if and (.Values.tools).existingSecret (not (and $hasUsers .Values.tools.user)) }}
-{{- fail "\n\nworkloadIdentity: the credentials in tools.existingSecret would have no access. Grant it in auth.principals and auth.rules.\n" }}
+{{- fail "\n\nworkloadIdentity: the credentials in tools.existingSecret would have no access. Grant access in auth.principals and auth.rules.\n" }}
 {{- else if and (not $hasUsers) .Values.serviceMonitor.enabled (or .Values.serviceMonitor.authorization .Values.serviceMonitor.bearerTokenFile) (include "pushgateway.servesDirectly" .) }}
 {{- fail "\n\nworkloadIdentity: the gateway would reject the token of serviceMonitor. Remove it, or grant it access in auth.principals and auth.rules.\n" }}
 {{- end }}

@@ -45,6 +45,6 @@
 {{- define "pushgateway.refuseImage" -}}
 {{- $image := .Values.image }}
 {{- if and (regexMatch "/prom(etheus)?/pushgateway$" (printf "%s/%s" (default "" $image.registry) $image.repository)) (not $image.custom) }}
-{{- fail (printf "\n\nimage: this chart runs quorumgate, but %s is the Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values, and name your quorumgate image. If this is one, set image.custom to true.\n" (include "pushgateway.image" .)) }}
+{{- fail (printf "\n\nimage: this chart runs quorumgate, but %s is the Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values, and name your quorumgate image. If this image is quorumgate, set image.custom to true.\n" (include "pushgateway.image" .)) }}
 {{- end }}
 {{- end }}

@@ -16,7 +16,7 @@
 {{- end }}
 
 {{- /*
-Argo CD cannot look up the monitor, so values keep the kind that the last release to accept them created.
+Argo CD cannot look up the monitor, so the chart renders the kind that earlier releases rendered for the same values.
 0.2.0 always created a ScrapeConfig. 0.3.0 created a ServiceMonitor, but needed labels or a migration's values.
 */}}
 {{- define "pushgateway.releasedMonitorKind" -}}

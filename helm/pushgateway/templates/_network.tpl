@@ -34,7 +34,7 @@ What `lookup` finds among the namespace's NetworkPolicies, as JSON:
 {{- if eq $policy.metadata.name $name }}
 {{- range $policy.spec.ingress }}{{ if not .from }}{{ $_ := set $found "open" true }}{{ end }}{{ end }}
 {{- else if not (has $policy.metadata.name (list (print $name "-gateway-egress") (print $name "-tool-egress"))) }}
-{{- /* A policy for the old pods need not select the new ones. That of another release of this chart names a component. */}}
+{{- /* A policy for the old pods need not select the new ones. Policies of this chart's other releases select a component. */}}
 {{- $old := and (toJson $selector | regexMatch "push-?gateway") (ne (dig "matchLabels" "app.kubernetes.io/component" "" $selector) "gateway") }}
 {{- if and (has "Ingress" $types) (or $old (include "pushgateway.selects" (list $selector $pods.gateway))) }}
 {{- $_ := set $found "ingress" (append $found.ingress $policy.metadata.name) }}

@@ -39,7 +39,7 @@ The security settings derived from the values, as JSON:
 {{- $ownFile := or $theirs $auth.existingSecret (include "pushgateway.flag" (dict "root" . "name" "web.config.file")) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
 {{- $loopback := (include "pushgateway.listener" . | fromJson).loopback }}
 {{- $internalPort := include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexFind `:\d+$` | trimPrefix ":" | atoi }}
-{{- /* A listener that only the probes need, and that no value asks for, avoids a port that is in use. */}}
+{{- /* If the internal listener is enabled only for the probes, the chart picks a free port. */}}
 {{- if and $loopback (not (or $guarded $listener.enabled $internalPort)) (has (toString ($listener.port | default 9093)) (include "pushgateway.usedPorts" . | splitList ",")) }}
 {{- $internalPort = 19093 }}
 {{- end }}

@@ -8,7 +8,7 @@
 {{- end }}
 {{- $memory := ((.Values.resources).limits).memory }}
 {{- if and $memory (lt (include "pushgateway.mebibytes" $memory | float64) 122.0) }}
-- resources.limits.memory is {{ $memory }}. A replica uses 22 MiB empty and 90 MiB with 300,000 series, and all replicas reach the limit together. Set at least 128Mi.
+- resources.limits.memory is {{ $memory }}. All replicas store the same series, so they reach the limit together. Set at least 128Mi.
 {{- end }}
 {{- $volume := .Values.persistentVolume }}
 {{- $size := $volume.enabled | ternary (and (not $volume.existingClaim) $volume.size) ($volume.emptyDir).sizeLimit }}

@@ -43,7 +43,7 @@ spec:
 {{- else }}
 {{- $ca = genCA (printf "%s CA" $name) $days }}
 {{- end }}
-{{- /* Clients trust it, so it outlives the release as the volumes do. No pod gets its key. */}}
+{{- /* Clients trust the CA, so it survives an uninstall. No pod gets its key. */}}
 {{- include "pushgateway.secret" (dict "root" $ "suffix" "-ca" "type" "kubernetes.io/tls"
   "annotations" (dict "helm.sh/resource-policy" "keep") "data" (dict "tls.crt" $ca.Cert "tls.key" $ca.Key)) }}
 {{- end }}

@@ -48,7 +48,7 @@
   when: pushgateway_plan is changed
   changed_when: true
 
-# The StatefulSet does not replace them. Replace one at a time, so that each replica gets its data from the others.
+# The StatefulSet keeps these pods. Replace one at a time, so that each replica gets its data from the others.
 - name: Replace the pods that have no volume yet
   ansible.builtin.shell: |
     set -e
@@ -82,5 +82,5 @@
     msg: >-
       WARNING: not safe for production. If most pods are deleted at once, the gateway stays down until you run
       `{{ pushgateway_kubectl }} exec SURVIVOR -- quorumgate ctl recover --force-new-cluster`.
-      If all are, every metric is lost. Set pushgateway_persistence_enabled to true.
+      Deleting all pods loses every metric. Set pushgateway_persistence_enabled to true.
   when: not pushgateway_wanted.persistentVolume.enabled | bool
