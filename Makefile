@@ -155,7 +155,7 @@ jepsen-short: test-deps ## inject the faults that find the most bugs (4 minutes,
 	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like -- short
 
 .PHONY: jepsen
-jepsen: test-deps ## inject each fault separately, then crashes at fail points (55 minutes, as root)
+jepsen: test-deps ## inject each fault separately, then crashes at fail points (an hour, as root)
 	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- each
 	$(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- partial
 	QUORUMGATE_TEST_NETWORK=loopback $(CARGO) test --quiet $(UNDER_FAULTS) --test jepsen-like -- \

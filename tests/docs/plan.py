@@ -97,6 +97,10 @@ RUN = {
         },
         verify="scraped push_time_seconds",
     ),
+    "docs/openmetrics.md": Page(
+        f"quorumgate --push.openmetrics 2>replica.log &\n{AWAIT_READY}",
+        verify="curl -s localhost:9091/metrics | grep '^# TYPE runs_total counter'",
+    ),
     "docs/operations.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
     "docs/otlp.md": Page(f"cat >job.py <<'END'\n{OTLP_PY}END", before={"python job.py": AWAIT_READY}),
     "docs/recovery.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
