@@ -44,7 +44,7 @@ IMMUTABLE = {
     "StatefulSet": ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates"),
     "Service": ("selector", "clusterIP"),
 }
-# The reason why values may fail, by the text before the colon of their failure.
+# Allowed failures and their reasons, by error prefix.
 EXCEPTIONS: dict[str, str] = {}
 
 

@@ -46,7 +46,7 @@ def main() -> None:
     if arguments.record:
         otlp_prometheus.record(arguments.record)
     waves = arguments.processes // WAVE
-    # They mostly wait.
+    # The processes are mostly idle.
     with ThreadPoolExecutor() as pool:
         for check in (
             pool.submit(check_replica),

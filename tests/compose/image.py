@@ -185,7 +185,7 @@ def runs_under_any_uid() -> None:
                     act()
 
 
-def takes_the_originals_flags() -> None:
+def accepts_pushgateway_flags() -> None:
     """the Pushgateway's flags, entrypoint and volume work, and its data is imported"""
     flags = ("--persistence.file=/data/metrics", "--persistence.interval=5m", "--web.enable-lifecycle")
     with volume() as data:
@@ -200,7 +200,7 @@ def takes_the_originals_flags() -> None:
             has_been_pushed()
 
 
-def keeps_data_beside_the_originals_file() -> None:
+def keeps_data_beside_the_persistence_file() -> None:
     """data is stored on the volume of --persistence.file, also if that is a bare file name"""
     for file in ("/pushgateway/metrics", "metrics"):
         with volume() as data:
@@ -218,8 +218,8 @@ CHECKS = (
     stops_in_order,
     keeps_its_data,
     runs_under_any_uid,
-    takes_the_originals_flags,
-    keeps_data_beside_the_originals_file,
+    accepts_pushgateway_flags,
+    keeps_data_beside_the_persistence_file,
     builds_without_buildkit,
     provides_the_client,
 )

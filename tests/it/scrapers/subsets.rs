@@ -134,7 +134,7 @@ fn the_hash_is_the_documented_one_and_spreads_similar_keys() {
         let groups = server.get(&format!("/metrics?{}", shard(index))).matches("\na{").count();
         assert!((75..125).contains(&groups), "shard {index} has {groups} groups");
     }
-    // From sha256sum, as in docs/scraping.md.
+    // From sha256sum, as in docs/openapi.yaml.
     for (path, hash) in [("job/backup/instance/db1", 0xe732_424c_u32), ("job/%C3%A9", 0x31b3_d2c5)]
     {
         put(&server, path, &format!("pinned{hash} 1\n"));

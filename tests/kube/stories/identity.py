@@ -113,7 +113,7 @@ def _key_id(token: str) -> str:
 
 
 def _rotate_key(gate: Gate) -> None:
-    """Replaces the API server with one that signs with a new key. That one exits with `drill`."""
+    """Replaces the API server with one that signs with a new key. The replacement exits with `drill`."""
     old = int(Path(os.environ["DRILL_DIR"], "apiserver.pid").read_text())
     keys = gate.kubectl("get", "--raw=/openid/v1/jwks")
     subprocess.Popen([ROOT / "tests/kube/api-server"])
