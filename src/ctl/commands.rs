@@ -115,9 +115,10 @@ pub(super) enum Ctl {
     /// Recover from a permanently lost quorum without stopping the survivor.
     ///
     /// The endpoint's replica becomes the only member of a new cluster, which the empty replicas
-    /// then join. Fails unless all other voters respond, too many of them have new disks, and this
-    /// replica has the newest log. Pushes that only the lost disks had are lost. Without
-    /// --force-new-cluster, only checks. For a stopped replica, use `quorumgate recover`.
+    /// then join. All other voters must respond, the voters that still have their data must be too
+    /// few for a quorum, and this replica must have the newest log. Pushes that only the lost
+    /// disks had are lost. Without --force-new-cluster, only checks. For a stopped replica, use
+    /// `quorumgate recover`.
     #[command(after_help = online(
         &["ctl recover --dry-run", "ctl recover --force-new-cluster"],
         &[UNCONFIRMED],
