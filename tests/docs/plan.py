@@ -124,5 +124,5 @@ NOT_RUN = {
     "docs/setups/kube-prometheus.md": (8, SYSTEMS_TEST),
     "docs/setups/profiles.md": (6, SYSTEMS_TEST),
     "docs/systemd.md": (8, SYSTEMD),
-    "helm/pushgateway/README.md": (16, KUBERNETES),
+    "helm/pushgateway/README.md": (17, KUBERNETES),
 }
