@@ -1,4 +1,11 @@
 # docs/releasing.md describes what this publishes, and how to verify it.
+#
+# The workflows need no secrets. They need a public repository, or a GitHub plan that includes attestations.
+# To set up the repository:
+# - Enable private vulnerability reporting, which SECURITY.md refers to.
+# - Restrict who can create `v*` tags.
+# - The workflows refer to actions by tag. Pin them to commits.
+# - After the first release, make both packages public.
 name: Release
 
 on:
