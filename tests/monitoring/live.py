@@ -137,6 +137,8 @@ def documented(monitored: MonitoredCluster) -> None:
     table = (ROOT / "src/telemetry/metrics/table.rs").read_text(encoding="utf-8")
     known = {(name, kind) for kind, name in re.findall(r'\b(counter|gauge|histogram|summary)\(\s*"(\w+)"', table)}
     known.update(re.findall(r"(?m)^# TYPE (\w+) (\w+)", self_metrics))
+    # The manual does not list the standard metrics of Prometheus's client libraries.
+    known = {(name, kind) for name, kind in known if not name.startswith("process_")}
     listed = set(re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram|summary) \|", manual("observability.md")))
     assert listed == known, f"docs/observability.md lacks {known - listed}, and has too many: {listed - known}"
     reasons = re.findall(r'refused_requests_total{reason="(\w+)"', self_metrics)
