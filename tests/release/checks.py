@@ -21,6 +21,8 @@ HELM = os.environ.get("HELM") or conda_tool("kubernetes-helm", "helm")
 # The image is named after the GitHub repository, which may have any name.
 IMAGE = "registry.example.com/team/ha-pushgateway"
 LIMIT_MB = 30
+# Three times the heap and stacks of an empty replica on one core.
+LIMIT_ANONYMOUS_MIB = 12
 # The standard library's notice covers its own dependencies, which come from the registry if it was compiled too.
 IN_STANDARD_LIBRARY = re.compile(r"(addr2line|adler2|gimli|hashbrown|libc|memchr|miniz_oxide|object|rustc-demangle)-\d")
 
@@ -82,6 +84,17 @@ def launcher(arch: str, binary: Path) -> list[Path]:
     emulator = shutil.which(f"qemu-{CPUS[arch]}-static")
     assert emulator, "qemu is missing: apt-get install qemu-user-static"
     return [Path(emulator), binary]
+
+
+def check_memory(site: Site, binary: Path) -> None:
+    """Whether zeroed allocations become resident depends on how the binary was optimised."""
+    web = site.address()
+    process = site.replica("memory", web, launcher=["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), binary])
+    await_ready(web)
+    (kib,) = re.findall(r"RssAnon:\s+(\d+) kB", Path(f"/proc/{process.pid}/status").read_text("utf-8"))
+    assert int(kib) < LIMIT_ANONYMOUS_MIB * 1024, f"an empty replica has {kib} KiB of anonymous memory"
+    process.terminate()
+    assert process.wait() == 0
 
 
 def check_push_and_scrape(site: Site, arch: str, binary: Path) -> None:
@@ -168,5 +181,6 @@ with new_site() as outside:
         check_push_and_scrape(outside, architecture, program)
         check_without_libc(launcher(architecture, program))
         if CPUS[architecture] == platform.machine():
+            check_memory(outside, program)
             check_drill(outside, program)
         print(f"ok: {stem}", flush=True)
