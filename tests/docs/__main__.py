@@ -11,6 +11,7 @@ from functools import partial
 import examples
 import links
 from plan import NOT_RUN, RUN
+from replicas import conda_tool
 
 # Most pages wait, but starting all their replicas at once would delay heartbeats on a small machine.
 PARALLEL = 6
@@ -26,8 +27,12 @@ def passes(description: str, check: Callable[[], None]) -> bool:
     return True
 
 
+pages = sys.argv[1:] or list(RUN)
+if "docs/backup.md" in pages:
+    # The examples have no network access, so they cannot download it.
+    conda_tool("rclone", "rclone")
 checks: dict[str, Callable[[], None]] = {
-    f"the examples of {page}": partial(examples.follow, examples.steps_of(page)) for page in sys.argv[1:] or RUN
+    f"the examples of {page}": partial(examples.follow, examples.steps_of(page)) for page in pages
 }
 checks |= {str(check.__doc__): check for check in (*examples.CHECKS, *links.CHECKS)}
 with ThreadPoolExecutor(PARALLEL) as pool:
