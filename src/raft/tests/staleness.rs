@@ -114,14 +114,15 @@ async fn a_deposed_leader_is_not_confirmed_by_late_responses() {
     })
     .await;
     let appends = stopped(others[1], Lane::Log);
-    cluster.net.release(&address(others[0]), &address(old));
+    // The response to an earlier request may be held too, so one release is not always enough.
     eventually("the commit index to be sent", || {
+        cluster.net.release(&address(others[0]), &address(old));
         (stopped(others[1], Lane::Log) > appends).then_some(())
     })
     .await;
-    cluster.net.release(&address(others[1]), &address(old));
     let id = cluster.replica(others[1]).state().identity.node;
     eventually("the late response to arrive", || {
+        cluster.net.release(&address(others[1]), &address(old));
         let metrics = cluster.replica(old).running().unwrap().metrics();
         let matched = metrics.replication?.get(&id).copied().flatten();
         (matched.map(|id| id.index) > before).then_some(())
