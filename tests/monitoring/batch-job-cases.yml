@@ -52,17 +52,17 @@ BatchJobDurationHigh:
       push_time_seconds{job="etl",job_id="c"}: 3x2
     fires: The last run of etl took 5m 1s.
     labels: {job: etl, job_id: c}
-  - when: it takes more than five minutes
+  - when: a run takes more than five minutes
     at: 2m
     series:
       batch_job_duration_seconds{job="backup"}: 301x2
     fires: The last run of backup took 5m 1s.
     labels: {job: backup}
-  - when: it takes five
+  - when: a run takes exactly five minutes
     at: 2m
     series:
       batch_job_duration_seconds{job="backup"}: 300x2
-  - when: it takes an hour of the two that it allows itself
+  - when: a run takes one hour, and its own threshold is two hours
     at: 2m
     series:
       batch_job_duration_seconds{job="backup",db="orders"}: 3600x2
@@ -107,7 +107,7 @@ BatchJobMissing:
       push_time_seconds{job="my-cron-job",instance="new"}: _x50 3000x16
 
 BatchJobNotRunning:
-  - when: its group is there, and a day old
+  - when: its last push is more than a day old
     at: 31m
     series:
       push_time_seconds{job="daily-backup"}: -86401x31

@@ -8,7 +8,7 @@ QuorumgateDown:
       up{job="pushgateway"}: 1 0+0x5
     fires: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
     labels: {job: pushgateway}
-  - when: the target is gone
+  - when: the target is missing
     at: 5m
     series: {}
     fires: Prometheus cannot scrape pushgateway, so alerts on pushed metrics do not work.
@@ -43,7 +43,7 @@ QuorumgateNoLeader:
     series:
       quorumgate_has_leader{@a}: 0+0x3
       quorumgate_has_leader{@b}: 1x3
-  - when: a scrape meets an election
+  - when: a scrape happens during an election
     at: 2m
     series:
       quorumgate_has_leader{@a}: 1 1 0
@@ -77,7 +77,7 @@ QuorumgateQuorumAtRisk:
       quorumgate_cluster_voters_reachable{@a}: 1x20
       quorumgate_cluster_voters{@a}: 1x20
       quorumgate_is_leader{@a}: 1x20
-  - when: only a follower misses another
+  - when: only a follower reports an unreachable voter
     at: 16m
     series:
       quorumgate_cluster_voters_reachable{@a}: 2x20
@@ -105,7 +105,7 @@ QuorumgateTooFewVoters:
       quorumgate_cluster_voters{@a}: 3x5 1x15
       quorumgate_cluster_voters_wanted{@a}: 1x20
       quorumgate_is_leader{@a}: 1x20
-  - when: any number is wanted
+  - when: no target voter count is set
     at: 16m
     series:
       quorumgate_cluster_voters{@a}: 1x20
@@ -143,7 +143,7 @@ QuorumgateMemberFault:
       quorumgate_cluster_members{@a}: 2x3
       up{@a}: 1x3
       up{@b}: 1x3
-  - when: a pod is back before its name
+  - when: a pod restarts before its DNS name resolves again
     at: 3m
     series:
       quorumgate_member_fault{@a,member="g2",cause="dns"}: _ 1 1 1
@@ -152,13 +152,13 @@ QuorumgateMemberFault:
       up{@b}: 1 stale _ 1
 
 QuorumgateLinkDown:
-  - when: it lasts
+  - when: the link stays down
     at: 2m
     series:
       quorumgate_trouble{@a,reason="link_down",severity="warning"}: 0 1 1
     fires: quorumgate may not survive the loss of its leader.
     labels: {job: quorumgate}
-  - when: a scrape meets a restart
+  - when: a scrape happens during a restart
     at: 2m
     series:
       quorumgate_trouble{@a,reason="link_down",severity="warning"}: 0 0 1
@@ -177,7 +177,7 @@ QuorumgateReplicaDown:
     series: *stalled
     fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
-  - when: Prometheus and the leader both miss it
+  - when: neither Prometheus nor the leader can reach the replica
     at: 6m
     series:
       up{@a}: 1x6
@@ -187,7 +187,7 @@ QuorumgateReplicaDown:
       quorumgate_is_leader{@a}: 1x20
     fires: b of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate, instance: b}
-  - when: its target is gone
+  - when: the replica's target is missing
     at: 6m
     series:
       up{@a}: 1x6
@@ -196,12 +196,12 @@ QuorumgateReplicaDown:
       quorumgate_is_leader{@a}: 1x20
     fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
-  - when: none is scraped
+  - when: no replica is scraped
     at: 6m
     series: {}
     fires: A replica of quorumgate is unreachable or is not replicating.
     labels: {job: quorumgate}
-  - when: it restarts
+  - when: a replica restarts
     at: 6m
     series:
       up{@b}: 1x3 0 0 0
@@ -210,7 +210,7 @@ QuorumgateReplicaDown:
       quorumgate_is_leader{@a}: 1x20
 
 QuorumgateReplicaNotServing:
-  - when: it was removed
+  - when: the replica was removed
     at: 6m
     series:
       quorumgate_trouble{@a,reason="removed",severity="critical"}: 1x6
@@ -235,27 +235,27 @@ QuorumgateReplicaLags:
       quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
       quorumgate_member_fault{@a,member="g1",cause="link"}: 1x6
       quorumgate_has_leader{@b}: 1x6
-  - when: it stays behind
+  - when: a replica keeps lagging
     at: 6m
     series:
       quorumgate_has_leader{@b}: 1x6
       quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
     fires: a stays more than 5 s behind the leader.
     labels: {job: quorumgate, instance: a, reason: behind}
-  - when: it catches up in between
+  - when: a replica catches up before it lags again
     at: 6m
     series:
       quorumgate_has_leader{@b}: 1x6
       quorumgate_trouble{@a,reason="behind",severity="warning"}: 1 1 1 0 1 1 1
 
 QuorumgateReplicasDisagree:
-  - when: it lasts
+  - when: the digests keep differing
     at: 7m
     series:
       quorumgate_replicas_disagree{@a}: 0 1x7
     fires: Digests in quorumgate differ at the same index, persistently or repeatedly.
     labels: {job: quorumgate}
-  - when: it recurs
+  - when: the digests differ for a second time
     at: 70m
     series:
       quorumgate_replicas_disagree{@a}: 0 1 0+0x58 1 0+0x10
@@ -278,14 +278,14 @@ QuorumgateForeignReplica:
     at: 6m
     series:
       quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 0 1 1 0 0 1 1
-  - when: another warning holds
+  - when: only another warning is active
     at: 6m
     series:
       quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 0+0x6
       quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
 
 QuorumgateLeaderFlaps:
-  - when: it changes each minute
+  - when: the leader changes every minute
     at: 20m
     series:
       quorumgate_leader_changes_total{@a}: 0+1x20
@@ -297,14 +297,14 @@ QuorumgateLeaderFlaps:
       quorumgate_leader_changes_total{@a}: 0+1x7 7x10
 
 QuorumgatePushesSlow:
-  - when: it lasts, under one leader and the next
+  - when: commits stay slow across a leader change
     at: 11m
     series:
       quorumgate_trouble{@a,reason="slow",severity="warning"}: 1x5 0+0x5
       quorumgate_trouble{@b,reason="slow",severity="warning"}: 0+0x5 1x5
     fires: Commits of quorumgate keep taking more than 500 ms.
     labels: {job: quorumgate}
-  - when: it has only begun
+  - when: commits have been slow for only a few minutes
     at: 11m
     series:
       quorumgate_trouble{@a,reason="slow",severity="warning"}: 0+0x5 1x5
@@ -317,28 +317,28 @@ QuorumgatePushesRefused:
       quorumgate_refused_requests_total{@a,reason="labels"}: 4x5
     fires: 'quorumgate has rejected requests in the last 15 minutes: full.'
     labels: {job: quorumgate, reason: full}
-  - when: that is long ago, and a replica stops
+  - when: the rejection is older than 15 minutes, and a replica is shutting down
     at: 20m
     series:
       quorumgate_refused_requests_total{@a,reason="full"}: 0 1x20
       quorumgate_refused_requests_total{@a,reason="shutting_down"}: 0+1x20
 
 QuorumgatePushesInvalid:
-  - when: the first one comes
+  - when: the first invalid push arrives
     at: 25m
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: _x20 1x10
     fires: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
-  - when: another one comes
+  - when: another invalid push arrives
     at: 25m
     series:
       up{@a}: 1x30
       pushgateway_http_requests_total{@a,handler="push",code="400"}: 1x20 2x10
     fires: quorumgate has rejected pushes with status 400 in the last 15 minutes.
     labels: {job: quorumgate}
-  - when: that is long ago
+  - when: the invalid pushes are older than 15 minutes
     at: 25m
     series:
       up{@a}: 1x30
@@ -350,26 +350,26 @@ QuorumgatePushesInvalid:
       pushgateway_http_requests_total{@a,handler="push",code="400"}: 3x30
 
 QuorumgatePushesRedirected:
-  - when: one request has such a path
+  - when: one request has an invalid path
     at: 5m
     series:
       quorumgate_redirected_pushes_total{@a}: 0 1x20
     fires: A client of quorumgate sends a path with //, or with an empty job, and gets 400.
     labels: {job: quorumgate}
-  - when: that is long ago
+  - when: the invalid path is older than 15 minutes
     at: 20m
     series:
       quorumgate_redirected_pushes_total{@a}: 0 1x20
 
 QuorumgateLastPushFailed:
-  - when: none has followed
+  - when: no push follows the failed one
     at: 7m
     series:
       push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
       push_time_seconds{job="backup",instance="db"}: 10x7
     fires: The last push of backup on db was not stored.
     labels: {job: backup, instance: db}
-  - when: a good one has followed
+  - when: a successful push follows the failed one
     at: 7m
     series:
       push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
@@ -382,7 +382,7 @@ QuorumgatePushOverdue:
       push_overdue{job="backup",instance="db"}: 0 1x7
     fires: The next push of backup on db is overdue.
     labels: {job: backup, instance: db}
-  - when: it comes three minutes late
+  - when: the push arrives three minutes late
     at: 7m
     series:
       push_overdue{job="backup",instance="db"}: 0 1 1 1 0x4
@@ -406,28 +406,28 @@ QuorumgateJobNearLimit:
       quorumgate_job_limit_usage_ratio{@a,pushed_job="ci",limit="groups"}: 0.5 0.9 1 0.5 0.5 0.9 0.9
 
 QuorumgateDiskFilling:
-  - when: little is left
+  - when: little disk space is free
     at: 16m
     series:
       quorumgate_disk_reserve_bytes{@a}: 67108864x60
       quorumgate_disk_free_bytes{@a}: 104857600x60
     fires: a has 100MiB left.
     labels: {job: quorumgate, instance: a}
-  - when: 8 MiB go each minute
+  - when: free space falls by 8 MiB a minute
     at: 60m
     series:
       quorumgate_disk_reserve_bytes{@a}: 67108864x60
       quorumgate_disk_free_bytes{@a}: 1073741824-8388608x60
     fires: a has 544MiB left.
     labels: {job: quorumgate, instance: a}
-  - when: 1 MiB goes each minute
+  - when: free space falls by 1 MiB a minute
     at: 60m
     series:
       quorumgate_disk_reserve_bytes{@a}: 67108864x60
       quorumgate_disk_free_bytes{@a}: 1073741824-1048576x60
 
 QuorumgateFsyncSlow:
-  - when: one in ten is slow
+  - when: one fsync in 10 is slow
     at: 15m
     series:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+900x15
@@ -435,7 +435,7 @@ QuorumgateFsyncSlow:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
     fires: The p99 fsync latency is 950ms at a.
     labels: {job: quorumgate, instance: a}
-  - when: one in a thousand is slow
+  - when: one fsync in 1,000 is slow
     at: 15m
     series:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+999x15
@@ -443,7 +443,7 @@ QuorumgateFsyncSlow:
       quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
 
 QuorumgateStateDatabaseDown:
-  - when: it stays down
+  - when: the state database stays down
     at: 31m
     series:
       quorumgate_state_db_up{@a}: 0+0x31
@@ -457,33 +457,33 @@ QuorumgateStateDatabaseDown:
       quorumgate_has_leader{@a}: 0+0x31
 
 QuorumgateCertificateExpiring:
-  - when: one of two has 13 days left
+  - when: one of two certificates has 13 days left
     at: 20m
     series:
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="web"}: 1124400x20
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 1296000x20
     fires: The web certificate of a has 13d 0h 0m 0s left.
     labels: {job: quorumgate, instance: a, use: web}
-  - when: it has expired
+  - when: a certificate has expired
     at: 20m
     series:
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 600x20
     fires: The cluster certificate of a has -10m 0s left.
     labels: {job: quorumgate, instance: a, use: cluster}
-  - when: it was renewed
+  - when: a certificate was renewed
     at: 20m
     series:
       quorumgate_certificate_expiry_timestamp_seconds{@a,use="web"}: 1124400x18 7776000x2
 
 QuorumgateReloadFailed:
-  - when: a file stays wrong
+  - when: a configuration file stays invalid
     at: 7m
     series:
       quorumgate_config_last_reload_successful{@a,config="auth"}: 1 0+0x7
       quorumgate_config_last_reload_successful{@a,config="web"}: 1x8
     fires: a still uses its last valid auth configuration, and would fail to restart.
     labels: {job: quorumgate, instance: a, config: auth}
-  - when: a key comes a moment after its certificate
+  - when: a key is written shortly after its certificate
     at: 2m
     series:
       quorumgate_config_last_reload_successful{@a,config="web"}: 1 1 0
@@ -502,7 +502,7 @@ QuorumgateIssuerRefreshFailing:
       quorumgate_issuer_refresh_failing{@a,issuer="cluster"}: 0 1 1 1
 
 QuorumgateAuditLogFailing:
-  - when: its disk is full
+  - when: the audit log's disk is full
     at: 4m
     series:
       quorumgate_audit_failing{@a}: 0 1x4
@@ -514,13 +514,13 @@ QuorumgateAuditLogFailing:
       quorumgate_audit_failing{@a}: 0 0 1
 
 QuorumgateAuditLinesLost:
-  - when: one was lost half an hour ago
+  - when: a line was lost half an hour ago
     at: 32m
     series:
       quorumgate_audit_lines_lost_total{@a}: 0 0 1x30
     fires: a has not recorded all requests of the last hour.
     labels: {job: quorumgate, instance: a}
-  - when: that was long ago
+  - when: a line was lost more than an hour ago
     at: 70m
     series:
       quorumgate_audit_lines_lost_total{@a}: 0 0 1x70
