@@ -42,7 +42,7 @@ impl Pushes {
         Pushes { body: body.clone(), groups, taken: Arc::default() }
     }
 
-    /// Pushes that each make a new group, and a length of one turn that stays within the default limits.
+    /// Returns pushes that each create a group, and a push count that fits the default limits.
     pub(crate) fn to_new_groups(body: &Body, series_max: usize) -> (Pushes, Until) {
         (Pushes::new(body, 1 << 30), Until::Pushes(series_max / body.series.max(40)))
     }

@@ -65,7 +65,7 @@ pub(crate) async fn measure(effort: Effort, targets: &mut Targets) -> Table {
     table
 }
 
-/// Gives the server time to release memory, while the next one is filled. Then reads it and stops it.
+/// Lets the server release memory in the background, then reads its resident size and stops it.
 fn read_later(store: Store, dir: DataDir, effort: Effort) -> JoinHandle<Figure> {
     std::thread::spawn(move || {
         std::thread::sleep(Duration::from_secs(effort.pick(0, 5)));

@@ -25,7 +25,7 @@ const SHARDS: usize = 8;
 const ONE_JOB: &str = "/metrics?match[]=%7Bjob%3D%22team-42%22%7D";
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// What happens to how many groups between two scrapes.
+/// The change between two scrapes, with the number of affected groups.
 #[derive(Debug, Clone, Copy)]
 enum Change {
     Pushed(usize),
@@ -87,7 +87,7 @@ fn add_targets(targets: &mut Targets, case: &str, figures: &[Figure]) {
     let bounds = |required, goal| Some(Bounds { required, goal });
     targets.add("scrape CPU, all shards / full", case, [shards, full], bounds(2.0, 1.5));
     targets.add("scrape CPU, one job / full", case, [job, full], bounds(0.1, 0.05));
-    // These should be 1; the rest allows for noise.
+    // These ratios should be 1. Their bounds allow for noise.
     targets.add(
         "scrape CPU, full between filtered / alone",
         case,

@@ -12,7 +12,7 @@ NO_RECORDED_VALUE = 1
 class Case:
     # One export after another, each with these metrics.
     exports: list[list[Json]]
-    # Beside `service.name`, which identifies the case.
+    # The resource attributes other than `service.name`, which identifies the case.
     resource: Json = field(default_factory=dict)
     # Whether neither receiver stores a series.
     is_empty: bool = False
@@ -170,7 +170,7 @@ def cases() -> list[Case]:
     words = {kind: kind.__name__ for kind in KINDS}
     resources: list[Json] = [
         {"service.namespace": "shop"},
-        # Not an empty one: OpenTelemetry defines it as absent, while Prometheus makes the job "/name".
+        # No case has an empty namespace: OpenTelemetry treats it as absent, while Prometheus makes the job "/name".
         {"service.instance.id": "a1", "host.name": "h", "telemetry.sdk.language": "python"},
     ]
     return [

@@ -14,7 +14,7 @@ from typing import Any
 from releases import BUILD, RELEASES, Release
 from replicas import ROOT
 
-# Unstable, or an accident of private fields.
+# These traits are unstable, or depend on private fields.
 IGNORED_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone", "UnwindSafe", "RefUnwindSafe"}
 
 

@@ -118,7 +118,7 @@ def labels_match_version() -> str:
     labels = inspect(IMAGE)["Config"]["Labels"]
     version = docker("run", "--rm", IMAGE, "--version").splitlines()[0]
     prefix = "org.opencontainers.image."
-    # Compose adds its own.
+    # Compose adds its own labels, so compare only those with this prefix.
     label = {key.removeprefix(prefix): value for key, value in labels.items() if key.startswith(prefix)}
     same(sorted(label), ["description", "licenses", "revision", "title", "version"])
     same(version.split(" (")[0], f"{label['title']}, version {label['version']}")

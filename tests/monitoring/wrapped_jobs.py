@@ -48,7 +48,7 @@ class MonitoredJobs:
             self.site.kill(name)
 
     def run(self, db: str, *command: str, every: str = "25h", status: int = 0) -> None:
-        """Runs a job. That of the db `plain` pushes to the Pushgateway."""
+        """Runs a job. If `db` is "plain", the job pushes to the Pushgateway."""
         endpoint = self.pushgateway if db == "plain" else self.gateway
         flags = f"--endpoint=http://{endpoint}", "--job=backup", f"--label=db={db}", f"--expect-every={every}"
         arguments = [str(PROGRAM), "run", *flags, "--fail-on-push-error", "--", *command]

@@ -105,7 +105,7 @@ def check_push_and_scrape(site: Site, arch: str, binary: Path) -> None:
     await_ready(web)
     assert request(web, "PUT", "/metrics/job/release", "released 1.5\n")[0] == 200
     assert 'released{instance="",job="release"} 1.5' in get(web, "/metrics")
-    # It returns freed memory. The crate that builds jemalloc does not promise it with musl.
+    # jemalloc's background thread returns freed memory. Its crate does not guarantee that thread with musl.
     threads = run("ps", "-L", "-o", "comm=", str(process.pid))
     assert "jemalloc_bg_thd" in threads, threads
     process.terminate()
@@ -125,7 +125,7 @@ def images(chart: Path, *options: str) -> set[str]:
 
 
 def check_published_image(chart: Path) -> None:
-    """It is only a default: values mean the same as with the repository's chart."""
+    """The published image is only a default: values mean the same as with the repository's chart."""
     assert images(chart) == {f"{IMAGE}:{VERSION}"}
     assert images(chart, "--set=image.tag=other") == {f"{IMAGE}:other"}
     registries = ("image.registry=a.example", "global.imageRegistry=a.example")

@@ -137,7 +137,7 @@ fn a_rejected_addition_never_gets_a_success_status() {
     let gate = Server::start(&["--push.disable-consistency-check", "--add.jobs=j"]);
     assert_eq!(gate.send("PUT", "/add/metrics/job/c", "# TYPE c counter\nc 1\n").status, 202);
     for path in ["/add/metrics/job/j", "/set/metrics/job/j", "/metrics/job/j"] {
-        // Rejected by the state, and before it.
+        // The state machine rejects the first body; the second is rejected earlier.
         for body in ["# TYPE c gauge\nc 1\n", "m 1\nm 1\n"] {
             assert_response(&gate.send("PUT", path, body), 400, "inconsistent");
         }

@@ -26,7 +26,7 @@ fn every_replica_names_the_groups_of_a_selector_an_expiry_and_a_wipe() {
     for group in ["job/a/env/prod", "job/b/env/prod", "job/c"] {
         cluster.push(follower, group, "m 1\n");
     }
-    // The second finds nothing.
+    // The second request matches no group.
     for _ in 0..2 {
         cluster.send(follower, "DELETE", "/api/v1/groups?match[]={env='prod'}", "");
     }

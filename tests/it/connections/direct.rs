@@ -33,7 +33,7 @@ fn the_next_address_is_tried_if_the_first_is_silent() {
     let connect = || TcpStream::connect_timeout(&first, Duration::from_millis(500)).ok();
     let _backlog: Vec<_> = std::iter::from_fn(connect).take(10).collect();
     host.assert_tools_work("", &by_name(first));
-    // The next address gets its turn before the next endpoint does. A stalled attempt may not.
+    // The next address is tried before the next endpoint, unless the attempt stalls.
     let other = Recorder::start(|_| ACCEPTED);
     let endpoints = format!("{},{}", by_name(first), other.addr);
     assert!((0..5).any(|_| host.run("", &endpoints, PUSH).is_ok() && other.take().is_empty()));

@@ -176,7 +176,7 @@ fn a_mistyped_value_does_not_hide_a_failure() {
     run("--label --ttl 1h", 42).assert(42, "cannot push");
     run("--job=--ttl --timeout 1m", 0).assert(0, "");
     assert_eq!(value(&server, SUCCESS, "--ttl"), Some(1.0));
-    // Neither success belongs to this group.
+    // Neither of these successful runs may be recorded in the group of the job `j`.
     run("--label db", 0).assert(0, "cannot push");
     run("--fail-on-push-error --ttl --label=db=a", 0).assert(125, "--ttl is ignored");
     assert_eq!(value(&server, SUCCESS, "j"), Some(0.0));

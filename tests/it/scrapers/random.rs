@@ -26,7 +26,7 @@ const FAMILIES: [(&str, MetricType); 8] = [
     ("protobuf_histogram", MetricType::Histogram),
 ];
 const NUMBERS: &[f64] = &[0.0, 1.0, -2.5, 1e-9, 1.234_567_890_123e21, INF, -INF, f64::NAN];
-/// With a duplicate.
+/// Bucket bounds, including a duplicate.
 const BOUNDS: &[f64] = &[-INF, -1.0, 0.0, 0.005, 1.0, 16.0, 1e6, INF, INF, f64::NAN];
 const TEXTS: &[&str] = &["", " ", "a", "é\u{2028}", "\"}\\\n", "\r\t#", "x\0"];
 /// Names that a scrape must escape or quote.

@@ -8,7 +8,7 @@ use super::{Affected, InjectError, Nemesis};
 use crate::world::World;
 
 const RESET_INTERVAL: Duration = Duration::from_millis(100);
-/// Longer, so that the leader has a new stream to the follower before each reset.
+/// Long enough for the leader to open a new stream to the follower before each reset.
 const FOLLOWER_RESET_INTERVAL: Duration = Duration::from_millis(300);
 /// What a follower logs when it has evidence of the leader's exit.
 const EXIT_DETECTED: &str = "the leader appears to have exited";

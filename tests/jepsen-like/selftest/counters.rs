@@ -15,7 +15,7 @@ pub(super) enum Step {
     Unanswered(u64),
     /// An increment, and the status with which it is rejected.
     Rejected(u64, u16),
-    /// Makes an attempt that of a cumulative writer, whose step is the attempt's number.
+    /// An attempt by this cumulative writer. The attempt's number is the writer's step.
     Writer(u64, &'static Step),
     /// Acknowledged with the warning that it was not counted.
     Warned(u64),
