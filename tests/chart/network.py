@@ -92,7 +92,10 @@ def without_lookup(chart: Chart) -> None:
     expect(not chart.render({"networkPolicy": None}).of("NetworkPolicy"), "networkPolicy=null renders a policy")
 
 
-@check("a port that bypasses a login proxy causes a warning, and stops a migration")
+@check(
+    "a port that bypasses a login proxy causes a warning, and stops a migration but no upgrade",
+    ("templates/_network.tpl", "(not $found.own)", "true"),
+)
 def login_proxy(chart: Chart) -> None:
     values: Values = {
         "fullnameOverride": "prometheus-pushgateway",
@@ -104,7 +107,9 @@ def login_proxy(chart: Chart) -> None:
     expect(outcome(chart, values, [policy({}, "Ingress")]) == "networkPolicy.ports", "a closed port 9091 is opened")
     expect("networkPolicy.ports" in migration_advice(under_argo_cd(chart).render(values)), "a migration opens port 9091")
     expect(outcome(chart, merged(values, {"networkPolicy": {"ports": [4180]}}), []) == [4180], "ports has no effect")
-    expect(outcome(chart, values, chart.render(values).of("NetworkPolicy")) == [9091, 4180], "an upgrade closes a port")
+    own = chart.render(values).of("NetworkPolicy")
+    for policies in own, [*own, policy({}, "Ingress")]:
+        expect(outcome(chart, values, policies) == [9091, 4180], "an upgrade fails, or closes a port")
 
 
 @check(

@@ -16,7 +16,8 @@
 
 {{- /*
 What `lookup` finds among the namespace's NetworkPolicies, as JSON:
-  open     whether the release has a policy that admits every address
+  own      whether the release already has its policy
+  open     whether that policy admits every address
   ingress  the names of other policies that restrict ingress to the replicas, or to a Pushgateway that they replace
   egress   the components whose egress other policies restrict
 */}}
@@ -32,6 +33,7 @@ What `lookup` finds among the namespace's NetworkPolicies, as JSON:
 {{- $selector := $policy.spec.podSelector }}
 {{- $types := $policy.spec.policyTypes | default (list "Ingress") }}
 {{- if eq $policy.metadata.name $name }}
+{{- $_ := set $found "own" true }}
 {{- range $policy.spec.ingress }}{{ if not .from }}{{ $_ := set $found "open" true }}{{ end }}{{ end }}
 {{- else if not (has $policy.metadata.name (list (print $name "-gateway-egress") (print $name "-tool-egress"))) }}
 {{- /* A policy for the old pods need not select the new ones. Policies of this chart's other releases select a component. */}}
