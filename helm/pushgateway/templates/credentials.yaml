@@ -8,13 +8,13 @@
 
 {{- $own := dict }}
 {{- if and $security.login (not (.Values.tools).existingSecret) }}
-{{- $deletes := (.Values.cleanup).enabled | default false | ternary "*" "quorumgate_check" }}
-{{- $pushes := list "quorumgate_check" }}
+{{- $pushes := list "quorumgate_check" "quorumgate_drill" }}
+{{- $deletes := (.Values.cleanup).enabled | default false | ternary (list "*") $pushes }}
 {{- if .Values.backup.enabled }}{{ $pushes = append $pushes "quorumgate_backup" }}{{ end }}
 {{- $_ := set $own "tools" (dict "rules" (list
   (dict "verbs" (list "read"))
   (dict "verbs" (list "push") "jobs" $pushes)
-  (dict "verbs" (list "delete") "jobs" (list $deletes))
+  (dict "verbs" (list "delete") "jobs" $deletes)
 )) }}
 {{- end }}
 {{- if and $security.login $monitor.enabled (not (or $monitor.basicAuth $monitor.authorization $security.openReads)) }}

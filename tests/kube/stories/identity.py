@@ -12,7 +12,7 @@ import yaml
 from node.api import Json
 from replicas import ROOT
 
-from stories.gate import BACKUPS, RELEASE, Failed, Gate, create, only, until
+from stories.gate import BACKUPS, RELEASE, Failed, Gate, create, only, run, until
 from stories.load import Loads
 from stories.tools import LAST_BACKUP, run_once, scrape, start_job, unfinished
 
@@ -138,6 +138,11 @@ def _use_tools(gate: Gate) -> None:
         run_once(gate, f"{NAME}-{job}")
     if LAST_BACKUP not in scrape(gate):
         raise Failed("the backup was not reported")
+    # The limits are generous, because this checks the drill's permissions and not the failover.
+    drill = "pushgateway-drill", "DRILL_ARGS=--rounds 1 --rate 20 --max-gap 1m --timeout 1m"
+    run("make", f"--file={ROOT}/make/ops/pushgateway.mk", f"NAMESPACE={gate.namespace}", f"PUSHGATEWAY={NAME}", *drill)
+    if "quorumgate_drill" in scrape(gate):
+        raise Failed("the drill has not deleted its groups")
     gate.upgrade("replicaCount=1")
     gate.settled(1)
     gate.upgrade("webConfiguration.basicAuthUsers.batch=only-for-tests")
