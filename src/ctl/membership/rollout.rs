@@ -39,34 +39,48 @@ pub(in crate::ctl) async fn check(args: &Rollout) -> Result<Answer, Failure> {
     let names: Vec<&str> = args.names.split(',').map(str::trim).collect();
     let progress = Progress::shown_if(true);
     progress.step("Checking the voters");
+    repeat(args.remote.timeout, args.hook_advice.as_deref(), || attempt(args, &names)).await
+}
+
+async fn repeat<F: Future<Output = Result<Verdict, Failure>>>(
+    limit: Duration,
+    hook_advice: Option<&str>,
+    attempt: impl Fn() -> F,
+) -> Result<Answer, Failure> {
+    let is_hook = hook_advice.is_some();
     let start = Instant::now();
     let mut rejection = None;
     let mut outage_since = start;
     let failure = loop {
-        let verdict = attempt(args, &names).await;
+        let verdict = attempt().await;
         let now = Instant::now();
-        if !matches!(verdict, Ok(Verdict::Outage)) {
+        // Replicas in a crash loop alternate between no leader and no response. A hook allows both.
+        let is_outage = matches!(verdict, Ok(Verdict::Outage)) || (is_hook && verdict.is_err());
+        if !is_outage {
             outage_since = now;
         }
+        let has_lasted = is_outage && now - outage_since >= FAILOVER_MAX.min(limit);
         let mut reject = |why: String| Failure::Local(rejection.insert(why).clone());
         let failure = match verdict {
             Ok(Verdict::Allowed(text)) => return Ok(Answer::ok(format!("{text}\n"))),
-            Ok(Verdict::Outage) if now - outage_since >= FAILOVER_MAX.min(args.remote.timeout) => {
+            Ok(Verdict::Outage) if has_lasted => {
                 return Ok(Answer::ok("the cluster has no quorum to lose\n".to_owned()));
             }
             Ok(Verdict::Outage) => {
                 reject("the cluster has just lost its leader; repeat the check.".to_owned())
             }
             Ok(Verdict::Rejected(why)) => reject(why),
+            Err(failure) if has_lasted && now - start >= limit => return Err(failure),
             Err(failure) => failure,
         };
-        if now - start >= args.remote.timeout {
+        // A hook runs only once, so it waits to see whether an outage lasts.
+        if now - start >= limit && !(is_hook && is_outage) {
             break failure;
         }
         sleep(RETRY_PAUSE).await;
     };
     let why = rejection.ok_or(failure)?;
-    let advice = args.hook_advice.as_deref().unwrap_or_default();
+    let advice = hook_advice.unwrap_or_default();
     Ok(Answer::with_notice(String::new(), 1, &format!("{why}\n{advice}")))
 }
 
@@ -205,15 +219,37 @@ mod tests {
             cause: (kind == 'f').then(|| "space".to_owned()),
             ..Member::default()
         };
-        let no_room = Issue { reason: "no_room".to_owned(), ..Issue::default() };
+        // Low memory must not affect the verdict: the rollout may raise the limit.
+        let reason = if tolerance.is_some() { "memory_low" } else { "no_room" };
         let info = ClusterInfo {
             members: kinds.chars().map(voter).collect(),
             healthy: tolerance.is_some(),
             failure_tolerance: tolerance.unwrap_or(0),
-            troubles: tolerance.is_none().then_some(no_room).into_iter().collect(),
+            troubles: vec![Issue { reason: reason.to_owned(), ..Issue::default() }],
             ..ClusterInfo::default()
         };
         matches!(judge(&info, &info.voters().collect::<Vec<_>>()), Verdict::Allowed(_))
+    }
+
+    /// One verdict for each 3 s, and the last one stays: `o` is an outage, `r` a rejection, and `-`
+    /// no response.
+    #[tokio::test(start_paused = true)]
+    async fn a_hook_allows_the_repair_of_a_crash_loop_but_waits_out_a_failover() {
+        for (cases, code) in [("o - -o o- o-o- -ro- rro", 0), ("r oor --r rrroor rrr-r", 1)] {
+            for kinds in cases.split_whitespace() {
+                let start = Instant::now();
+                let attempt = || {
+                    let at = usize::try_from(start.elapsed().as_secs() / 3).unwrap();
+                    std::future::ready(match kinds.chars().take(at + 1).last() {
+                        Some('o') => Ok(Verdict::Outage),
+                        Some('r') => Ok(Verdict::Rejected(String::new())),
+                        _ => Err(Failure::Local(String::new())),
+                    })
+                };
+                let result = repeat(FAILOVER_MAX, Some(""), attempt).await;
+                assert_eq!(result.unwrap_or_else(|it| skipped(&it)).code, code, "{kinds}");
+            }
+        }
     }
 
     #[test]
