@@ -53,6 +53,7 @@ resizeHook:
 # repairs the replica that is down. It also checks a migration under Argo CD. resizeHook.enabled=false also disables it.
 # The migration check needs image 0.4.0, and finds only a Service called NAME or RELEASE-prometheus-pushgateway.
 # The hook allows the upgrade if it cannot read the cluster's status, or if the quorum is already lost.
+# With persistent volumes, an upgrade skips it if it raises the memory limit and all pods that are down were OOMKilled.
 # An image without `ctl rollout check` has neither this check nor the wait in terminationGracePeriodSeconds.
 rolloutGuard:
   enabled: true
@@ -411,8 +412,8 @@ dashboards:
 # The next three values also apply to the pods of hooks, tests and backups.
 podAnnotations: {}
 podLabels: {}
-# Memory use grows with the stored series: see docs/sizing.md.
-# Request at least 100m of CPU and 128Mi. A CPU limit delays pushes.
+# Set a memory limit of at least 128Mi, and request as much: replicas reject pushes that would exceed it (docs/sizing.md).
+# Request at least 100m of CPU. A CPU limit delays pushes.
 resources: {}
 # Annotations of the StatefulSet.
 deploymentAnnotations: {}

@@ -76,7 +76,8 @@ def values_of(chart: Chart, command: str) -> Values:
         elif option == "--set":
             for key, value in re.findall(r"([^=,]+)=({.*?}|[^,]*)", word):
                 path = re.findall(r"[^.\[\]]+", key)
-                expect(has(read(chart.directory / "values.yaml"), path[:2]), f"values.yaml lacks {key}: {command}")
+                known = path[:1] if path[0] == "resources" else path[:2]  # Empty by default.
+                expect(has(read(chart.directory / "values.yaml"), known), f"values.yaml lacks {key}: {command}")
                 values = assigned(values, path, yaml.safe_load(value.replace("{", "[").replace("}", "]")))
     return values
 

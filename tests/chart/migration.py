@@ -149,7 +149,8 @@ def commands_in_image(chart: Chart) -> None:
     mounted = [{"name": "tools", "mountPath": "/tools/"}]
     own = {"lifecycle": {"postStart": runs("/tools/sh")}, "extraVolumeMounts": mounted}
     for values in (own, {**hooks, "image": {"custom": True}}, {"readiness": {"probe": runs("/bin/quorumgate", "ctl", "ready")}}):
-        expect("WARNING" not in chart.render(values).notes, f"{values} causes a warning")
+        notes = chart.render({**values, "resources": {"limits": {"memory": "512Mi"}}}).notes
+        expect("WARNING" not in notes, f"{values} causes a warning")
     release = chart.render({"lifecycle": {"preStop": hooks["lifecycle"]["preStop"]}})
     found = release.one("StatefulSet")["spec"]["template"]["spec"]["containers"][0]["lifecycle"]
     expect(found == {"preStop": {"sleep": {"seconds": 5}}} and "preStop" not in release.notes, f"the hook is {found}")

@@ -14,6 +14,7 @@ import extra_args
 import helm3
 import job_limits
 import manual
+import memory
 import migration
 import monitoring
 import network
@@ -41,6 +42,7 @@ MODULES = (
     manual,
     scaling,
     rollout,
+    memory,
     cluster_label,
     access,
     aggregation,

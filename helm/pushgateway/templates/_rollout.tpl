@@ -14,3 +14,42 @@ An older image ignores a variable, but would reject a flag.
   value: {{ $seconds }}s
 {{- end }}
 {{- end }}
+
+{{- /* "true" if the upgrade raises or removes the memory limit of the running StatefulSet, and keeps its size. */}}
+{{- define "pushgateway.raisesMemory" -}}
+{{- $spec := (lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .)).spec }}
+{{- $new := ((.Values.resources).limits).memory }}
+{{- range ((($spec).template).spec).containers }}
+{{- $old := ((.resources).limits).memory }}
+{{- if and (eq .name "pushgateway") $old (eq (int $spec.replicas) (int $.Values.replicaCount)) }}
+{{- if or (not $new) (gt (include "pushgateway.mebibytes" $new | float64) (include "pushgateway.mebibytes" $old | float64)) }}true{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /*
+The names of the pods that are down, if this upgrade repairs all of them: they were OOMKilled, and get more memory.
+Empty without persistent volumes, where a restart loses data. Only such an upgrade needs permission to get pods.
+*/}}
+{{- define "pushgateway.podsOutOfMemory" -}}
+{{- $guarded := and (ne (toString (.Values.rolloutGuard).enabled) "false") .Values.resizeHook.enabled }}
+{{- if and $guarded .Values.persistentVolume.enabled (include "pushgateway.raisesMemory" .) }}
+{{- $killed := list }}
+{{- $ready := 0 }}
+{{- range $name := include "pushgateway.replicas" (dict "root" . "before" "" "after" "") | splitList "," }}
+{{- $status := (lookup "v1" "Pod" (include "pushgateway.namespace" $) $name).status }}
+{{- /* On a lost node, only the pod's condition changes. */}}
+{{- $isReady := false }}
+{{- range ($status).conditions }}{{ if eq .type "Ready" }}{{ $isReady = eq .status "True" }}{{ end }}{{ end }}
+{{- if $isReady }}
+{{- $ready = add1 $ready }}
+{{- else }}
+{{- range ($status).containerStatuses }}
+{{- $exit := (.state).terminated | default (.lastState).terminated }}
+{{- if and (eq .name "pushgateway") (not .ready) (eq (toString ($exit).reason) "OOMKilled") }}{{ $killed = append $killed $name }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if eq (add $ready (len $killed)) (int64 .Values.replicaCount) }}{{ join " " $killed }}{{ end }}
+{{- end }}
+{{- end }}

@@ -1,6 +1,7 @@
 {{- /*
 The StatefulSet controller restarts the pods from the highest ordinal down. With `podManagementPolicy: Parallel`
 it does so even while a lower one is down, which loses the quorum. This hook stops such an upgrade beforehand.
+An upgrade that gives OOMKilled pods more memory is their repair, so it skips the hook.
 Under Argo CD it also runs before the first sync, and stops a migration from another gateway that lacks a value.
 `resizeHook.enabled=false` is the documented way to render no hooks, so it disables this one too.
 */}}
@@ -11,7 +12,7 @@ Under Argo CD it also runs before the first sync, and stops a migration from ano
 {{- if and $enabled (or $migration $checksRollout) }}
 {{- /* Its weight puts it before the resize hook, so that a rejected upgrade has removed no member. */}}
 {{- $annotations := dict
-  "helm.sh/hook" "pre-upgrade,pre-rollback"
+  "helm.sh/hook" (include "pushgateway.podsOutOfMemory" . | empty | ternary "pre-upgrade,pre-rollback" "pre-rollback")
   "helm.sh/hook-weight" "-1"
   "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
   "helm.sh/hook-output-log-policy" "hook-failed"

@@ -16,6 +16,7 @@ def serve(nodes: Nodes, names: NameServer) -> None:
         "lose-node": nodes.lose,
         "return-node": nodes.restart,
         "kill": lambda namespace, name: nodes.pod(namespace, name).kill(),
+        "oom": lambda namespace, name: nodes.pod(namespace, name).out_of_memory.set(),
         "names": names.slow,
         "resolve": names.override,
     }
