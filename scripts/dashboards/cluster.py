@@ -101,10 +101,15 @@ def usage() -> Panels:
     def largest(how: str, series: str) -> dict[str, str]:
         return {"{{pushed_job}}": f"topk(10, {how} by (pushed_job) ({series}))"}
 
+    memory = {
+        "used": f"max({self_metric('memory_used_bytes')})",
+        "capacity": f"min({self_metric('memory_capacity_bytes')})",
+    }
     return [
         graph("Series by job", "The 10 largest jobs.", "short", largest("max", self_metric("job_series"))),
         graph("Bytes by job", "The 10 largest jobs.", "bytes", largest("max", self_metric("job_bytes"))),
         graph("Pushes by job", "Among the largest jobs.", "reqps", largest("max", rate(self_metric("job_pushes_total")))),
+        graph("Memory for stored data", "The smallest --limits.memory sets the capacity.", "bytes", memory).span(24),
     ]
 
 

@@ -210,6 +210,11 @@ QuorumgateReplicaDown:
       quorumgate_is_leader{@a}: 1x20
 
 QuorumgateReplicaNotServing:
+  - when: memory is low
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="memory_low",severity="warning"}: 1x6
+      quorumgate_has_leader{@a}: 1x6
   - when: the replica was removed
     at: 6m
     series:
@@ -405,6 +410,38 @@ QuorumgateJobNearLimit:
     series:
       quorumgate_job_limit_usage_ratio{@a,pushed_job="ci",limit="groups"}: 0.5 0.9 1 0.5 0.5 0.9 0.9
 
+QuorumgateMemoryFilling:
+  - when: two replicas pass 80%, one minute before the first rejection
+    at: 2m
+    series:
+      quorumgate_memory_used_bytes{@a}: 50 65 80 95
+      quorumgate_memory_used_bytes{@b}: 50 65 81 95
+      quorumgate_memory_capacity_bytes{@a}: 100x3
+      quorumgate_memory_capacity_bytes{@b}: 100x3
+    fires: quorumgate has reached 81% of its memory for stored data.
+    labels: {job: quorumgate}
+  - when: the use dips below the threshold
+    at: 2m
+    series:
+      quorumgate_memory_used_bytes{@a}: 79 80 79
+      quorumgate_memory_capacity_bytes{@a}: 100x2
+    fires: quorumgate has reached 80% of its memory for stored data.
+    labels: {job: quorumgate}
+  - when: groups were deleted
+    at: 6m
+    series:
+      quorumgate_memory_used_bytes{@a}: 95 79x5
+      quorumgate_memory_capacity_bytes{@a}: 100x6
+  - when: the limit was raised
+    at: 1m
+    series:
+      quorumgate_memory_used_bytes{@a}: 95 95
+      quorumgate_memory_capacity_bytes{@a}: 100 200
+  - when: there is no limit
+    at: 1m
+    series:
+      quorumgate_memory_used_bytes{@a}: 95 95
+
 QuorumgateDiskFilling:
   - when: little disk space is free
     at: 16m
@@ -447,9 +484,16 @@ QuorumgateStateDatabaseDown:
     at: 31m
     series:
       quorumgate_state_db_up{@a}: 0+0x31
+      quorumgate_trouble{@a,reason="memory_low",severity="warning"}: 0+0x31
       quorumgate_has_leader{@a}: 1x31
     fires: a loses no data, but its next start takes longer.
     labels: {job: quorumgate, instance: a}
+  - when: the database is suspended to save memory
+    at: 31m
+    series:
+      quorumgate_state_db_up{@a}: 0+0x31
+      quorumgate_trouble{@a,reason="memory_low",severity="warning"}: 1x31
+      quorumgate_has_leader{@a}: 1x31
   - when: the replica waits for a cluster
     at: 31m
     series:

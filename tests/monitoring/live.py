@@ -43,7 +43,7 @@ class MonitoredCluster:
         run(PROGRAM, "ctl", "certs", site.directory / "pki")
         files = {"ca": "ca.crt", "cert": "cluster.crt", "key": "cluster.key"}
         tls = [f"--cluster.tls.{kind}-file=pki/{file}" for kind, file in files.items()]
-        limits = "--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--read.timeout=1s"
+        limits = "--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--limits.memory=1GiB", "--read.timeout=1s"
         unreachable = {"name": "down", "issuer": f"http://{site.address()}", "audience": "quorumgate"}
         allow_all = {"principals": ["anonymous"], "verbs": ["push", "delete", "read", "admin"], "jobs": ["*"]}
         site.write("auth.yml", json.dumps({"issuers": [unreachable], "rules": [allow_all]}))

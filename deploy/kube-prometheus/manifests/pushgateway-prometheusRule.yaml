@@ -231,6 +231,18 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: QuorumgateMemoryFilling
+      annotations:
+        description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data.'
+        runbook_url: docs/runbooks.md#quorumgatememoryfilling
+        summary: The memory for stored data is nearly full.
+      expr: |-
+        max by (namespace, job) (
+          max_over_time(quorumgate_memory_used_bytes{job="monitoring/pushgateway"}[5m])
+            / quorumgate_memory_capacity_bytes{job="monitoring/pushgateway"}
+        ) >= 0.8
+      labels:
+        severity: warning
     - alert: QuorumgateDiskFilling
       annotations:
         description: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left.'
@@ -258,7 +270,9 @@ spec:
         description: '{{ $labels.instance }} loses no data, but its next start takes longer.'
         runbook_url: docs/runbooks.md#quorumgatestatedatabasedown
         summary: A state database is unusable.
-      expr: quorumgate_state_db_up{job="monitoring/pushgateway"} == 0 and quorumgate_has_leader{job="monitoring/pushgateway"} == 1
+      expr: |-
+        quorumgate_state_db_up{job="monitoring/pushgateway"} == 0 and quorumgate_has_leader{job="monitoring/pushgateway"} == 1
+        unless on (namespace, job, instance) quorumgate_trouble{job="monitoring/pushgateway",reason="memory_low"} == 1
       for: 30m
       labels:
         severity: warning

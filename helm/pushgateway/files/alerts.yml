@@ -233,6 +233,19 @@ groups:
           description: '{{ $labels.pushed_job }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}.'
           runbook_url: docs/runbooks.md#quorumgatejobnearlimit
 
+      # No `for`, because a runaway job can use the rest within minutes. The range prevents flapping.
+      - alert: QuorumgateMemoryFilling
+        expr: |-
+          max by (namespace, job) (
+            max_over_time(quorumgate_memory_used_bytes{job="quorumgate"}[5m])
+              / quorumgate_memory_capacity_bytes{job="quorumgate"}
+          ) >= 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: The memory for stored data is nearly full.
+          description: '{{ $labels.job }} has reached {{ $value | humanizePercentage }} of its memory for stored data.'
+          runbook_url: docs/runbooks.md#quorumgatememoryfilling
+
       - alert: QuorumgateDiskFilling
         expr: |-
           quorumgate_disk_free_bytes{job="quorumgate"} < 2 * quorumgate_disk_reserve_bytes{job="quorumgate"}
@@ -255,8 +268,11 @@ groups:
           description: 'The p99 fsync latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}.'
           runbook_url: docs/runbooks.md#quorumgatefsyncslow
 
+      # A replica may suspend the database to save memory, which QuorumgateMemoryFilling covers.
       - alert: QuorumgateStateDatabaseDown
-        expr: quorumgate_state_db_up{job="quorumgate"} == 0 and quorumgate_has_leader{job="quorumgate"} == 1
+        expr: |-
+          quorumgate_state_db_up{job="quorumgate"} == 0 and quorumgate_has_leader{job="quorumgate"} == 1
+          unless on (namespace, job, instance) quorumgate_trouble{job="quorumgate",reason="memory_low"} == 1
         for: 30m
         labels: {severity: warning}
         annotations:
