@@ -79,6 +79,9 @@ named! {
     DiskStallIgnored = "disk-stall-ignored",
     /// A follower takes the end of the leader's streams for its exit. Needs connection resets.
     ResetMeansExit = "reset-means-exit",
+    /// The leader ignores the memory limits of the other voters. Needs a smaller follower and a job
+    /// that keeps growing.
+    LeaderMemoryOnly = "leader-memory-only",
 }
 
 named! {

@@ -72,7 +72,7 @@ const fn scenario(
 }
 
 /// One scenario for each bug described in `src/instrument/fault_injection.rs`.
-const SCENARIOS: [Scenario; 19] = [
+const SCENARIOS: [Scenario; 20] = [
     scenario("local-read", STALE_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {
         bug: "ack-before-fsync",
@@ -140,6 +140,7 @@ const SCENARIOS: [Scenario; 19] = [
     ),
     scenario("disk-stall-ignored", &["diagnosis"], Kind::Mix, Faults::Plan("partial-hung-sync")),
     scenario("reset-means-exit", &["stable_term"], Kind::Puts, Faults::Plan("reset-connections")),
+    scenario("leader-memory-only", &["memory"], Kind::Set, Faults::Plan("runaway-small-voter")),
 ];
 
 fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {

@@ -50,6 +50,9 @@ const CALM_MS: u64 = 2500;
 /// The operations per second and replica of an audited run; few, because each may wait for 10 s.
 const AUDITED_RATE: u32 = 10;
 const AUDITED_CLIENTS: u32 = 10;
+const RUNAWAY_SECONDS: u64 = 40;
+/// Operations per second and clients; few, so that the workload fits beside the runaway job.
+const RUNAWAY_LOAD: (u32, u32) = (20, 8);
 
 impl Schedule {
     /// Generates the schedule of a plan.
@@ -71,6 +74,10 @@ impl Schedule {
         let kind = if audited || is_unsuitable { Kind::Mix } else { kind };
         let seconds =
             if audited { plan.audits * (plan.hold_ms.0 + plan.gap_ms.0) / 1000 } else { seconds };
+        // A runaway job needs time to fill the memory, and a workload with few scrapes.
+        let has_runaway = matches!(plan.guarantee, Some(Guarantee::Memory { .. }));
+        let (kind, seconds) =
+            if has_runaway { (Kind::Set, RUNAWAY_SECONDS) } else { (kind, seconds) };
         let mut steps = Vec::new();
         for lane in 0..plan.lanes {
             let mut at_ms = CALM_MS + u64::from(lane) * random.between(300, 1500);
@@ -87,6 +94,8 @@ impl Schedule {
         steps.sort_by_key(|step| step.at_ms);
         let (operations_per_second, clients) = if audited {
             (AUDITED_RATE * u32::try_from(replicas).unwrap(), AUDITED_CLIENTS)
+        } else if has_runaway {
+            RUNAWAY_LOAD
         } else {
             plans::load_of(kind)
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::case::Case;
 use super::minority::is_within;
-use super::{CutOff, Fault, Finding};
+use super::{CutOff, Evidence, Fault, Finding};
 use crate::history::{Action, Op};
 
 pub(crate) const NAME: &str = "coverage";
@@ -67,12 +67,11 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     if let Some((what, count, due)) = counts.into_iter().find(|(_, count, due)| count < due) {
         return Finding::Fail(format!("{count} {what}, expected at least {due}"));
     }
-    let crashed_at = |failpoint: &str| {
-        let mut names = evidence.faults.iter().map(|fault| fault.name.split(' ').next_back());
-        names.any(|last| last == Some(failpoint))
-    };
-    let required = due.failpoints.iter().map(String::as_str);
-    let missed: Vec<&str> = required.filter(|failpoint| !crashed_at(failpoint)).collect();
+    if evidence.runaway.as_ref().is_some_and(|it| it.rejected == 0 || it.updates_while_full == 0) {
+        let text = "the runaway job got no 507 for memory, or no update succeeded afterwards";
+        return Finding::Fail(text.to_owned());
+    }
+    let missed = missed_failpoints(evidence);
     if !missed.is_empty() {
         return Finding::Fail(format!("no replica crashed at {}", missed.join(", ")));
     }
@@ -83,6 +82,15 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         }
         _ => Finding::Pass,
     }
+}
+
+fn missed_failpoints(evidence: &Evidence) -> Vec<&str> {
+    let crashed_at = |failpoint: &str| {
+        let mut names = evidence.faults.iter().map(|fault| fault.name.split(' ').next_back());
+        names.any(|last| last == Some(failpoint))
+    };
+    let required = evidence.due.failpoints.iter().map(String::as_str);
+    required.filter(|failpoint| !crashed_at(failpoint)).collect()
 }
 
 /// The longest time under load without an acknowledged write.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Audit, OperatorLog};
+use super::{Audit, OperatorLog, RunawayReport};
 use crate::history::sweeps::SweepOp;
 
 /// The checkers' input besides the history. A checker is skipped if the field it needs is empty.
@@ -62,6 +62,9 @@ pub(crate) struct Evidence {
     /// Set in runs of the `operator` nemesis.
     #[serde(default)]
     pub(crate) operator_log: Option<OperatorLog>,
+    /// Set in runs with a runaway job.
+    #[serde(default)]
+    pub(crate) runaway: Option<RunawayReport>,
     /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
     pub(crate) problems: Vec<String>,
@@ -75,6 +78,8 @@ pub(crate) enum Guarantee {
     StableTerm,
     /// No write fails at a replica that was not killed.
     Failover,
+    /// Beside a runaway job, the first replica and the others stay within these limits.
+    Memory { first_mib: u64, others_mib: u64 },
 }
 
 /// The digest of a replica's state.

@@ -16,6 +16,7 @@ mod failover;
 mod heals;
 mod health_signals;
 mod linearizable;
+mod memory;
 mod minority;
 mod model;
 mod monotone_reads;
@@ -44,6 +45,7 @@ pub(crate) use evidence::{
     CutOff, Digest, Evidence, Fault, Guarantee, HealthLevel, HealthSample, HealthSignal,
     LogIndexes, RequiredCoverage, Resources, StatusSample, Usage,
 };
+pub(crate) use memory::{MemoryPeak, RunawayReport};
 pub(crate) use operator_log::{EventKind, FinalState, OperatorEvent, OperatorLog};
 pub(crate) use verdict::{Finding, Verdict};
 
@@ -60,7 +62,7 @@ enum Checked {
 type Checker = fn(&Case<'_>) -> Finding;
 
 /// All checkers, the most informative first.
-const CHECKERS: [(&str, Checker); 27] = [
+const CHECKERS: [(&str, Checker); 28] = [
     (no_lost_push::NAME, no_lost_push::check),
     (convergence::NAME, convergence::check),
     (one_cluster::NAME, one_cluster::check),
@@ -85,6 +87,7 @@ const CHECKERS: [(&str, Checker); 27] = [
     (failover::NAME, failover::check),
     (diagnosis::NAME, diagnosis::check),
     (health_signals::NAME, health_signals::check),
+    (memory::NAME, memory::check),
     (resources::NAME, resources::check),
     (raft_order::NAME, raft_order::check),
     (coverage::NAME, coverage::check),

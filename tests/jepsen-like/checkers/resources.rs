@@ -21,7 +21,11 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         return Finding::Skipped("not measured".to_owned());
     }
     for used in &case.evidence.resources {
-        let most = allowed(used.before);
+        let mut most = allowed(used.before);
+        // After a runaway job, a replica may retain memory up to its limit, which `memory` checks.
+        if case.evidence.runaway.is_some() {
+            most.rss_bytes = u64::MAX;
+        }
         let now = used.after;
         let pairs = [
             ("bytes of memory", now.rss_bytes, most.rss_bytes),

@@ -22,6 +22,7 @@ mod read;
 mod repeat;
 mod rolling;
 mod rotate;
+pub(crate) mod runaway;
 mod sync;
 pub(crate) mod targets;
 mod transfer;

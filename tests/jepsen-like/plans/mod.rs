@@ -8,6 +8,7 @@ mod network;
 mod operator;
 mod partial;
 mod processes;
+mod runaway;
 
 use crate::checkers::Guarantee;
 use crate::disk::corrupt::{Corruption, Part};
@@ -114,7 +115,8 @@ fn overlapping() -> Vec<&'static Plan> {
 
 /// All plans.
 pub(crate) fn all() -> Vec<&'static Plan> {
-    let others = [members::ALL, multi_step::ALL, failover::ALL, operator::ALL, partial::ALL];
+    let others =
+        [members::ALL, multi_step::ALL, failover::ALL, operator::ALL, partial::ALL, runaway::ALL];
     singles().into_iter().chain(others.into_iter().flatten()).collect()
 }
 

@@ -15,6 +15,7 @@ use crate::failpoints;
 use crate::history::History;
 use crate::history::sweeps::SweepOp;
 use crate::nemesis::mixed;
+use crate::nemesis::runaway::Runaway;
 use crate::net::{self, cleanup};
 use crate::plans::{self, Plan};
 use crate::print_line;
@@ -74,6 +75,7 @@ fn run_in(schedule: &Schedule, dir: &Path) -> Result<Report, String> {
     let mut setup = Setup {
         replicas: schedule.replicas,
         flags: settings::flags(schedule, kind),
+        memory_limits: settings::memory_limits(schedule),
         mutual_tls: schedule.mutual_tls,
         bug: schedule.bug.clone(),
         ..Setup::default()
@@ -182,7 +184,8 @@ impl Trial<'_> {
         std::thread::sleep(FAULT_FREE);
         let before = usage(self.world);
         let start = self.world.now().saturating_sub(FAULT_FREE);
-        let injected = NemesisRunner::new(self.schedule, start).run(self.world);
+        let runaway = Runaway::start(self.world);
+        let mut injected = NemesisRunner::new(self.schedule, start).run(self.world);
 
         self.world.heal();
         if self.world.operated {
@@ -191,6 +194,7 @@ impl Trial<'_> {
             return self.finish_operator_run(dir, running, watch, (before, injected));
         }
         let service = self.world.await_service(HEAL_LIMIT);
+        injected.runaway = runaway.map(|job| job.finish(self.world));
         std::thread::sleep(FAULT_FREE);
         let sweeps = sweepers.map(ExpiryClients::stop).unwrap_or_default();
         let mut history = running.stop();
@@ -304,6 +308,7 @@ impl Trial<'_> {
             due: self.due(&injected),
             faults: injected.faults.clone(),
             audits: injected.audits.clone(),
+            runaway: injected.runaway.clone(),
             cut_off: injected.cut_off.clone(),
             resources,
             leader_changes: report.leader_changes,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::audit;
-use crate::checkers::{Audit, CutOff, Fault as Record, REACTION_LIMIT};
+use crate::checkers::{Audit, CutOff, Fault as Record, REACTION_LIMIT, RunawayReport};
 use crate::nemesis::{Affected, Fault, InjectError, Nemesis};
 use crate::print_line;
 use crate::schedule::Schedule;
@@ -24,6 +24,7 @@ pub(crate) struct NemesisReport {
     pub(crate) faults: Vec<Record>,
     pub(crate) audits: Vec<Audit>,
     pub(crate) cut_off: Vec<CutOff>,
+    pub(crate) runaway: Option<RunawayReport>,
     /// The largest clock shift, in nanoseconds.
     pub(crate) clock_skew: u64,
     /// When the last clock shift was healed.

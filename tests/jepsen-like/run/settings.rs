@@ -21,14 +21,27 @@ pub(super) fn timeouts(schedule: &Schedule, kind: Kind) -> Timeouts {
         _ if schedule.audited => (10_000, 11_000),
         // Four times the longest election timer.
         _ if schedule.guarantee() == Some(Guarantee::Failover) => (2000, 3000),
+        // Scrapes include the runaway job.
+        _ if !memory_limits(schedule).is_empty() => (4000, 5000),
         Kind::Large => (4000, 5000),
         _ => (600, 1500),
     };
     Timeouts { replica: Duration::from_millis(replica), client: Duration::from_millis(client) }
 }
 
+/// Each replica's memory limit in bytes, if the run has a runaway job.
+pub(super) fn memory_limits(schedule: &Schedule) -> Vec<u64> {
+    let Some(Guarantee::Memory { first_mib, others_mib }) = schedule.guarantee() else {
+        return Vec::new();
+    };
+    let limit = |number| if number == 0 { first_mib << 20 } else { others_mib << 20 };
+    (0..schedule.replicas).map(limit).collect()
+}
+
 pub(super) fn flags(schedule: &Schedule, kind: Kind) -> Vec<String> {
-    let entries = schedule.snapshot_entries.unwrap_or(SNAPSHOT_ENTRIES);
+    // Otherwise a replica with a runaway job would write snapshots without a pause.
+    let factor = if memory_limits(schedule).is_empty() { 1 } else { 10 };
+    let entries = schedule.snapshot_entries.unwrap_or(factor * SNAPSHOT_ENTRIES);
     let mut flags = vec![
         format!("--storage.snapshot-entries={entries}"),
         "--storage.snapshot-bytes=16MiB".to_owned(),

@@ -6,7 +6,7 @@ use crate::history::{Action, History, Op, OpError, Outcome};
 
 const SECOND: u64 = 1_000_000_000;
 
-fn expect(finding: &Finding, passes: bool, case: &str) -> Result<(), Failed> {
+pub(super) fn expect(finding: &Finding, passes: bool, case: &str) -> Result<(), Failed> {
     match (finding, passes) {
         (Finding::Pass, true) | (Finding::Fail(_), false) => Ok(()),
         _ => Err(format!("{case}: {finding:?}")),

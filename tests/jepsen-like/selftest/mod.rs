@@ -7,6 +7,7 @@ mod evidence;
 mod failover;
 mod faults;
 mod health_signals;
+mod memory;
 mod mutate;
 mod operator;
 mod oracle;
@@ -376,6 +377,7 @@ fn all() -> Vec<Test> {
         test("audits::each_violation_is_caught", audits::each_violation_is_caught),
         test("failover::terms", failover::terms),
         test("failover::writes", failover::writes),
+        test("memory::reports", memory::reports),
         test("health_signals::valid", health_signals::valid),
         test("operator::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)

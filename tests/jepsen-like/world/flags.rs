@@ -37,6 +37,8 @@ impl World {
         let expect = overrides.bootstrap_expect.unwrap_or(self.founders);
         let mut flags = member_flags(name, listen, self.peer_address(peer), &join, expect);
         flags.extend(self.flags.iter().cloned());
+        let memory = self.memory_limits.get(number);
+        flags.extend(memory.map(|bytes| format!("--limits.memory={}MiB", bytes >> 20)));
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));
         if replica.program.is_some() {
             flags.retain(|flag| !NEW_FLAGS.iter().any(|new| flag.starts_with(new)));

@@ -58,6 +58,8 @@ pub(crate) struct Setup {
     pub(crate) first_crash: Option<String>,
     /// Flags for all replicas.
     pub(crate) flags: Vec<String>,
+    /// Each founder's `--limits.memory` in bytes; empty for the default.
+    pub(crate) memory_limits: Vec<u64>,
     /// The bug to inject into all replicas.
     pub(crate) bug: Option<String>,
     /// Whether the `operator` nemesis runs, so that replicas may exit at startup.
@@ -69,6 +71,8 @@ pub(crate) struct Setup {
 pub(crate) struct Incarnation {
     disks: AtomicU32,
     starts: AtomicU32,
+    /// The id of its latest process.
+    pid: AtomicU32,
     /// Bit mask of the replicas in its `--cluster.join`; 0 if it is standalone or has moved.
     knows: AtomicU32,
 }
@@ -76,6 +80,10 @@ pub(crate) struct Incarnation {
 impl Incarnation {
     pub(crate) fn read(&self) -> (u32, u32) {
         (self.disks.load(Ordering::Relaxed), self.starts.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn pid(&self) -> u32 {
+        self.pid.load(Ordering::Relaxed)
     }
 
     pub(crate) fn knows(&self) -> u32 {
@@ -98,6 +106,7 @@ pub(crate) struct World {
     clock_library: Option<PathBuf>,
     dir: PathBuf,
     flags: Vec<String>,
+    pub(crate) memory_limits: Vec<u64>,
     pub(crate) certificates: Option<Certificates>,
     cuts: BTreeMap<StepId, Vec<Cut>>,
     shapes: BTreeMap<(StepId, usize), Shape>,
@@ -150,6 +159,7 @@ impl World {
             clock_library,
             dir,
             flags: setup.flags.clone(),
+            memory_limits: setup.memory_limits.clone(),
             cuts: BTreeMap::new(),
             shapes: BTreeMap::new(),
             resets: BTreeSet::new(),
@@ -276,7 +286,9 @@ impl World {
         command.arg("--web.enable-admin-api").args(flags);
         self.incarnations[number].starts.fetch_add(1, Ordering::Relaxed);
         replica.start(command).unwrap();
-        self.network.register_process(number, self.replicas[number].pid().unwrap());
+        let pid = replica.pid().unwrap();
+        self.incarnations[number].pid.store(pid, Ordering::Relaxed);
+        self.network.register_process(number, pid);
     }
 
     /// Kills these replicas at once and keeps them down for `holder`. Returns how many were killed.
