@@ -226,6 +226,15 @@ bench-entries: test-deps ## apply the most expensive log entries to 100,000 grou
 	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
 	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
 
+.PHONY: bench-memory
+bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM; BASE names builds of 0.4.0
+ifndef PROGRAM
+	$(CARGO) build --release && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/glibc
+	$(CARGO) build $(RELEASE) && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/jemalloc
+endif
+	$(PYTHON) tests/cost/memory $(or $(PROGRAM),target/bench/jemalloc target/bench/glibc) \
+		$(addprefix --base=,$(BASE)) $(BENCH_ARGS)
+
 ##@ Generated files
 
 .PHONY: ctl-reference
