@@ -6,7 +6,7 @@
 
 ARG RUST_VERSION=1.95.0
 # The version in Cargo.toml, for the image label.
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0-dev
 # Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
 # Provides the C libraries, if `ready` takes a dynamically linked binary.
