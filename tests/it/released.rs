@@ -3,6 +3,7 @@
 //! `tests/data/released/` has what the first version of each format wrote before it was killed: the
 //! data directory and a backup of a single replica, the data directories of three replicas, and
 //! their last responses for `/metrics` and, from format 3 on, `/api/v1/groups`.
+//! `format-5` predates the release of its format; `format-5-0.4.0` is from the released commit.
 //!
 //! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
 //! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
@@ -19,7 +20,9 @@ use crate::harness::http;
 use crate::harness::process::{Server, quorumgate_command};
 use crate::support::root;
 
-const FORMATS: &[&str] = &["format-1", "format-3", "format-4", "format-5"];
+const FORMATS: &[&str] = &["format-1", "format-3", "format-4", "format-5", "format-5-0.4.0"];
+/// A push sets the retention of all writers, so the default would forget the others.
+const SUMMING: &[&str] = &["--otlp.enable", "--otlp.cumulative=sum", "--add.writer-retention=0"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
     let packed = root().join(format!("tests/data/released/{format}.tar.gz"));
@@ -140,6 +143,10 @@ fn push_as_stored_writers(server: &Server, job: &str, total: u32) {
         "resource": {"attributes": attributes("service.name", job)},
         "scopeMetrics": [{"scope": {"name": "worker"}, "metrics": [{"name": "tasks", "sum": sum}]}],
     }]});
+    send_export(server, &export);
+}
+
+fn send_export(server: &Server, export: &Value) {
     let headers = [("Content-Type", "application/json")];
     let request = http::request("POST", "/v1/metrics", &headers, export.to_string().as_bytes());
     assert_eq!(http::exchange(server.addr(), &request).unwrap().ok_text(), "{}");
@@ -150,14 +157,7 @@ fn cumulative_writers_continue_from_their_released_baselines() {
     let dir = unpacked("format-5");
     restore_backup(dir.path());
     for path in ["--storage.path=one", "--storage.path=new"] {
-        let flags = [
-            "--web.listen-address=127.0.0.1:0",
-            path,
-            "--otlp.enable",
-            "--otlp.cumulative=sum",
-            // A push sets the retention of all writers, so the default would forget the others.
-            "--add.writer-retention=0",
-        ];
+        let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
         let server = Server::start_bare(dir.path(), &flags);
         for job in ["in-snapshot", "in-tail"] {
             // Both writers last pushed 5.
@@ -170,10 +170,49 @@ fn cumulative_writers_continue_from_their_released_baselines() {
     }
 }
 
+/// In `format-5-0.4.0`, five writers of `/sum` and five of OTLP last pushed 10. Each now pushes 12.
+fn assert_ten_writers_continue(server: &Server) {
+    for (writer, total) in [("w0", 52), ("w1", 54), ("w2", 56), ("w3", 58), ("w4", 60)] {
+        let target = format!("/sum/1790000000-{writer}/metrics/job/workers");
+        let body = "# TYPE tasks_total counter\ntasks_total 12\n";
+        assert_eq!(server.send("POST", &target, body).ok_text(), "");
+
+        let attributes =
+            [("service.name", "sdk"), ("service.instance.id", writer), ("host.name", "h1")]
+                .map(|(key, text)| json!({"key": key, "value": {"stringValue": text}}));
+        let point = json!({"startTimeUnixNano": "1790000000000000000", "asInt": 12});
+        let sum = json!({"aggregationTemporality": 2, "isMonotonic": true, "dataPoints": [point]});
+        let export = json!({"resourceMetrics": [{
+            "resource": {"attributes": attributes},
+            "scopeMetrics": [{"metrics": [{"name": "calls", "sum": sum}]}],
+        }]});
+        send_export(server, &export);
+
+        let metrics = server.get("/metrics");
+        for (name, job) in [("tasks_total", "workers"), ("calls_total", "sdk")] {
+            let series = format!(r#"{name}{{instance="",job="{job}"}} "#);
+            let value = metrics.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok());
+            assert_eq!(value, Some(total), "{writer} of {job}");
+        }
+    }
+}
+
+#[test]
+fn each_of_many_released_writers_adds_only_its_increase() {
+    let dir = unpacked("format-5-0.4.0");
+    restore_backup(dir.path());
+    for path in ["--storage.path=one", "--storage.path=new"] {
+        let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
+        assert_ten_writers_continue(&Server::start_bare(dir.path(), &flags));
+    }
+}
+
 #[test]
 fn three_replicas_start_on_released_data() {
     for format in FORMATS {
         let dir = unpacked(format);
+        let has_writers = *format == "format-5-0.4.0";
+        let extra = if has_writers { SUMMING } else { &[] };
         let addresses = [1, 2, 3].map(|last| format!("127.77.0.{last}:9092"));
         let servers: Vec<Server> = (0..3)
             .map(|n| {
@@ -185,13 +224,17 @@ fn three_replicas_start_on_released_data() {
                     format!("--cluster.advertise-address={}", addresses[n]),
                     format!("--cluster.join={}", addresses.join(",")),
                 ];
-                let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+                let flags: Vec<&str> =
+                    flags.iter().map(String::as_str).chain(extra.iter().copied()).collect();
                 Server::start_bare(dir.path(), &flags)
             })
             .collect();
         for server in &servers {
             server.until_ready();
             assert_matches_recording(server, format, &dir.path().join("three"));
+        }
+        if has_writers {
+            assert_ten_writers_continue(&servers[0]);
         }
         servers.iter().for_each(assert_accepts_pushes);
     }
