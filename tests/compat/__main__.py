@@ -29,7 +29,8 @@ def with_binary(check: Callable[[Path], None], release: Release) -> None:
 CHECKS: dict[str, Callable[[], object]] = {
     "rust": rust,
     "chart": partial(subprocess.check_call, [ROOT / "tests/chart/run", "released"]),
-    "upgrade": partial(with_binary, upgrade.check, RELEASES[-1]),
+    # 0.2.0 lacks the features that this check uses.
+    **{f"upgrade-{it.version}": partial(with_binary, upgrade.check, it) for it in RELEASES[1:]},
     **{f"tools-{it.version}": partial(with_binary, tools.check, it) for it in RELEASES},
     **{f"names-{it.version}": partial(with_binary, names.check, it) for it in RELEASES},
     **{f"tests-{it.version}": partial(own_tests.check, it) for it in RELEASES},

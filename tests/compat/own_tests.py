@@ -14,7 +14,7 @@ EXCEPTIONS = tomllib.loads((HERE / "exceptions.toml").read_text())
 # These check the source, the harness, costs or fault tolerance, and not the HTTP API or the command line.
 OUT_OF_SCOPE = re.compile(
     r"(tidy|harness|revision|released|released_paths|push_cost|durability|life|split_brain)::"
-    r"|cluster::(failover|partition|rolling|vip|slow_\w+)::"
+    r"|cluster::(dns_outage|failover|old_disks|partition|rolling|stalls|vip|slow_\w+)::"
 )
 
 

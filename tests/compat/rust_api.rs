@@ -17,5 +17,6 @@ fn any<T>() -> T {
 
 include!("../data/released/api-0.2.0.rs");
 include!("../data/released/api-0.3.0.rs");
+include!("../data/released/api-0.4.0.rs");
 
 fn main() {}

@@ -1,4 +1,4 @@
-"""Upgrades a cluster of the last release, rolls it back, and upgrades it permanently."""
+"""Upgrades a cluster of a release, rolls it back, and upgrades it permanently."""
 
 import json
 import time
@@ -8,6 +8,18 @@ from replicas import PROGRAM, TIMEOUT, Site, await_ready, eventually, new_site, 
 from tools import COUNTER, NAMES, ctl, push_and_run, samples
 
 SUM = "/sum/1700000000-a/metrics/job/j"
+# The first log format that has `/sum`.
+SUM_FORMAT = 5
+
+
+def newest_format(program: Path) -> int:
+    """The log format of a new cluster."""
+    with new_site() as site:
+        web = site.address()
+        site.replica("one", web, launcher=[program])
+        await_ready(web)
+        assert request(web, "PUT", "/metrics/job/j", "m 1\n")[0] == 200
+        return int(ctl(program, web, "status")["upgrade"]["log_format"])
 
 
 def export(web: str) -> tuple[int, str]:
@@ -24,6 +36,7 @@ class Cluster:
         self.site = site
         self.webs = site.cluster("--otlp.enable", "--limits.groups-per-job=1", program=old)
         self.total = 0
+        self.format = newest_format(old)
 
     def restart(self, name: str, program: Path) -> None:
         command = self.site.processes[name].args
@@ -36,8 +49,10 @@ class Cluster:
             await_ready(web)
         eventually(lambda: [ctl(PROGRAM, web, "status", "--check") for web in self.webs])
 
-    def use(self, sum_statuses: tuple[int, ...] = (404, 409)) -> None:
+    def use(self) -> None:
         """Uses the features of the release at each replica."""
+        # The writer always pushes the same total, which counts once.
+        sum_statuses, summed = ([200], 5) if self.format >= SUM_FORMAT else ([404, 409], 0)
         self.await_healthy()
         for web in self.webs:
             assert request(web, "PUT", "/add/metrics/job/j", COUNTER) == (200, "")
@@ -48,7 +63,7 @@ class Cluster:
             assert export(web) == (200, "{}")
             push_and_run(self.site, PROGRAM, web)
             self.total += 10
-            assert f'runs_total{{instance="",job="j"}} {self.total}' in samples(web)
+            assert f'runs_total{{instance="",job="j"}} {self.total + summed}' in samples(web)
         ctl(PROGRAM, ",http://".join(self.webs), "digest")
 
     def restart_all(self, program: Path) -> None:
@@ -73,23 +88,33 @@ class Cluster:
         return read()
 
 
+def change_format(cluster: Cluster, old: Path, newest: int) -> None:
+    """A rollback works only during the downgrade window."""
+    first_end = cluster.window_end()
+    cluster.roll(old)
+    cluster.roll(PROGRAM)
+    assert cluster.window_end() > first_end, "the rollback did not reset the window"
+
+    eventually(lambda: ctl(old, cluster.webs[0], "upgrade", "finish"))
+    cluster.format = newest
+    cluster.use()
+    cluster.restart(NAMES[0], old)
+    assert cluster.site.processes[NAMES[0]].wait(TIMEOUT) == 1
+    assert f"format {newest}" in (cluster.site.directory / f"{NAMES[0]}.log").read_text()
+    cluster.restart(NAMES[0], PROGRAM)
+    cluster.use()
+
+
 def check(old: Path) -> None:
+    newest = newest_format(PROGRAM)
     with new_site() as site:
         cluster = Cluster(site, old)
         # The cluster is empty, so only its id shows its format.
         cluster.restart_all(PROGRAM)
         cluster.use()
-        first_end = cluster.window_end()
-        cluster.roll(old)
-        cluster.roll(PROGRAM)
-        assert cluster.window_end() > first_end, "the rollback did not reset the window"
-
-        eventually(lambda: ctl(old, cluster.webs[0], "upgrade", "finish"))
-        cluster.total += 5
-        cluster.use(sum_statuses=(200,))
-        cluster.restart(NAMES[0], old)
-        assert site.processes[NAMES[0]].wait(TIMEOUT) == 1
-        assert "format 5" in (site.directory / f"{NAMES[0]}.log").read_text()
-        cluster.restart(NAMES[0], PROGRAM)
-        cluster.use(sum_statuses=(200,))
+        if cluster.format == newest:
+            cluster.roll(old)
+            cluster.roll(PROGRAM)
+        else:
+            change_format(cluster, old, newest)
         assert not list(site.directory.glob("*/set-aside-*"))
