@@ -3,7 +3,7 @@
 
 use http::{Method, StatusCode, Uri};
 
-use super::group_path::PathKind;
+use super::group_path::{GroupPath, PathKind};
 use super::pattern::{Pattern, toggled_slash};
 use super::url;
 
@@ -28,26 +28,61 @@ pub(in crate::http) fn is_change(method: &Method) -> bool {
     matches!(*method, Method::PUT | Method::POST | Method::DELETE)
 }
 
-/// For a change sent to `PREFIX//metrics/...` or `PREFIX/add//metrics/...`, as from a base URL that
-/// ends with a slash, the URI with one slash there. No other unclean path is served, because a proxy
-/// may read it differently.
+/// For a change whose path names one group despite extra slashes, the URI without them.
+///
+/// No other unclean path is served, because a proxy may read it differently.
 pub(in crate::http) fn without_doubled_slash(
     route_prefix: &str,
     method: &Method,
     uri: &Uri,
 ) -> Option<Uri> {
-    let (head, rest) = uri.path_and_query()?.as_str().split_once("//")?;
-    let base = url::decode_path(head)?;
-    let after_prefix = base.strip_prefix(route_prefix.as_bytes())?;
-    let path = [after_prefix, b"/", rest.split('?').next()?.as_bytes(), b"/"].concat();
-    let (mode, after_mode) = PathKind::of(&path).split(&path)?;
-    let is_after_base = after_prefix.is_empty() || after_prefix == mode;
-    if !(is_change(method) && is_after_base && after_mode.starts_with(b"/metrics/")) {
+    if !is_change(method) || !uri.path().contains("//") {
         return None;
     }
+    let mut target = merged_group_path(route_prefix, uri.path())
+        .or_else(|| merged_after_base(route_prefix, uri.path()))?;
+    if let Some(query) = uri.query() {
+        target.extend(["?", query]);
+    }
     let mut parts = uri.clone().into_parts();
-    parts.path_and_query = Some(format!("{head}/{rest}").try_into().ok()?);
+    parts.path_and_query = Some(target.try_into().ok()?);
     Uri::from_parts(parts).ok()
+}
+
+/// The path to which the Pushgateway redirects, if it has a job and every label keeps its value.
+fn merged_group_path(route_prefix: &str, raw_path: &str) -> Option<String> {
+    let is_plain = |segment| {
+        url::decode_path(segment)
+            .is_some_and(|it| !matches!(&*it, b"." | b"..") && !it.contains(&b'/'))
+    };
+    if !raw_path.split('/').all(is_plain) {
+        return None;
+    }
+    let merged = String::from_utf8(url::clean_path(raw_path.as_bytes())).ok()?;
+    let group = GroupPath::split(route_prefix, None, &merged)?;
+    let label_segments = memchr::memchr_iter(b'/', &group.labels).count();
+    if group.job.is_empty() || (label_segments % 2 == 1 && group.labels != b"/") {
+        return None;
+    }
+    // A name cannot be empty, but a value can be, or can start with a slash. So `a//b` is ambiguous
+    // if `a` is a name, unless only slashes follow it.
+    let before_job = merged.matches('/').count() - label_segments - 2;
+    let segments = raw_path.trim_end_matches('/').split('/');
+    let with_next = segments.clone().zip(segments.skip(1)).filter(|(it, _)| !it.is_empty());
+    let mut pairs = with_next.skip(before_job).step_by(2);
+    pairs.all(|(_, value)| !value.is_empty()).then_some(merged)
+}
+
+/// For `PREFIX//metrics/...` or `PREFIX/add//metrics/...`, as from a base URL that ends with a slash,
+/// the path with one slash there. The rest may be invalid, or rely on the default job.
+fn merged_after_base(route_prefix: &str, raw_path: &str) -> Option<String> {
+    let (head, rest) = raw_path.split_once("//")?;
+    let base = url::decode_path(head)?;
+    let after_prefix = base.strip_prefix(route_prefix.as_bytes())?;
+    let path = [after_prefix, b"/", rest.as_bytes(), b"/"].concat();
+    let (mode, after_mode) = PathKind::of(&path).split(&path)?;
+    let is_after_base = after_prefix.is_empty() || after_prefix == mode;
+    (is_after_base && after_mode.starts_with(b"/metrics/")).then(|| format!("{head}/{rest}"))
 }
 
 /// How to respond to a request that matches no route.

@@ -263,7 +263,11 @@ fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
 #[test]
 fn neither_a_doubled_slash_nor_a_missed_delete_bypasses_the_rules() {
     let (_site, gate) = start("", "- {principals: [read], verbs: [delete], jobs: [ci-*]}\n", &[]);
-    for (path, status) in [("//metrics/job/ci-1/instance/a", 200), ("//metrics/job/prod", 403)] {
+    for (path, status) in [
+        ("//metrics/job/ci-1/instance/a", 200),
+        ("//metrics/job/prod", 403),
+        ("/metrics//job/prod/zone//", 403),
+    ] {
         assert_eq!(send_as(&gate, "push", "PUT", path, "m 1\n").status, status, "{path}");
     }
     let delete = |principal: &str| {

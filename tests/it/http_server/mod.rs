@@ -1,6 +1,7 @@
 //! The HTTP server with real-world input: malformed bodies, protocol corner cases and bad clients.
 
 mod bodies;
+mod extra_slashes;
 mod misbehaving_clients;
 mod nothing_stored;
 mod openmetrics;

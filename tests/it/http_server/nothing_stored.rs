@@ -203,13 +203,10 @@ fn curl_with_redirects_never_empties_a_group() {
             assert_eq!(value(), Some(f64::from(n)), "{path}");
         }
         for path in [
-            "///metrics/job/j",
             "/%2Fmetrics/job/j",
             "/./metrics/job/j",
             "/x/../metrics/job/j",
-            "/metrics//job/j",
             "/metrics/job//j",
-            "/metrics/job/j//",
             "/metrics/job/j/.",
             "/metrics/job/x/../j",
             "/metrics/job/x/%2e%2e/j",
