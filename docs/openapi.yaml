@@ -1237,6 +1237,11 @@ components:
         healthy: {type: boolean, description: Whether a quorum follows a leader.}
         voters_wanted: {type: integer, minimum: 0, description: The target voter count; 0 means any number.}
         failure_tolerance: *count
+        memory:
+          type: object
+          description: The memory of the stored data, the most that the smallest voter has for it, and that voter's limit.
+          required: [used_bytes, capacity_bytes, limit_bytes]
+          properties: {used_bytes: *count, capacity_bytes: *count, limit_bytes: *count}
         waits_for: {type: string, description: Why the replica is not part of a cluster yet.}
         fenced: {type: boolean, description: "Present while the replica has a fence to lift."}
         id: {$ref: "#/components/schemas/NodeId"}

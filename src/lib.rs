@@ -4,8 +4,6 @@
 //! I/O-free core, then `storage`, `raft` and `http` around it, and [`server`], which wires them
 //! together. `ARCHITECTURE.md` has an overview.
 
-#![cfg_attr(not(any(test, fuzzing)), forbid(unsafe_code))]
-
 #[doc(hidden)]
 pub mod instrument;
 pub mod limits;
@@ -18,6 +16,7 @@ pub mod group;
 mod otlp;
 pub mod persistence;
 
+mod memory;
 mod storage;
 
 pub mod telemetry;

@@ -25,6 +25,8 @@ pub(crate) struct ClusterInfo {
     /// The target number of voters; 0 if there is none, or if the server is too old to report it.
     pub(crate) voters_wanted: usize,
     pub(crate) failure_tolerance: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) memory: Option<Memory>,
     /// Why the replica is not part of a cluster yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) waits_for: Option<String>,
@@ -43,6 +45,16 @@ pub(crate) struct ClusterInfo {
     /// The Unix socket that stands in for the peer port, if the replica has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) socket: Option<String>,
+}
+
+/// The memory of the stored data, the most that the smallest voter has for it, and that voter's limit.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(clippy::struct_field_names, reason = "the API names its units")]
+pub(crate) struct Memory {
+    pub(crate) used_bytes: u64,
+    pub(crate) capacity_bytes: u64,
+    pub(crate) limit_bytes: u64,
 }
 
 impl ClusterInfo {

@@ -1,6 +1,6 @@
-//! Serializes responses in chunks, with the escaping of Go's `encoding/json`.
+//! Serializes responses with the escaping of Go's `encoding/json`.
 
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 
 use bytes::Bytes;
 use serde::{Serialize, Serializer};
@@ -8,32 +8,25 @@ use serde_json::ser::Formatter;
 
 use super::{ErrorBody, ErrorDocument, SuccessBody};
 
-/// The minimum size of each chunk but the last.
-const CHUNK_BYTES: usize = 256 << 10;
-
 /// Serializes a small successful response.
 pub(crate) fn success(data: &impl Serialize) -> Vec<Bytes> {
-    to_chunks(&SuccessBody { data }, |_| true).unwrap_or_default()
+    vec![to_bytes(&SuccessBody { data })]
 }
 
 /// Serializes an error response. `error_type` is a category of the Prometheus API.
 pub(crate) fn error(error_type: &'static str, body: ErrorBody) -> Vec<Bytes> {
-    to_chunks(&ErrorDocument { error_type, body }, |_| true).unwrap_or_default()
+    vec![to_bytes(&ErrorDocument { error_type, body })]
 }
 
-/// Serializes a document. Calls `reserve` with the total size whenever the buffers grow, and
-/// returns `None` as soon as `reserve` returns false.
-pub(crate) fn to_chunks(
-    body: &impl Serialize,
-    reserve: impl FnMut(usize) -> bool,
-) -> Option<Vec<Bytes>> {
-    let out = ChunkWriter { chunks: Vec::new(), chunk_bytes: 0, current: Vec::new(), reserve };
-    // serde writes a few bytes at a time, too few to account for each write.
-    let mut serializer = serde_json::Serializer::with_formatter(BufWriter::new(out), GoFormatter);
-    body.serialize(&mut serializer).ok()?;
-    let mut out = serializer.into_inner().into_inner().ok()?;
-    out.chunks.push(out.current.into());
-    Some(out.chunks)
+pub(crate) fn to_bytes(body: &impl Serialize) -> Bytes {
+    let mut out = Vec::new();
+    write(body, &mut out).map(|()| out.into()).unwrap_or_default()
+}
+
+/// Serializes a document, a few bytes at a time.
+pub(crate) fn write(body: &impl Serialize, mut out: impl Write) -> io::Result<()> {
+    body.serialize(&mut serde_json::Serializer::with_formatter(&mut out, GoFormatter))?;
+    out.flush()
 }
 
 /// Serializes an iterator as an array, without collecting its items first.
@@ -75,35 +68,6 @@ impl Formatter for GoFormatter {
     }
 }
 
-/// Collects output in chunks. `chunk_bytes` is the total size of the finished ones.
-struct ChunkWriter<F> {
-    chunks: Vec<Bytes>,
-    chunk_bytes: usize,
-    current: Vec<u8>,
-    reserve: F,
-}
-
-impl<F: FnMut(usize) -> bool> Write for ChunkWriter<F> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let before = self.chunk_bytes + self.current.capacity();
-        self.current.extend_from_slice(bytes);
-        if self.current.len() >= CHUNK_BYTES {
-            self.chunk_bytes += self.current.len();
-            // Boxing frees the spare capacity.
-            self.chunks.push(std::mem::take(&mut self.current).into_boxed_slice().into());
-        }
-        let after = self.chunk_bytes + self.current.capacity();
-        if after > before && !(self.reserve)(after) {
-            return Err(io::ErrorKind::OutOfMemory.into());
-        }
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,7 +77,7 @@ mod tests {
         let body = success(&"<<é€…>&\u{2028}\u{2029}\"\n\u{8}\u{1f}/").concat();
         let data = r#""\u003c\u003cé€…\u003e\u0026\u2028\u2029\"\n\b\u001f/""#;
         assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
-        let text = to_chunks(&"\\\r\t\0'\u{7f}", |_| true).unwrap().concat();
+        let text = to_bytes(&"\\\r\t\0'\u{7f}").to_vec();
         assert_eq!(text, b"\"\\\\\\r\\t\\u0000'\x7f\"");
     }
 
@@ -124,13 +88,5 @@ mod tests {
         let body = success(&crate::api::ServerStatus::default()).concat();
         let data = r#"{"build_information":{},"flags":{},"start_time":""}"#;
         assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
-    }
-
-    #[test]
-    fn writes_long_lists_in_chunks_until_memory_runs_out() {
-        let item = "x".repeat(CHUNK_BYTES);
-        assert_eq!(success(&[&item; 3]).len(), 4);
-        let endless = LazyList(std::iter::repeat(&item));
-        assert_eq!(to_chunks(&endless, |bytes| bytes < 4 * CHUNK_BYTES), None);
     }
 }

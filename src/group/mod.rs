@@ -36,6 +36,7 @@ mod state;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub(crate) use apply::forecast::Forecast;
 pub use apply::rekey::Rekeyed;
 pub use change::JobLimits;
 pub use change::{
@@ -46,6 +47,7 @@ pub(crate) use change::{JobLimit, JobQuota, Source, Sources, WriterLimits};
 pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
 pub(crate) use check::suffix_collision;
 pub(crate) use combine::{Context as CombineContext, combine};
+pub(crate) use model::footprint::{Footprint, Size};
 pub(crate) use model::labels::{compare_series, put_label};
 pub use model::{
     BatchFormat, Deadlines, Expected, GROUP_EXISTS, Group, GroupingKey, HashKey, Outcome,
@@ -56,6 +58,7 @@ pub(crate) use model::{
 };
 pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
 pub use render::body::Exposition;
+pub(crate) use render::body::Sink;
 pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};
 pub use sanitize::{

@@ -57,13 +57,24 @@ pub enum RestoreError {
     },
 }
 
-/// Rebuilds a [`GroupStore`] from persisted items, which may arrive in any order.
+/// Items are added to the store whenever they take about this much memory.
+const PENDING_BYTES_MAX: usize = 1 << 20;
+/// The memory of a decoded item besides its content.
+const ITEM_BYTES: usize = 1 << 10;
+
+/// Rebuilds a [`GroupStore`] from persisted items, which may arrive in any order. An item is held only
+/// until the metadata and its group have arrived.
 #[derive(Debug)]
 pub struct Restore {
     hashes: Hashes,
+    /// Whether to ignore a hash key in the metadata.
+    discards_key: bool,
+    /// The store so far, once the metadata has arrived.
+    loaded: Option<(Result<GroupStore, RestoreError>, LoadedMeta)>,
     groups: BTreeMap<GroupingKey, GroupItems>,
     recent: BTreeMap<u64, (Stamp, Vec<Remembered>)>,
-    meta: Option<LoadedMeta>,
+    pending_bytes: usize,
+    has_family_items: bool,
 }
 
 /// The items read so far for one group.
@@ -75,15 +86,25 @@ struct GroupItems {
 }
 
 impl GroupItems {
-    /// Adds the group to `store`.
-    fn load(self, key: &GroupingKey, store: &mut GroupStore) -> Result<(), RestoreError> {
-        let item = self.group.ok_or_else(|| RestoreError::NoGroup(format!("{key:?}")))?;
+    /// Adds the items to `store`, which may have earlier ones of the group.
+    fn load(
+        self,
+        key: &GroupingKey,
+        store: &mut GroupStore,
+        is_complete: bool,
+    ) -> Result<(), RestoreError> {
+        let stored = store.groups.get(key).map(|group| GroupItem::of(group));
+        let item = match (self.group, stored) {
+            (Some(item), None) | (None, Some(item)) => item,
+            (None, None) => return Err(RestoreError::NoGroup(format!("{key:?}"))),
+            (Some(_), Some(_)) => return Err(RestoreError::Repeated(format!("{key:?}"))),
+        };
         let corrupt = || RestoreError::Damaged(format!("{key:?}"));
         let mut families = Vec::new();
         for ((item, loaded), number) in self.families.iter().zip(0..) {
             let list = loaded.families.list().ok_or_else(corrupt)?;
             let is_misplaced = matches!(item, FamilyItem::Part(part) if *part != number);
-            if is_misplaced || list.len() != loaded.pushed_at.len() {
+            if is_complete && is_misplaced || list.len() != loaded.pushed_at.len() {
                 return Err(corrupt());
             }
             let series_times = loaded.series_times.iter().map(|it| it.as_chunks().0);
@@ -106,16 +127,27 @@ impl Restore {
             hashes: Hashes::new(&hash_key),
             groups: BTreeMap::new(),
             recent: BTreeMap::new(),
-            meta: None,
+            discards_key: false,
+            loaded: None,
+            pending_bytes: 0,
+            has_family_items: false,
         }
+    }
+
+    /// Starts a restore that ends with [`Restore::finish_under_new_key`], and spares that a second pass.
+    pub(crate) fn under_new_key(hash_key: HashKey) -> Self {
+        Restore { discards_key: true, ..Restore::new(hash_key) }
     }
 
     /// Adds an item.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
         let item =
             decode_item(key, value).ok_or_else(|| RestoreError::Damaged(display_key(key)))?;
+        self.pending_bytes += ITEM_BYTES + key.len() + value.len();
         let repeated = match item {
             DecodedItem::Families { key, item, families } => {
+                self.pending_bytes += families.families.shapes.len();
+                self.has_family_items |= matches!(item, FamilyItem::Family(_));
                 self.groups.entry(key).or_default().families.insert(item, families).is_some()
             }
             DecodedItem::Group { key, item } => {
@@ -131,9 +163,15 @@ impl Restore {
             DecodedItem::Recent { index, stamp, requests } => {
                 self.recent.insert(index, (stamp, requests)).is_some()
             }
-            DecodedItem::Meta(meta) => self.meta.replace(meta).is_some(),
+            DecodedItem::Meta(meta) => {
+                let store = self.empty_store(&meta);
+                self.loaded.replace((store, meta)).is_some()
+            }
         };
-        if repeated { Err(RestoreError::Repeated(display_key(key))) } else { Ok(()) }
+        if repeated {
+            return Err(RestoreError::Repeated(display_key(key)));
+        }
+        if self.pending_bytes > PENDING_BYTES_MAX { self.load_pending(false) } else { Ok(()) }
     }
 
     /// Adds an item in the encoding of [`Item::encode`](super::Item::encode).
@@ -156,39 +194,65 @@ impl Restore {
     /// Like [`Restore::finish`], for items persisted under another hash key. The digest cannot be
     /// verified, so the caller must have verified the items. A key set by a log entry is discarded too.
     pub fn finish_under_new_key(self) -> Result<GroupStore, RestoreError> {
-        let meta = self.meta.map(|meta| LoadedMeta { hash_key: None, ..meta });
-        Ok(Restore { meta, ..self }.build()?.0)
+        let mut again = Restore { hashes: self.hashes, ..Restore::under_new_key([0; 16]) };
+        let (store, _) = self.build()?;
+        if store.totals.hash_key.is_none() {
+            return Ok(store);
+        }
+        let view = store.view();
+        drop(store);
+        view.drain_items(|item| again.push(&item.key, &item.value))?;
+        again.finish_under_new_key()
     }
 
-    /// Returns the store and its expected digest.
-    fn build(self) -> Result<(GroupStore, u128), RestoreError> {
-        let LoadedMeta { stored: meta, hash_key, digest } =
-            self.meta.ok_or(RestoreError::NoMeta)?;
+    fn empty_store(
+        &self,
+        LoadedMeta { stored: meta, hash_key, .. }: &LoadedMeta,
+    ) -> Result<GroupStore, RestoreError> {
         let format =
             BatchFormat::of_number(meta.format).ok_or(RestoreError::Format(meta.format))?;
-        // The digest covers the format of each entry but not the state's, which must be their maximum.
-        if self.recent.values().any(|((entry_format, _), _)| *entry_format > format) {
-            return Err(RestoreError::Damaged("m".to_owned()));
-        }
+        let hash_key = hash_key.filter(|_| !self.discards_key);
         let hashes = hash_key.as_ref().map_or(self.hashes, Hashes::new);
         let mut store = GroupStore::empty(hashes, Totals::new(format, hash_key));
         store.advance(meta.applied_index, UnixNanos(meta.last_at_nanos));
         store.set_writer_retention(meta.writer_retention_ms);
-        let mut has_family_items = false;
-        for (key, items) in self.groups {
-            has_family_items |= items.families.keys().any(|it| matches!(it, FamilyItem::Family(_)));
-            items.load(&key, &mut store)?;
-            store.dirty = DirtyKeys::default();
+        Ok(store)
+    }
+
+    /// Adds the held items to the store: all if `is_last`, or else those whose group has arrived.
+    fn load_pending(&mut self, is_last: bool) -> Result<(), RestoreError> {
+        let Some((Ok(store), _)) = &mut self.loaded else { return Ok(()) };
+        self.pending_bytes = 0;
+        for (key, items) in std::mem::take(&mut self.groups) {
+            if is_last || items.group.is_some() || store.groups.get(&key).is_some() {
+                let is_complete = is_last && items.group.is_some();
+                items.load(&key, store, is_complete)?;
+                store.dirty = DirtyKeys::default();
+            } else {
+                self.groups.insert(key, items);
+            }
         }
-        if has_family_items && store.totals.is_packed() {
+        for (index, (stamp, requests)) in std::mem::take(&mut self.recent) {
+            // The digest covers the format of each entry but not the state's, which must be their maximum.
+            if stamp.0 > store.totals.format {
+                return Err(RestoreError::Damaged("m".to_owned()));
+            }
+            store.load_recent(RecentEntry::new(&store.hashes, index, stamp, requests));
+        }
+        Ok(())
+    }
+
+    /// Returns the store and its expected digest.
+    fn build(mut self) -> Result<(GroupStore, u128), RestoreError> {
+        self.load_pending(true)?;
+        let (store, meta) = self.loaded.ok_or(RestoreError::NoMeta)?;
+        let mut store = store?;
+        if self.has_family_items && store.totals.is_packed() {
             store.dirty.mark_for_packing();
         }
-        for (index, (stamp, requests)) in self.recent {
-            store.load_recent(RecentEntry::new(&hashes, index, stamp, requests));
-        }
         store.jobs = JobUsage::from_groups(&store.groups.iter().cloned().collect::<Vec<_>>());
-        check_counts(&store.totals, &meta)?;
-        Ok((store, digest))
+        check_counts(&store.totals, &meta.stored)?;
+        Ok((store, meta.digest))
     }
 }
 

@@ -17,6 +17,7 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
+use crate::memory;
 use crate::pb::internal::v1::cluster_client::ClusterClient;
 use crate::pb::internal::v1::forwarding_client::ForwardingClient;
 use crate::pb::internal::v1::{
@@ -114,8 +115,8 @@ impl Connection {
             .http2_keep_alive_interval(ping_interval)
             .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(lane != Lane::Check)
-            .initial_stream_window_size(PEER_WINDOW_BYTES)
-            .initial_connection_window_size(PEER_WINDOW_BYTES);
+            .initial_stream_window_size(memory::limit().share(128, PEER_WINDOW_BYTES))
+            .initial_connection_window_size(memory::limit().share(128, PEER_WINDOW_BYTES));
         if is_socket {
             return Connection::over(Ok(endpoint.connect_lazy()));
         }

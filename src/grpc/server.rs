@@ -17,6 +17,7 @@ use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CALLER_PING_INTERVAL, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
+use crate::memory;
 use crate::pb::internal::v1::cluster_server::{Cluster, ClusterServer};
 use crate::pb::internal::v1::forwarding_server::{Forwarding, ForwardingServer};
 use crate::pb::internal::v1::{
@@ -82,8 +83,8 @@ async fn serve_all<C, I>(
         // Use the longer timeout, because only the client knows the connection's lane.
         .http2_keepalive_timeout(Some(PEER_BULK_PING_TIMEOUT))
         .max_concurrent_streams(Some(PEER_STREAMS_MAX))
-        .initial_stream_window_size(PEER_WINDOW_BYTES)
-        .initial_connection_window_size(PEER_WINDOW_BYTES)
+        .initial_stream_window_size(memory::limit().share(128, PEER_WINDOW_BYTES))
+        .initial_connection_window_size(memory::limit().share(128, PEER_WINDOW_BYTES))
         .serve_with_incoming_shutdown(grpc_only, connections, stop.clone().cancelled_owned());
     let stopped = async {
         stop.cancelled().await;

@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::capacity::concurrency::{ConnectionCounts, CountedConnection};
+use super::connection::activity::InProgress;
 use super::connection::listener::Peer;
-use super::connection::timeouts::InProgress;
 use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
 use super::options::Options;
@@ -77,6 +77,18 @@ impl App {
         let Inner { state, addresses, connections, .. } = &*self.0;
         let counted = addresses.admit(peer, state.settings().limits.connections_per_address)?;
         Some((Arc::clone(connections).try_acquire_owned().ok()?, counted))
+    }
+
+    /// What [`crate::memory::Monitor::run`] calls to free memory.
+    pub(crate) fn cache_dropper(&self) -> impl Fn(bool) + Clone + use<> {
+        let state = Arc::clone(self.state());
+        move |has_cached| {
+            state.subsets.clear();
+            state.replica.forget_deletions();
+            if has_cached {
+                state.replica.view().drop_caches();
+            }
+        }
     }
 
     pub(super) fn state(&self) -> &Arc<AppState> {

@@ -7,8 +7,8 @@ use http::{Extensions, Uri};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+use super::connection::activity::InProgress;
 use super::connection::listener::Peer;
-use super::connection::timeouts::InProgress;
 use super::request::body::BodyReader;
 use super::response::error::{ApiError, ApiResult};
 use crate::otlp::Encoding;

@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use http::{Method, Uri};
 
-use super::capacity::budget::MemoryBudget;
 use super::handlers::web_ui;
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
@@ -17,7 +16,6 @@ use crate::exposition::{ParseRules, parse_text};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{GroupStore, PushRules, prepare_push};
 use crate::instrument::peak_memory::measure;
-use crate::limits::Limits;
 use crate::settings::Settings;
 use crate::time::clock::UnixNanos;
 
@@ -128,10 +126,10 @@ pub(crate) fn render(view: &View) {
 /// Decodes a compressed body. The first byte chooses the encoding, the rest is the body.
 pub(crate) fn body(data: &[u8]) {
     let Some((encoding, body)) = data.split_first() else { return };
-    let mut lease = MemoryBudget::for_bodies(&Limits::default()).lease();
+    let mut reserve = |_| true;
     let is_gzip = encoding & 1 == 0;
     let decode = if is_gzip { gzip::decode } else { snappy::decode };
-    let (decoded, memory) = measure(|| decode(body, DECODED_BYTES_MAX, &mut lease));
+    let (decoded, memory) = measure(|| decode(body, DECODED_BYTES_MAX, &mut reserve));
     // The buffer doubles, and both copies exist during a reallocation.
     let longest = DECODED_BYTES_MAX.min(INFLATED_PER_BYTE * body.len());
     let peak = memory.peak;

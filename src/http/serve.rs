@@ -15,10 +15,12 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
+use super::connection::activity::Activity;
+use super::connection::buffers::Buffers;
 use super::connection::client_log::{self, warn_about_client};
 use super::connection::listener::{Listener, Peer, Socket};
 use super::connection::quotes::QuoteEscaper;
-use super::connection::timeouts::{Activity, TimeoutIo};
+use super::connection::timeouts::TimeoutIo;
 use crate::limits::Limits;
 use crate::telemetry::RejectReason;
 
@@ -47,6 +49,8 @@ pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationTo
             tracing::debug!(source = %peer, "connection limit reached; closed a new connection");
             continue;
         };
+        let buffers = Buffers::new(app.state().options.tls().is_some());
+        let Some(buffers) = shutdown.run_until_cancelled(buffers).await else { break };
         let app = app.clone();
         let watcher = graceful.watcher();
         let shutdown = shutdown.clone();
@@ -54,7 +58,15 @@ pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationTo
         // Boxed, so that a finished task holds little memory until it is joined.
         tasks.spawn(Box::pin(async move {
             let _counted = counted;
-            serve_connection(app, socket, peer, slot, watcher, &shutdown).await;
+            let activity = Arc::new(Activity::default());
+            let served = serve_connection(app, (socket, peer), (slot, buffers), Arc::clone(&activity), watcher, &shutdown);
+            tokio::select! {
+                biased;
+                () = served => {}
+                () = activity.holds_up_others() => {
+                    warn_about_client!(peer, "", "closed a slow connection: memory is short", source = %peer);
+                }
+            }
         }));
     }
     // Release the port now, so that a new process can bind it.
@@ -71,9 +83,9 @@ pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationTo
 
 async fn serve_connection(
     app: App,
-    socket: Socket,
-    peer: Peer,
-    slot: OwnedSemaphorePermit,
+    (socket, peer): (Socket, Peer),
+    slot: (OwnedSemaphorePermit, Buffers),
+    activity: Arc<Activity>,
     watcher: Watcher,
     shutdown: &CancellationToken,
 ) {
@@ -82,7 +94,6 @@ async fn serve_connection(
     if let Err(error) = set_socket_options(&socket) {
         tracing::debug!(source = %peer, err = %error, "cannot set socket options");
     }
-    let activity = Arc::new(Activity::default());
     let io = TimeoutIo::new(socket, slot, Arc::clone(&activity), limits);
     let (io, tls_client) = match state.options.tls() {
         None => (Either::Left(io), None),

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::access::Caller;
 use super::capacity::budget::{Lease, MemoryBudget};
 use super::capacity::concurrency::ConcurrencyLimit;
+use super::capacity::outlet::Outlet;
 use super::capacity::parsers::ParserPool;
 use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
@@ -37,7 +38,7 @@ const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");
 const STALENESS: HeaderName = HeaderName::from_static("x-quorumgate-staleness");
 const REPLICA: HeaderName = HeaderName::from_static("x-quorumgate-replica");
 
-/// A response with more series than this is rendered on a blocking thread.
+/// Work on more series than this runs on a blocking thread.
 pub(super) const HEAVY_SERIES: u64 = 500;
 
 /// The state that all requests share.
@@ -186,6 +187,11 @@ impl AppState {
     /// An empty lease on the memory budget for responses.
     pub(super) fn response_lease(&self) -> Lease {
         self.response_budget.lease()
+    }
+
+    /// The outlet for a response whose size depends on the state.
+    pub(super) fn outlet(&self, ctx: &RequestContext) -> Outlet {
+        Outlet::new(self.response_lease(), ctx.head.version)
     }
 
     /// Reads the groups that the caller may see.

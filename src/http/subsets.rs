@@ -45,6 +45,12 @@ impl SubsetCache {
         self.entries.lock().values().map(|entry| entry.bytes as u64).sum()
     }
 
+    /// Drops all subsets. Blocks.
+    pub(super) fn clear(&self) {
+        let all = std::mem::take(&mut *self.entries.lock());
+        drop(all);
+    }
+
     /// Runs `scrape` with the subset of `filter` on a blocking thread. Also returns whether the subset
     /// stays cached. Scrapes of one subset take turns, so they occupy only one slot.
     pub(super) async fn with<T: Send + 'static>(

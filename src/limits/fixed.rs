@@ -271,6 +271,8 @@ pub const PAGE_QUORUM_WAIT: Duration = Duration::from_secs(1);
 pub const PAGE_SERIES_MAX: usize = 5000;
 /// Bytes of text on one page of the web UI, and roughly what its last group may add beyond that.
 pub const PAGE_BYTES_MAX: usize = 8 * MIB;
+/// With a small memory limit, a page has at most this part of it.
+pub(crate) const PAGES_PER_MEMORY: u64 = 256;
 /// Bytes of a help text or series label that the web UI shows.
 pub const PAGE_TEXT_BYTES_MAX: usize = KIB;
 /// Buckets or quantiles of one series that the web UI shows.

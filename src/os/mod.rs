@@ -1,6 +1,8 @@
-//! The process's environment: signals, file modes, the terminal and systemd.
+//! The process's environment: memory, signals, file modes, the terminal and systemd.
 
+pub(crate) mod allocator;
 pub(crate) mod escape;
+pub(crate) mod memory;
 pub(crate) mod private;
 pub mod service_manager;
 pub mod signals;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::memory::Limit;
 use crate::storage;
 
 /// The replica cannot serve the request now. Clients see this text: as a 503 it is one short line
@@ -44,6 +45,9 @@ pub(crate) enum Unavailable {
         shortage(*.free, *.needed)
     )]
     DiskFull { free: u64, needed: u64 },
+    /// The change would not fit into the smallest voter even if that were empty; nothing was proposed.
+    #[error("this push is too large for a memory limit of {0}; split it, or raise the limit")]
+    TooLarge(Limit),
     /// The replica has failed with this error and is about to exit; the change may still take effect.
     #[error(
         "the replica has failed, and it is unknown whether the request took effect; retry with the same Idempotency-Key"
@@ -52,6 +56,10 @@ pub(crate) enum Unavailable {
 }
 
 impl Unavailable {
+    pub(super) fn installing() -> Unavailable {
+        Unavailable::Stalled("it is installing a snapshot".to_owned())
+    }
+
     /// The cause alone, to be embedded in another error that a client may see.
     pub(crate) fn cause(&self) -> String {
         match self {
@@ -62,7 +70,9 @@ impl Unavailable {
             Self::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
             Self::DiskFull { .. } => "disk nearly full".to_owned(),
             Self::Fatal(_) => "a replica has failed".to_owned(),
-            Self::Starting(_) | Self::TooStale { .. } | Self::ShuttingDown => self.to_string(),
+            Self::Starting(_) | Self::TooLarge(_) | Self::TooStale { .. } | Self::ShuttingDown => {
+                self.to_string()
+            }
         }
     }
 }

@@ -19,11 +19,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use self::drain::Drain;
 use self::listen::{Listeners, bind};
 pub use self::telemetry::start_telemetry;
 use crate::limits::FILES_RESERVED;
+use crate::memory;
 use crate::raft::{self, Replica};
 use crate::settings::{Settings, split_host_port};
 use crate::telemetry::{BuildInfo, Metrics, trace};
@@ -91,6 +93,7 @@ pub struct Server {
     http: http::Options,
     metrics: Metrics,
     drain: Drain,
+    memory: memory::Monitor,
 }
 
 /// The gRPC server for other replicas and `ctl`.
@@ -156,6 +159,7 @@ impl Server {
         for note in &settings.notes {
             tracing::info!(detail = note, "note on the persistence flags");
         }
+        let memory = memory::Monitor::new(settings.memory_limit);
         let connections = &mut settings.limits.connections;
         *connections = cap_connections(raise_open_file_limit(), *connections);
         let settings = Arc::new(settings);
@@ -193,7 +197,7 @@ impl Server {
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());
         resume.await?;
-        Ok(Server { listeners, replica, peers, http, metrics, drain })
+        Ok(Server { listeners, replica, peers, http, metrics, drain, memory })
     }
 
     /// The addresses that the server listens on.
@@ -220,10 +224,11 @@ impl Server {
     }
 
     async fn serve_until(self, quit: CancellationToken) -> Result<(), Error> {
-        let Server { listeners, replica, peers, http: options, metrics, drain } = self;
+        let Server { listeners, replica, peers, http: options, metrics, drain, memory } = self;
         let stop = CancellationToken::new();
         let app = http::App::new(options, replica.clone(), metrics, quit.clone());
 
+        let _monitor = AbortOnDropHandle::new(tokio::spawn(memory.run(app.cache_dropper())));
         let mut serving = JoinSet::new();
         if let Some(listener) = listeners.internal {
             tracing::info!(address = %listener, "listening for probes");

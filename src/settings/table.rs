@@ -248,6 +248,10 @@ settings! {
     /// How long a scrape or another read may wait for a quorum and an up-to-date state before it
     /// gets 503. Keep it below the scrape timeout.
     "read.timeout" => Timeout(read_timeout: Duration = Duration::from_secs(8));
+    /// Memory that the replica stays within: it drops caches, delays requests, and at last rejects
+    /// growth with 507. When empty, the limit of its cgroup, or else the machine's memory. 0 means no
+    /// limit.
+    "limits.memory" => Memory(memory_limit: Option<u64> = None);
     /// Maximum size of a request body as sent; a larger one gets 413.
     "limits.body-bytes" => Bytes(limits.body_bytes, POSITIVE);
     /// Maximum size of a request body after decompression; a larger one gets 413.

@@ -38,6 +38,8 @@ pub(super) enum Slot<'a> {
     Ttl(&'a mut Duration),
     Count(&'a mut dyn Number, RangeInclusive<u64>),
     Bytes(&'a mut dyn Number, RangeInclusive<u64>),
+    /// Bytes that are unset when empty, also in the units of Kubernetes.
+    Memory(&'a mut Option<u64>),
     Level(&'a mut LogLevel),
     Format(&'a mut LogFormat),
 }
@@ -121,6 +123,9 @@ impl Slot<'_> {
                 let bytes = parse_bytes(value).map_err(|why| Error::invalid(flag, value, why))?;
                 set_number(*target, bytes, range)?;
             }
+            Slot::Memory(target) => {
+                **target = optional.map(parse_memory).transpose().map_err(invalid)?;
+            }
             Slot::Level(target) => {
                 **target = LogLevel::from_name(&value.to_ascii_lowercase())
                     .ok_or_else(|| Error::Log("level", value.to_owned()))?;
@@ -153,6 +158,7 @@ impl Slot<'_> {
             }
             Slot::Count(target, _) => target.get().to_string(),
             Slot::Bytes(target, _) => format_bytes(target.get()),
+            Slot::Memory(target) => target.map(format_bytes).unwrap_or_default(),
             Slot::Level(target) => target.name().to_owned(),
             Slot::Format(target) => target.name().to_owned(),
         }
@@ -189,6 +195,13 @@ fn parse_bytes(value: &str) -> Result<u64, &'static str> {
         .parse()
         .map_err(|_| "expected bytes: a number, or one followed by KiB, MiB or GiB")?;
     number.checked_mul(unit).ok_or("is too large")
+}
+
+fn parse_memory(value: &str) -> Result<u64, String> {
+    let bytes = parse_bytes(value).or_else(|_| parse_bytes(&format!("{value}B")))?;
+    // A smaller number has most likely lost its unit.
+    let is_valid = bytes == 0 || bytes >= 16 << 20;
+    is_valid.then_some(bytes).ok_or_else(|| "must be 0, or at least 16MiB".to_owned())
 }
 
 fn format_bytes(bytes: u64) -> String {

@@ -120,6 +120,8 @@ pub(crate) struct NodeMetadata {
     pub(crate) moves: Vec<u64>,
     /// The last index of the log when this disk moved, if no client has changed its cluster since.
     pub(crate) unserved_since: Option<u64>,
+    /// The node id and the last reported memory limit of each other member that has one.
+    pub(crate) memory_limits: Vec<(u64, u64)>,
 }
 
 impl NodeMetadata {
@@ -220,7 +222,9 @@ fn read_newer_fields(
     metadata.moves = read_list(fields, FieldReader::u64)?;
     metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
     // Version 0.3.0 keeps the upgrade record, but drops this copy of its format. That shows a rollback.
-    metadata.upgraded = metadata.upgraded.filter(|it| fields.u32() == Some(it.format));
+    let format = fields.u32();
+    metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
+    metadata.memory_limits = read_list(fields, |it| it.u64().zip(it.u64())).unwrap_or_default();
     Some(metadata)
 }
 
@@ -272,6 +276,9 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
     out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
     out.extend_from_slice(&upgraded.format.to_le_bytes());
+    put_list(&mut out, &metadata.memory_limits, |(node, limit)| {
+        [*node, *limit].map(u64::to_le_bytes).concat()
+    });
     out
 }
 
@@ -319,6 +326,7 @@ mod tests {
             memberships: vec![MembershipSpan { first: 3, last: 40, hash: 17 }],
             moves: vec![5, 6],
             unserved_since: Some(41),
+            memory_limits: vec![(8, 1 << 27)],
         }
     }
 
@@ -350,11 +358,16 @@ mod tests {
     }
 
     #[test]
-    fn a_rollback_to_0_3_0_drops_only_the_upgrade_record() {
-        let mut rewritten = encode(&identity(), &metadata());
+    fn a_rollback_drops_only_the_newer_fields() {
+        let older = NodeMetadata { memory_limits: Vec::new(), ..metadata() };
+        let mut rewritten = encode(&identity(), &older);
+        rewritten.truncate(rewritten.len() - size_of::<u16>());
+        let mut of_0_4_0 = rewritten.clone();
+        codec::append_checksum(&mut of_0_4_0);
+        assert_eq!(parse(&of_0_4_0, &identity()), Some(older.clone()));
         rewritten.truncate(rewritten.len() - size_of::<u32>());
         codec::append_checksum(&mut rewritten);
-        let expected = NodeMetadata { upgraded: None, ..metadata() };
+        let expected = NodeMetadata { upgraded: None, ..older };
         assert_eq!(parse(&rewritten, &identity()), Some(expected));
     }
 

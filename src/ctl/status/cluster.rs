@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::survey::{View, survey};
-use crate::api::cluster::{ClusterInfo, Member, Upgrade, UpgradeState};
+use crate::api::cluster::{ClusterInfo, Member, Memory, Upgrade, UpgradeState};
 use crate::ctl::args::{Online, Status};
 use crate::ctl::table::{cell, columns, or_dash, pairs, yes_no};
 use crate::ctl::{Answer, Failure, table};
@@ -45,6 +45,7 @@ fn status_text(cluster: &ClusterInfo) -> String {
         ("voters", voters_row(cluster)),
         ("failure tolerance", cluster.failure_tolerance.to_string()),
     ];
+    rows.extend(cluster.memory.map(|memory| ("memory", memory_row(memory))));
     rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
     let mut text = pairs(&rows);
     if !cluster.known_members().is_empty() {
@@ -68,6 +69,12 @@ fn voters_row(cluster: &ClusterInfo) -> String {
         (voters, target) if [0, voters].contains(&target) => format!("{voters} ({up} up)"),
         (voters, target) => format!("{voters} ({up} up, target {target})"),
     }
+}
+
+fn memory_row(Memory { used_bytes, capacity_bytes, limit_bytes }: Memory) -> String {
+    let percent = used_bytes.saturating_mul(100) / capacity_bytes.max(1);
+    let [used, capacity, limit] = [used_bytes, capacity_bytes, limit_bytes].map(|it| it >> 20);
+    format!("{percent}% full ({used} of {capacity} MiB for groups; the limit is {limit} MiB)")
 }
 
 fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {

@@ -42,26 +42,20 @@ pub(crate) fn has_overflowing_spans(histogram: &Histogram) -> bool {
     spans.map(reach).sum::<u64>() > SPAN_REACH_MAX
 }
 
-/// The encoded metrics of the two families into which the histograms of one name are split.
-#[derive(Debug, Default)]
-pub(crate) struct SplitHistograms {
-    pub(crate) classic: Vec<u8>,
-    pub(crate) native: Vec<u8>,
+/// Whether a histogram belongs to the native one of the two families into which its name is split.
+pub(crate) fn is_native(metric: MetricRef<'_>) -> bool {
+    let traits = Traits::of(metric);
+    traits.is_native && traits.span_reach <= SPAN_REACH_MAX
 }
 
-impl SplitHistograms {
-    /// Adds a metric to its family, repaired if necessary.
-    pub(crate) fn add(&mut self, metric: MetricRef<'_>) {
-        let traits = Traits::of(metric);
-        let is_native = traits.is_native && traits.span_reach <= SPAN_REACH_MAX;
-        let out = if is_native { &mut self.native } else { &mut self.classic };
-        if !traits.needs_repair() {
-            return write_metric(out, metric.body());
-        }
-        if let Some(mut metric) = metric.decode() {
-            metric.histogram.iter_mut().for_each(|histogram| repair(histogram));
-            write_metric(out, &metric.encode_to_vec());
-        }
+/// Writes a metric, repaired if necessary.
+pub(crate) fn write_readable(out: &mut Vec<u8>, metric: MetricRef<'_>) {
+    if !Traits::of(metric).needs_repair() {
+        return write_metric(out, metric.body());
+    }
+    if let Some(mut metric) = metric.decode() {
+        metric.histogram.iter_mut().for_each(|histogram| repair(histogram));
+        write_metric(out, &metric.encode_to_vec());
     }
 }
 

@@ -64,7 +64,7 @@ impl GroupStore {
 
     /// Plans an addition. An export that exceeds a limit is planned again without what grows, because an
     /// SDK never sends rejected points again.
-    fn plan_within_limits<'a>(
+    pub(super) fn plan_within_limits<'a>(
         &self,
         header: BatchHeader,
         addition: &'a Addition,

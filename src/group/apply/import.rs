@@ -16,7 +16,7 @@ use crate::group::state::GroupStore;
 type ImportedFamilies = (Option<PackedFamilies>, Option<GroupGauge>);
 
 impl Import {
-    fn stored_families(&self) -> ImportedFamilies {
+    pub(super) fn stored_families(&self) -> ImportedFamilies {
         let expected = self.schedule.expect_every.filter(|every| !every.is_zero());
         (pack(&self.key, &self.families), expected.map(|_| overdue::gauge(false)))
     }
@@ -68,7 +68,7 @@ impl GroupStore {
     }
 
     /// Checks an import without changing the state; `Err` is its outcome if it is rejected.
-    fn plan_import<'a>(
+    pub(super) fn plan_import<'a>(
         &self,
         header: BatchHeader,
         Import { key, replace, aggregated, .. }: &'a Import,

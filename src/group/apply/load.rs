@@ -27,12 +27,13 @@ pub(crate) enum LoadError {
 }
 
 impl GroupStore {
-    /// Adds a group that the store does not have. Does not update the usage of its job.
+    /// Adds a group, or further families and writers of one. Does not update the usage of its job.
     pub(crate) fn load_group(&mut self, loaded: LoadedGroup<'_>) -> Result<(), LoadError> {
         let LoadedGroup { key, item, writers, failure, families } = loaded;
         let plan =
             Plan::new(self, key, PushMode::Merge, families.iter().map(|(it, at, _)| (*it, *at)));
-        let mut plan = plan.ok_or(LoadError::Malformed)?;
+        let is_new = |plan: &Plan<'_>| plan.pushed.iter().all(|it| it.replaced.is_none());
+        let mut plan = plan.filter(is_new).ok_or(LoadError::Malformed)?;
         plan.set_series_times(families.iter().map(|(.., times)| *times))
             .ok_or(LoadError::Malformed)?;
         if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {

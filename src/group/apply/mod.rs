@@ -4,6 +4,7 @@ mod add;
 mod batch;
 mod delete;
 mod expire;
+pub(super) mod forecast;
 mod import;
 mod job_limits;
 mod late;

@@ -14,7 +14,7 @@ use crate::time::clock::UnixNanos;
 /// resolution of the `f64` timestamps, so that an alert can see which came last.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;
 const MALFORMED: &str = "malformed push";
-const AGGREGATED: &str = "this group has been added to, and an ordinary push would overwrite its totals: \
+pub(super) const AGGREGATED: &str = "this group has been added to, and an ordinary push would overwrite its totals: \
                           push below /add or /set, or DELETE the group first";
 
 /// The outcome of a push that is not the output of [`crate::group::sanitize`].

@@ -19,10 +19,14 @@ impl GroupStore {
         now: UnixNanos,
         change: impl FnOnce(&mut Group),
     ) {
+        let work = plan.size().work();
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));
         let times_before = existing.as_ref().map(|group| group.times);
+        if let Some(group) = &existing {
+            self.group_memory.subtract(group);
+        }
         let mut shared = existing.unwrap_or_else(|| Arc::new(self.new_group(key, &hasher, now)));
         let group = Arc::make_mut(&mut shared);
         self.dirty.mark_group(group);
@@ -31,8 +35,12 @@ impl GroupStore {
         self.totals.aggregated -= u64::from(group.is_aggregated);
         change(group);
         self.totals.aggregated += u64::from(group.is_aggregated);
+        let written = pushed.len() + TIME_FAMILIES.len();
         self.write_families(group, pushed, &removed);
         self.write_times(group, &hasher, times_before);
+        let is_replaced = written == group.families.len();
+        group.largest_write = if is_replaced { work } else { work.max(group.largest_write) };
+        self.group_memory.add(group);
         let digest = hasher.group(group.times, group.deadlines.as_deref(), group.is_aggregated);
         let before = std::mem::replace(&mut group.digest, digest);
         self.totals.digest = self.totals.digest.minus(before).plus(digest);
@@ -55,6 +63,7 @@ impl GroupStore {
             mark: hasher.mark,
             digest: Digest::default(),
             stamp: 0,
+            largest_write: 0,
         };
         self.totals.groups += 1;
         self.groups.list(&group);

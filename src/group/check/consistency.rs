@@ -97,11 +97,13 @@ impl Checker<'_> {
         self.index.owner(series).is_some_and(|owner| Some(owner) != slot)
     }
 
-    /// For a new group, the name of a family that duplicates a stored series or has another type.
+    /// The name of a family that duplicates a stored series or has another type.
     pub(crate) fn first_conflict<'a>(&self, plan: &Plan<'a>) -> Option<&'a str> {
         let pushed =
             plan.pushed.iter().map(PlannedFamily::name).find(|it| self.conflicts(plan, it));
-        pushed.or_else(|| self.has_time_collision(plan.key).then_some(PUSH_TIME))
+        pushed.or_else(|| {
+            (plan.group.is_none() && self.has_time_collision(plan.key)).then_some(PUSH_TIME)
+        })
     }
 
     /// Checks that a push time series of a new group is not a duplicate.

@@ -5,6 +5,7 @@ use std::str::from_utf8;
 use std::sync::Arc;
 
 use crate::group::change::PushMode;
+use crate::group::model::footprint::Size;
 use crate::group::model::{
     Content, Deadlines, FamilyRef, FamilySum, Fingerprint, Group, GroupHasher, GroupingKey, Patch,
     SeriesTime, Shape, ShapeRef, StoredFamily, TIME_FAMILIES, Values, family_bytes, is_time_family,
@@ -170,8 +171,29 @@ impl<'a> Plan<'a> {
         self.group.as_ref()?.family(name)
     }
 
-    fn stored(&self, position: usize) -> Option<&StoredFamily> {
+    pub(crate) fn stored(&self, position: usize) -> Option<&StoredFamily> {
         self.group.as_ref()?.families.get(position)
+    }
+
+    /// The shape that a pushed family gets.
+    #[inline]
+    pub(crate) fn shape<'p>(&'p self, planned: &'p PlannedFamily<'_>) -> Option<&'p Arc<Shape>> {
+        let new = planned.new_shape.as_ref().map(|new| &new.shape);
+        new.or_else(|| Some(&self.stored(planned.replaced?)?.shape))
+    }
+
+    /// The size of the families that it stores.
+    pub(crate) fn size(&self) -> Size {
+        let mut size = Size { families: self.pushed.len() as u64, ..Size::default() };
+        for planned in &self.pushed {
+            let Some(shape) = self.shape(planned) else { continue };
+            let ShapeRef { name, help, labels, .. } = Shape::as_ref(shape);
+            size.series += u64::from(shape.series);
+            size.packed +=
+                (name.len() + help.len() + labels.len() + planned.content.values.len()) as u64;
+            size.unpacked += planned.content.metrics_len as u64;
+        }
+        size
     }
 
     /// How the push changes the size of the state.
@@ -209,10 +231,9 @@ impl<'a> Plan<'a> {
         };
         growth.bytes.added += self.writer_bytes.added;
         growth.bytes.removed += self.writer_bytes.removed;
-        for PlannedFamily { replaced, content, new_shape, .. } in pushed {
+        for planned @ PlannedFamily { replaced, content, .. } in pushed {
             let old = replaced.and_then(|at| self.stored(at));
-            let shape = new_shape.as_ref().map(|new| &new.shape);
-            if let Some(shape) = shape.or_else(|| old.map(|old| &old.shape)) {
+            if let Some(shape) = self.shape(planned) {
                 let texts = shape.name.len() + shape.help.len();
                 growth.series.added += u64::from(shape.series);
                 growth.bytes.added += family_bytes(texts, content.series_bytes());

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+use super::footprint::allocation;
 use super::labels::put_label;
 use crate::exposition::name::is_legacy_label_name;
 
@@ -144,6 +145,14 @@ impl GroupingKey {
     /// Whether no label name is empty or starts with `__`, which Prometheus reserves.
     pub(crate) fn is_exposable(&self) -> bool {
         self.labels().all(|(name, _)| !name.is_empty() && !name.starts_with("__"))
+    }
+
+    /// The memory of its allocations.
+    pub(crate) fn memory(&self) -> u64 {
+        [self.text.len(), size_of_val(&*self.bounds), self.derived.len()]
+            .map(allocation)
+            .iter()
+            .sum()
     }
 
     /// The total length of all label names and values.

@@ -1,5 +1,6 @@
 //! Basic types: grouping keys, stored groups, log formats, deadlines and hashes.
 
+pub(crate) mod footprint;
 mod format;
 mod hash;
 mod key;

@@ -13,6 +13,7 @@
 
 use bytes::Bytes;
 
+use super::footprint::Size;
 use super::labels::{Labels, merge, strip};
 use super::{GroupingKey, Note, decode_kind, kind_number};
 use crate::exposition::wire::{
@@ -30,6 +31,7 @@ pub struct PackedFamilies {
     pub(crate) shapes: Bytes,
     pub(crate) values: Bytes,
     series: usize,
+    families: usize,
 }
 
 /// A borrowed shape. Its texts and labels are not validated.
@@ -55,8 +57,19 @@ pub(crate) struct FamilyRef<'a> {
 impl PackedFamilies {
     /// Wraps the two encoded parts, without validating them.
     pub(crate) fn new(shapes: Bytes, values: Bytes) -> PackedFamilies {
-        let series = Delimited { rest: &values }.map(|rest| Delimited { rest }.count()).sum();
-        PackedFamilies { shapes, values, series }
+        let counts = Delimited { rest: &values }.map(|rest| Delimited { rest }.count());
+        let (families, series) =
+            counts.fold((0, 0), |(families, sum), it| (families + 1, sum + it));
+        PackedFamilies { shapes, values, series, families }
+    }
+
+    pub(crate) fn size(&self, key: &GroupingKey) -> Size {
+        Size {
+            families: self.families as u64,
+            series: self.series as u64,
+            packed: (self.shapes.len() + self.values.len()) as u64,
+            unpacked: self.unpacked_len(key) as u64,
+        }
     }
 
     /// Estimates the length of the families with all labels of the group `key`; never much too low.

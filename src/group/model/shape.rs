@@ -3,6 +3,7 @@
 use std::str::from_utf8;
 use std::sync::Arc;
 
+use super::footprint;
 use super::labels::Labels;
 use super::{Delimited, ShapeRef};
 use crate::exposition::name::{is_legacy_label_name, is_legacy_metric_name};
@@ -11,6 +12,8 @@ use crate::pb::client::MetricType;
 
 /// Field number of `Metric.label`.
 const METRIC_LABEL: u32 = 1;
+/// A shared help text can outlive the shape whose memory includes it, so a longer one is not shared.
+const SHARED_HELP_BYTES_MAX: usize = 1 << 10;
 
 /// A validated shape. Groups with an equal shape share one, unless additions have made it large.
 #[derive(Debug)]
@@ -23,6 +26,8 @@ pub(crate) struct Shape {
     pub(crate) hash: u32,
     pub(crate) kind: MetricType,
     standalone: bool,
+    /// Whether the help text was allocated for this shape.
+    owns_help: bool,
     /// Whether the metric name or an own label's name is outside the legacy character set.
     pub(crate) needs_escaping: bool,
 }
@@ -37,11 +42,13 @@ impl Shape {
     ) -> Option<Shape> {
         let shared = |text: &[u8], other: Option<&Arc<str>>| match other {
             Some(other) if other.as_bytes() == text => Some(Arc::clone(other)),
+            _ if text.is_empty() => Some(Arc::default()),
             _ => from_utf8(text).ok().map(Arc::from),
         };
         let (name, help) = texts.unzip();
         let name = shared(shape.name, name)?;
         let help = shared(shape.help, help)?;
+        let owns_help = Arc::strong_count(&help) == 1 || help.len() > SHARED_HELP_BYTES_MAX;
         let mut series = 0_u32;
         let mut is_legacy = is_legacy_metric_name(&name);
         let mut all_series = shape.series();
@@ -53,7 +60,7 @@ impl Shape {
         all_series.rest.is_empty().then(|| {
             let labels = labels.into();
             let needs_escaping = !is_legacy;
-            Shape { name, help, labels, series, hash, kind, standalone, needs_escaping }
+            Shape { name, help, labels, series, hash, kind, standalone, owns_help, needs_escaping }
         })
     }
 
@@ -62,6 +69,17 @@ impl Shape {
     pub(crate) fn extended(self, from: &Shape, labels: Vec<u8>, series: u32) -> Shape {
         let needs_escaping = self.needs_escaping || from.needs_escaping;
         Shape { labels: labels.into(), series, needs_escaping, ..self }
+    }
+
+    /// The help text, if other shapes may share it.
+    pub(crate) fn shareable_help(&self) -> Option<&Arc<str>> {
+        Some(&self.help).filter(|help| help.len() <= SHARED_HELP_BYTES_MAX)
+    }
+
+    /// Its memory, without the name.
+    pub(crate) fn memory(&self) -> u64 {
+        let help = if self.owns_help { footprint::shared(self.help.len()) } else { 0 };
+        footprint::SHAPE_BYTES + footprint::allocation(self.labels.len()) + help
     }
 
     pub(crate) fn as_ref(&self) -> ShapeRef<'_> {

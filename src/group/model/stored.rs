@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::footprint;
 use super::labels::compare_series;
+use super::packed::{series_len, unpack_series};
 use super::values::decode_index_entry;
 use super::{
     Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, Note,
@@ -65,6 +67,17 @@ impl StoredFamily {
         let mut metrics = Vec::with_capacity(self.content.metrics_len);
         self.packed().unpack_into(&self.key, &mut metrics);
         metrics.into()
+    }
+
+    /// Like [`StoredFamily::metrics`], one metric at a time: all together can be far larger than the
+    /// packed family.
+    pub(crate) fn each_metric(&self) -> impl Iterator<Item = Vec<u8>> {
+        let implied = self.packed().shape.implied(&self.key);
+        self.packed().series().map(move |series| {
+            let mut metric = Vec::with_capacity(series_len(series, implied));
+            unpack_series(series, implied, &mut metric);
+            metric
+        })
     }
 
     /// Number of metrics.
@@ -140,6 +153,12 @@ impl StoredFamily {
         self.shape.needs_escaping || self.key.needs_escaping()
     }
 
+    /// Its memory, without the shape.
+    #[inline]
+    pub(crate) fn memory(&self) -> u64 {
+        footprint::family(self.series(), self.content.values.memory())
+    }
+
     /// The family's contribution to the size of the state.
     pub(crate) fn state_bytes(&self) -> u64 {
         family_bytes(self.name().len() + self.help().len(), self.content.series_bytes())
@@ -175,6 +194,8 @@ pub struct Group {
     pub(crate) digest: Digest,
     /// A short hash of the entire group: of its times and deadlines, and of all its families.
     pub(crate) stamp: u64,
+    /// The memory that its largest write since it was last replaced or loaded has taken.
+    pub(crate) largest_write: u64,
 }
 
 impl Group {
@@ -241,6 +262,12 @@ impl Group {
     /// The group's share of [`crate::group::View::state_bytes`].
     pub fn bytes(&self) -> u64 {
         self.family_bytes() + self.writers.as_ref().map_or(0, |it| it.state_bytes)
+    }
+
+    /// Its memory, without its families and writers.
+    pub(crate) fn memory(&self) -> u64 {
+        let failure = self.failure.as_ref().map_or(0, |reason| footprint::shared(reason.len()));
+        footprint::GROUP_BYTES + self.key.memory() + failure
     }
 
     pub(crate) fn family_bytes(&self) -> u64 {

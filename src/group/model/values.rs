@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+use super::footprint;
 use super::{Delimited, SeriesTime};
 
 /// Values up to this length need no allocation. That covers one counter or gauge.
@@ -46,6 +47,15 @@ impl Values {
         values.extend_from_slice(times.as_flattened());
         values.extend_from_slice(&index);
         Some(Values::Timed(len, values.as_slice().into()))
+    }
+
+    /// The memory of its allocation.
+    #[inline]
+    pub(crate) fn memory(&self) -> u64 {
+        match self {
+            Values::Inline(..) => 0,
+            Values::Shared(bytes) | Values::Timed(_, bytes) => footprint::shared(bytes.len()),
+        }
     }
 
     /// The series times, if there are any.

@@ -31,10 +31,17 @@ pub(crate) struct Writers {
     pub(crate) forgotten_until: Option<UnixNanos>,
     pub(crate) baselines: u64,
     pub(crate) state_bytes: u64,
+    /// The memory of the values that do not fit into their baselines.
+    value_bytes: u64,
     pub(crate) digest: Digest,
 }
 
 impl Writers {
+    /// Their memory. A writer also has entries in two lists and in the state database.
+    pub(crate) fn memory(&self) -> u64 {
+        self.list.len() as u64 * 200 + self.baselines * 36 + self.value_bytes
+    }
+
     /// Whether an unknown writer may have been counted before.
     pub(crate) fn may_have_forgotten(&self, id: WriterId) -> bool {
         Some(id.started) <= self.forgotten_until
@@ -68,6 +75,7 @@ impl Writers {
         let hasher = hasher.writer(writer.id);
         for baseline in &moved {
             self.baselines += 1;
+            self.value_bytes += baseline.value.memory();
             self.state_bytes += baseline.state_bytes();
             self.digest = self.digest.plus(hasher.baseline(baseline));
         }
@@ -92,6 +100,7 @@ impl Writers {
 
     fn subtract(&mut self, baseline: &Baseline, digest: Digest) {
         self.baselines -= 1;
+        self.value_bytes -= baseline.value.memory();
         self.state_bytes -= baseline.state_bytes();
         self.digest = self.digest.minus(digest);
     }

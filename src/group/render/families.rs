@@ -3,15 +3,15 @@
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
-use crate::exposition::protobuf::histograms::{SplitHistograms, is_readable};
-use crate::exposition::protobuf::{write_delimited, write_delimited_header};
-use crate::exposition::text::render::{SampleWriter, write_header, write_samples};
+use crate::exposition::protobuf::histograms::{is_native, is_readable, write_readable};
+use crate::exposition::protobuf::{escape_metrics, write_delimited_header};
+use crate::exposition::text::render::{Output, SampleWriter, write_header, write_samples};
 use crate::exposition::wire::{MetricRef, MetricsIter, encode_metrics};
 use crate::group::chunked::Chunk;
-use crate::group::model::StoredFamily;
 use crate::group::model::labels::merge;
+use crate::group::model::{StoredFamily, unpack_series};
 use crate::group::render_cache::ChunkInfo;
-use crate::group::state::{FamilyEntry, FamilyMember, Groups};
+use crate::group::state::{FamilyEntry, FamilyMember, Groups, Mask};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::{MetricFamily, MetricType};
 
@@ -59,6 +59,7 @@ impl<'v> Merged<'v> {
 #[derive(Clone, Copy)]
 pub(super) struct FamilyWriter<'v> {
     pub(super) groups: &'v Groups,
+    pub(super) mask: Option<&'v Mask>,
     pub(super) format: Format,
 }
 
@@ -69,7 +70,11 @@ impl<'v> FamilyWriter<'v> {
         entry: &'v FamilyEntry,
         members: impl IntoIterator<Item = &'v FamilyMember>,
     ) -> impl Iterator<Item = &'v StoredFamily> {
-        members.into_iter().filter_map(move |member| member.family(&entry.name, self.groups))
+        members.into_iter().filter_map(move |member| {
+            let family = member.family(&entry.name, self.groups)?;
+            let Some(mask) = self.mask else { return Some(family) };
+            mask.shows(self.groups.at(member.slot)?, family).then_some(family)
+        })
     }
 
     /// The families of all members of `entry`, in exposition order.
@@ -121,37 +126,55 @@ impl<'v> FamilyWriter<'v> {
         !is_readable(own.chain(stored.map(|(_, value)| MetricRef::from_body(value))))
     }
 
-    /// Writes the classic and the native histograms of one name as a delimited family each.
-    fn write_split(self, out: &mut Vec<u8>, merged: Merged<'v>) {
+    /// Calls `visit` with each metric of a family, in exposition order.
+    pub(super) fn for_each_metric(self, merged: Merged<'v>, mut visit: impl FnMut(MetricRef<'_>)) {
+        MetricsIter::new(merged.own_metrics()).for_each(&mut visit);
+        for metric in self.of_entry(merged.entry).flat_map(StoredFamily::each_metric) {
+            MetricsIter::new(&metric).for_each(&mut visit);
+        }
+    }
+
+    /// Writes the selected metrics as a delimited family, repaired and escaped. A first pass finds its length.
+    fn write_rewritten(
+        self,
+        out: &mut impl Output,
+        merged: Merged<'v>,
+        is_selected: impl Fn(MetricRef<'_>) -> bool,
+    ) {
         let Some(header) = self.header(merged) else { return };
-        let mut split = SplitHistograms::default();
-        let mut add = |metrics: &[u8]| MetricsIter::new(metrics).for_each(|it| split.add(it));
-        add(merged.own_metrics());
-        self.of_entry(merged.entry).for_each(|family| add(&family.metrics()));
-        for metrics in [split.classic, split.native].into_iter().filter(|it| !it.is_empty()) {
-            write_delimited(out, header, &metrics, self.format.escaping);
+        let mut readable = Vec::new();
+        let mut pass = |write: &mut dyn FnMut(&[u8])| {
+            self.for_each_metric(merged, |metric| {
+                if is_selected(metric) {
+                    readable.clear();
+                    write_readable(&mut readable, metric);
+                    write(&escape_metrics(&readable, self.format.escaping));
+                }
+            });
+        };
+        let mut len = 0;
+        pass(&mut |metric| len += metric.len());
+        if len > 0 {
+            write_delimited_header(out.buffer(), header, len, self.format.escaping);
+            pass(&mut |metric| out.buffer().extend_from_slice(metric));
         }
     }
 
     /// Writes an entire family.
-    pub(super) fn write_family(self, out: &mut Vec<u8>, merged: Merged<'v>) {
+    pub(super) fn write_family(self, out: &mut impl Output, merged: Merged<'v>) {
         if self.needs_splitting(merged) {
-            return self.write_split(out, merged);
+            self.write_rewritten(out, merged, |metric| !is_native(metric));
+            return self.write_rewritten(out, merged, is_native);
         }
         let Format { encoding, escaping } = self.format;
         let Merged { entry, self_metric } = merged;
         let escaped = entry.is_some_and(FamilyEntry::needs_escaping);
         let escaped = escaping != Escaping::AllowUtf8 && (escaped || self_metric.is_some());
         if encoding == Encoding::Text || !escaped {
-            self.write_preamble(out, merged);
+            self.write_preamble(out.buffer(), merged);
             return entry.map_or((), |it| self.write_samples(out, it, self.of_entry(entry)));
         }
-        let Some(header) = self.header(merged) else { return };
-        let mut metrics = merged.own_metrics().to_vec();
-        for family in self.of_entry(entry) {
-            family.packed().unpack_into(&family.key, &mut metrics);
-        }
-        write_delimited(out, header, &metrics, escaping);
+        self.write_rewritten(out, merged, |_| true);
     }
 
     /// Writes what precedes a family's stored samples: the header and any self-metric samples.
@@ -177,12 +200,16 @@ impl<'v> FamilyWriter<'v> {
     /// Writes the samples of some of the families of `entry`.
     pub(super) fn write_samples(
         self,
-        out: &mut Vec<u8>,
+        out: &mut impl Output,
         entry: &FamilyEntry,
         families: impl IntoIterator<Item = &'v StoredFamily>,
     ) {
         if self.format.encoding != Encoding::Text {
-            return families.into_iter().for_each(|it| it.packed().unpack_into(&it.key, out));
+            for family in families {
+                let implied = family.packed().shape.implied(&family.key);
+                family.packed().series().for_each(|it| unpack_series(it, implied, out.buffer()));
+            }
+            return;
         }
         let writer = SampleWriter::new(&entry.name, entry.kind, self.format.escaping);
         let mut families = families.into_iter().peekable();
@@ -211,7 +238,12 @@ impl<'v> FamilyWriter<'v> {
             return Some(FamilyHeader { name, help, kind });
         }
         let entry = merged.entry.filter(|entry| entry.weight > 0)?;
-        let help = entry.members.chunks().find_map(|it| self.chunk_info(entry, it).help.as_deref());
+        let help = if self.mask.is_some() || !entry.is_large() {
+            self.of_entry(Some(entry)).find(|family| family.series() > 0)?;
+            self.of_entry(Some(entry)).map(StoredFamily::help).find(|help| !help.is_empty())
+        } else {
+            entry.members.chunks().find_map(|it| self.chunk_info(entry, it).help.as_deref())
+        };
         Some(FamilyHeader { name: &entry.name, help: help.unwrap_or(""), kind: entry.kind })
     }
 }

@@ -11,11 +11,10 @@ use std::sync::Arc;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::prototext::{self, Layout};
-use crate::exposition::wire::MetricsIter;
+use crate::exposition::text::render::Output as _;
 use crate::group::check::suffix_collision;
 use crate::group::chunked::Chunk;
-use crate::group::model::StoredFamily;
-use crate::group::render::body::{Body, Exposition};
+use crate::group::render::body::{Body, Collector, Exposition, Sink};
 use crate::group::render::families::{FamilyWriter, Merged, SelfMetric, encode_self_metrics};
 use crate::group::render_cache::{CachedEncoding, ChunkInfo, RenderCache};
 use crate::group::state::{FamilyEntry, View, parts};
@@ -44,23 +43,39 @@ impl View {
         options: RenderOptions,
         reserve: &mut dyn FnMut(usize) -> bool,
     ) -> Option<Exposition> {
+        let mut sink = Collector { body: Exposition::default(), unshared_bytes: 0, reserve };
+        self.render(self_metrics, format, options, &mut sink).then_some(sink.body)
+    }
+
+    /// Like [`View::exposition`], but passes on each frame at once. False if `sink` has ended that.
+    pub(crate) fn render(
+        &self,
+        self_metrics: &[MetricFamily],
+        format: Format,
+        options: RenderOptions,
+        sink: &mut dyn Sink,
+    ) -> bool {
+        let writer = FamilyWriter { groups: &self.groups, mask: self.mask.as_ref(), format };
         let mut self_metrics = encode_self_metrics(self_metrics);
-        let stored = |name: &str| self.families.get(name).map(|family| family.kind);
+        let stored = |name: &str| {
+            let entry = self.families.get(name)?;
+            writer.of_entry(Some(entry)).next().map(|_| entry.kind)
+        };
         self_metrics.retain(|it| suffix_collision(it.name, it.kind, stored).is_none());
         self_metrics.sort_by(|a, b| a.name.cmp(b.name));
-        let body = Body::new(options.gzip, options.keep, reserve);
-        let mut gatherer = Gatherer { body, writer: FamilyWriter { groups: &self.groups, format } };
+        let body = Body::new(options.gzip, options.keep, sink);
+        let mut gatherer = Gatherer { body, writer };
         let mut self_metrics = &*self_metrics;
         for chunk in self.families.list().chunks() {
-            if !gatherer.body.try_reserve(0) {
-                return None;
+            if gatherer.body.is_aborted {
+                return false;
             }
             let last = chunk.entries().last().map_or("", |entry| &*entry.name);
             let first = chunk.entries().first().map_or("", |entry| &*entry.name);
             let (before, rest) = split_at_name(self_metrics, |name| name < first);
             let (within, after) = split_at_name(rest, |name| name <= last);
             gatherer.write_self_metrics(before);
-            if within.is_empty() {
+            if within.is_empty() && self.mask.is_none() {
                 gatherer.write_chunk(chunk);
             } else {
                 gatherer.write_mixed(chunk.entries(), within);
@@ -74,6 +89,11 @@ impl View {
     /// The size of all render caches in bytes. Visits every chunk.
     pub fn cache_bytes(&self) -> u64 {
         self.families.cache_bytes() as u64
+    }
+
+    /// Empties all render caches. Visits every chunk.
+    pub(crate) fn drop_caches(&self) {
+        self.families.caches().for_each(RenderCache::clear);
     }
 }
 
@@ -97,7 +117,7 @@ fn split_at_name<'a, 'b>(
 
 /// Renders families into a scrape body in one format.
 struct Gatherer<'r, 'v> {
-    body: Body<'r>,
+    body: Body<'r, 'v>,
     writer: FamilyWriter<'v>,
 }
 
@@ -122,7 +142,7 @@ impl<'v> Gatherer<'_, 'v> {
     }
 
     /// Renders small families that share a chunk.
-    fn write_small(&mut self, families: &'v [Arc<FamilyEntry>], cache: &RenderCache) {
+    fn write_small(&mut self, families: &'v [Arc<FamilyEntry>], cache: &'v RenderCache) {
         let info = cache.info(|| ChunkInfo {
             needs_escaping: families.iter().any(|family| family.needs_escaping()),
             help: None,
@@ -141,18 +161,20 @@ impl<'v> Gatherer<'_, 'v> {
         });
     }
 
-    /// Renders a chunk interleaved with self-metrics. Only the samples of large families are cached.
+    /// Renders a chunk interleaved with self-metrics, or through a mask. Only the samples of large families
+    /// are cached, and only without a mask.
     fn write_mixed(
         &mut self,
         families: &'v [Arc<FamilyEntry>],
         mut self_metrics: &'v [SelfMetric<'v>],
     ) {
-        for family in families {
+        let writer = self.writer;
+        for family in families.iter().filter(|it| writer.of_entry(Some(it)).next().is_some()) {
             let (before, rest) = split_at_name(self_metrics, |name| name < &*family.name);
             let (same, after) = split_at_name(rest, |name| name <= &*family.name);
             self.write_self_metrics(before);
             let same = same.first().filter(|it| it.kind == family.kind);
-            if family.is_large() {
+            if family.is_large() && writer.mask.is_none() {
                 self.write_large(family, same);
             } else {
                 self.write_family(Merged { entry: Some(family), self_metric: same });
@@ -176,7 +198,7 @@ impl<'v> Gatherer<'_, 'v> {
         // Rendering uncompressed protobuf is little more than a copy, so it is not worth a cache.
         let is_copy = !is_text && !self.body.is_compressed();
         for chunk in entry.members.chunks() {
-            if !self.body.try_reserve(0) {
+            if self.body.is_aborted {
                 return;
             }
             let needs_escaping =
@@ -190,8 +212,7 @@ impl<'v> Gatherer<'_, 'v> {
                     Some(encoding) => {
                         self.body.append_cached((chunk.cache(), part, encoding), content, render);
                     }
-                    None if self.body.try_reserve_for(families()) => render(self.body.buffer()),
-                    None => return,
+                    None => render(&mut self.body),
                 }
             }
         }
@@ -208,10 +229,7 @@ impl<'v> Gatherer<'_, 'v> {
             Encoding::ProtoText => self.write_prototext(Layout::Multiline, merged),
             Encoding::ProtoCompact => self.write_prototext(Layout::Compact, merged),
             Encoding::Text | Encoding::ProtoDelimited => {
-                // The family is written in one piece, and assembled in a buffer first if it is rewritten.
-                if self.body.try_reserve(self.writer.metrics_len(merged.entry).saturating_mul(3)) {
-                    self.writer.write_family(self.body.buffer(), merged);
-                }
+                self.writer.write_family(&mut self.body, merged);
             }
         }
     }
@@ -221,15 +239,13 @@ impl<'v> Gatherer<'_, 'v> {
         let Some(header) = self.writer.header(merged) else { return };
         let escaping = self.writer.format.escaping;
         prototext::write_header(self.body.buffer(), layout, header, escaping);
-        let stored = self.writer.of_entry(merged.entry).map(StoredFamily::metrics);
-        for metrics in std::iter::once(merged.own_metrics().into()).chain(stored) {
-            for metric in MetricsIter::new(&metrics).map_while(|metric| metric.decode()) {
-                if !self.body.try_reserve(0) {
-                    return;
-                }
+        self.writer.for_each_metric(merged, |metric| {
+            if !self.body.is_aborted
+                && let Some(metric) = metric.decode()
+            {
                 prototext::write_metric(self.body.buffer(), layout, &metric, escaping);
             }
-        }
+        });
         self.body.buffer().push(b'\n');
     }
 }

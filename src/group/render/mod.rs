@@ -3,4 +3,3 @@
 pub(super) mod body;
 mod families;
 pub(super) mod gather;
-mod omit;

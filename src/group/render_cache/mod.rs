@@ -5,7 +5,7 @@ pub(super) mod deflate;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
 use crate::group::render_cache::deflate::Deflated;
 
@@ -35,7 +35,7 @@ struct Pieces {
     list: Vec<(CachedEncoding, Piece)>,
 }
 
-/// The output for one part of a chunk.
+/// The output for one part of a chunk, or a section of it if the part is large.
 #[derive(Debug, Clone)]
 pub(crate) enum Piece {
     Plain(Bytes),
@@ -75,41 +75,58 @@ impl RenderCache {
         self.info.get_or_init(compute)
     }
 
-    /// The cached piece, or else the one that `render` returns, which is then cached. Other scrapes wait
-    /// for it instead of rendering it, too. `families` returns the sum of the stamps of the part's families.
-    pub(crate) fn get_or_render(
+    /// Locks a part, so that other scrapes wait for its pieces instead of rendering them too. `None` if
+    /// it has none, unless the caller `may_add` them. `families` returns the sum of the stamps of its families.
+    pub(crate) fn lock(
         &self,
         key: PieceKey,
+        may_add: bool,
         families: impl FnOnce() -> u64,
-        render: impl FnOnce() -> Option<Piece>,
-    ) -> Option<Piece> {
+    ) -> Option<LockedPart<'_>> {
         let mut parts = self.parts.lock();
-        if let Some(missing) = (key.part + 1).checked_sub(parts.len()) {
+        if may_add && let Some(missing) = (key.part + 1).checked_sub(parts.len()) {
             parts.reserve_exact(missing);
             parts.resize_with(key.part + 1, Pieces::default);
         }
-        let pieces = parts.get_mut(key.part)?;
+        let mut pieces = MutexGuard::try_map(parts, |parts| parts.get_mut(key.part)).ok()?;
         if std::mem::replace(&mut pieces.groups, key.groups) != key.groups {
             let families = families();
             if std::mem::replace(&mut pieces.families, families) != families {
                 pieces.list.clear();
             }
         }
-        let is_wanted = |(encoding, piece): &&(CachedEncoding, Piece)| {
-            *encoding == key.encoding && matches!(piece, Piece::Deflated(_)) == key.is_compressed
-        };
-        if let Some((_, piece)) = pieces.list.iter().find(is_wanted) {
-            return Some(piece.clone());
-        }
-        let piece = render()?;
-        pieces.list.reserve_exact(1);
-        pieces.list.push((key.encoding, piece.clone()));
-        Some(piece)
+        Some(LockedPart { pieces, key })
+    }
+
+    pub(crate) fn clear(&self) {
+        *self.parts.lock() = Vec::new();
     }
 
     /// The size of the cached output in bytes. A piece that is being rendered does not count.
     pub(crate) fn bytes(&self) -> usize {
         let Some(parts) = self.parts.try_lock() else { return 0 };
         parts.iter().flat_map(|part| &part.list).map(|(_, piece)| piece.bytes().len()).sum()
+    }
+}
+
+/// One rendering of one part of a chunk.
+pub(crate) struct LockedPart<'c> {
+    pieces: MappedMutexGuard<'c, Pieces>,
+    key: PieceKey,
+}
+
+impl LockedPart<'_> {
+    /// Its pieces in order; none if it is not cached.
+    pub(crate) fn pieces(&self) -> impl Iterator<Item = Piece> {
+        let is_wanted = |(encoding, piece): &&(CachedEncoding, Piece)| {
+            *encoding == self.key.encoding
+                && matches!(piece, Piece::Deflated(_)) == self.key.is_compressed
+        };
+        self.pieces.list.iter().filter(is_wanted).map(|(_, piece)| piece.clone())
+    }
+
+    pub(crate) fn store(mut self, pieces: &[Piece]) {
+        self.pieces.list.reserve_exact(pieces.len());
+        self.pieces.list.extend(pieces.iter().map(|piece| (self.key.encoding, piece.clone())));
     }
 }

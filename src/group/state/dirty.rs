@@ -104,13 +104,13 @@ impl Dirty {
 
     /// Encodes the changed items as keys and values, with `None` for a deleted item. The last item is
     /// always the state's metadata.
-    pub fn into_items(self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    pub fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         self.encode().collect()
     }
 
-    /// Like [`Dirty::into_items`], but encodes one group at a time. Each key occurs once.
-    pub(crate) fn encode(self) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
-        let Dirty { mut keys, view } = self;
+    /// Like [`Dirty::into_items`], but encodes one item at a time. Each key occurs once.
+    pub(crate) fn encode(&mut self) -> impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)> {
+        let (mut keys, view) = (std::mem::take(&mut self.keys), &self.view);
         let is_packed = view.totals.is_packed();
         let with_families = keys.has_family_items(is_packed);
         for group in std::mem::take(&mut keys.removed) {
@@ -120,23 +120,27 @@ impl Dirty {
             view.groups().for_each(|group| keys.mark_entirely(group, true));
         }
         let meta = meta_item(&view.totals);
-        let window = view.recent.clone();
-        let stored = view.groups.clone();
+
         let writers = keys.writers.into_iter().map(move |(id, key)| {
-            let writer = stored.get(&key).and_then(|group| group.writers.as_ref()?.list.get(&id));
+            let writer = view.group(&key).and_then(|group| group.writers.as_ref()?.list.get(&id));
             (writer_key(&key, id), writer.map(|writer| writer_value(writer)))
         });
         let groups = keys.groups.into_iter().flat_map(move |(key, obsolete)| {
             let parts = (0..obsolete.parts).filter(|_| is_packed).map(|part| part_key(&key, part));
             let families = obsolete.families.iter().map(|name| family_key(&key, name));
-            let removed = parts.chain(families).chain([group_key(&key)]);
-            let mut items: BTreeMap<_, _> = removed.map(|key| (key, None)).collect();
-            let current = view.group(&key).into_iter().flat_map(|it| group_items(it, is_packed));
-            items.extend(current.map(|(key, value)| (key, Some(value))));
-            items
+            let mut removed: BTreeSet<_> = parts.chain(families).chain([group_key(&key)]).collect();
+            let mut current =
+                view.group(&key).into_iter().flat_map(move |it| group_items(it, is_packed));
+            std::iter::from_fn(move || {
+                let Some((key, value)) = current.next() else {
+                    return Some((removed.pop_first()?, None));
+                };
+                removed.remove(&key);
+                Some((key, Some(value)))
+            })
         });
         let recent = keys.recent.into_iter().map(move |index| {
-            (recent_key(index), window.get(&index).map(|recent| recent_value(recent)))
+            (recent_key(index), view.recent.get(&index).map(|recent| recent_value(recent)))
         });
         groups.chain(writers).chain(recent).chain([(meta.key.into(), Some(meta.value.into()))])
     }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::Groups;
-use crate::group::chunked::{Chunked, Entry, Hint};
+use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
+use crate::group::model::footprint;
 use crate::group::model::{Group, GroupingKey, Hashes, Slot, StoredFamily};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
@@ -108,6 +109,53 @@ impl Entry for FamilyMember {
     }
 }
 
+/// The groups that have a metric name. Many names have only one, and a list would double their memory.
+#[derive(Debug, Clone)]
+pub(crate) enum Members {
+    /// It is too small for a cache of its own.
+    One(FamilyMember),
+    List(Chunked<FamilyMember>),
+}
+
+impl Members {
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            Members::One(_) => 1,
+            Members::List(list) => list.len(),
+        }
+    }
+
+    /// None unless there is a list, which a large family always has.
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk<FamilyMember>> {
+        let list = if let Members::List(list) = self { Some(list) } else { None };
+        list.into_iter().flat_map(Chunked::chunks)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &FamilyMember> {
+        let one = if let Members::One(one) = self { Some(one) } else { None };
+        one.into_iter().chain(self.chunks().flat_map(Chunk::entries))
+    }
+
+    /// Returns the member that it replaces.
+    fn insert(&mut self, member: FamilyMember, hint: &mut Hint) -> Option<FamilyMember> {
+        match self {
+            Members::List(list) => list.insert_near(member, hint),
+            Members::One(one) if one.key == member.key && !member.fills_chunk() => {
+                Some(std::mem::replace(one, member))
+            }
+            Members::One(one) => {
+                *self = Members::List(Chunked::from_sorted(vec![one.clone()]));
+                self.insert(member, hint)
+            }
+        }
+    }
+
+    /// Removes one of several members.
+    fn remove(&mut self, key: &GroupingKey) -> Option<FamilyMember> {
+        if let Members::List(list) = self { list.remove(key) } else { None }
+    }
+}
+
 /// One metric name: its type, and the groups that have series of it.
 #[derive(Debug, Clone)]
 pub(crate) struct FamilyEntry {
@@ -117,7 +165,7 @@ pub(crate) struct FamilyEntry {
     /// The type that all members have.
     pub(crate) kind: MetricType,
     /// Sorted by grouping key; never empty.
-    pub(crate) members: Chunked<FamilyMember>,
+    pub(crate) members: Members,
     /// The sum of the members' weights.
     pub(crate) weight: u64,
     /// Number of members with a metric or label name that needs escaping.
@@ -137,10 +185,16 @@ impl FamilyEntry {
         self.escaped > 0
     }
 
+    /// Its memory, without that of each member.
+    pub(crate) fn memory(&self) -> u64 {
+        footprint::name(&self.name)
+            + if matches!(self.members, Members::One(_)) { 0 } else { footprint::LIST_BYTES }
+    }
+
     fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
         self.weight += u64::from(member.weight);
         self.escaped += u64::from(member.needs_escaping);
-        if let Some(old) = self.members.insert_near(member, hint) {
+        if let Some(old) = self.members.insert(member, hint) {
             self.subtract(&old);
         }
     }
@@ -176,6 +230,8 @@ pub(crate) struct Families {
     member_hint: Hint,
     /// The families of a group are put and removed in the order of their names.
     name_hint: Hint,
+    /// The memory of the entries, without their members.
+    pub(super) memory: u64,
 }
 
 impl Families {
@@ -188,14 +244,18 @@ impl Families {
         &self.list
     }
 
+    /// The render caches of all chunks.
+    pub(crate) fn caches(&self) -> impl Iterator<Item = &RenderCache> {
+        self.list.chunks().flat_map(|chunk| {
+            let large = chunk.entries().iter().filter(|family| family.is_large());
+            let members = large.flat_map(|family| family.members.chunks());
+            members.map(Chunk::cache).chain([chunk.cache()])
+        })
+    }
+
     /// The size of all render caches in bytes. Visits every chunk.
     pub(crate) fn cache_bytes(&self) -> usize {
-        let per_chunk = self.list.chunks().map(|chunk| {
-            let large = chunk.entries().iter().filter(|family| family.is_large());
-            let chunks = large.flat_map(|family| family.members.chunks());
-            chunk.cache().bytes() + chunks.map(|chunk| chunk.cache().bytes()).sum::<usize>()
-        });
-        per_chunk.sum()
+        self.caches().map(RenderCache::bytes).sum()
     }
 
     /// Adds the group of `family` to the members of its name, or updates it after a change of the
@@ -221,23 +281,32 @@ impl Families {
         let member = || FamilyMember::new(family, slot, mark);
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
             let entry = Arc::make_mut(entry);
+            self.memory -= entry.memory();
             entry.put(member(), &mut self.member_hint);
+            self.memory += entry.memory();
             entry.kind = shape.kind;
-            if !Arc::ptr_eq(&entry.some_help, &shape.help) {
-                entry.some_help = Arc::clone(&shape.help);
+            if let Some(help) =
+                shape.shareable_help().filter(|it| !Arc::ptr_eq(&entry.some_help, it))
+            {
+                entry.some_help = Arc::clone(help);
             }
         });
         if found.is_none() {
             let mut entry = FamilyEntry {
                 name: Arc::clone(&shape.name),
-                some_help: Arc::clone(&shape.help),
+                some_help: shape.shareable_help().cloned().unwrap_or_default(),
                 kind: shape.kind,
-                members: Chunked::default(),
+                members: Members::One(FamilyMember {
+                    weight: 0,
+                    needs_escaping: false,
+                    ..member()
+                }),
                 weight: 0,
                 escaped: 0,
                 mark: name_mark(),
             };
             entry.put(member(), &mut self.member_hint);
+            self.memory += entry.memory();
             self.list.insert(Arc::new(entry));
         }
     }
@@ -245,14 +314,19 @@ impl Families {
     /// Removes one group from the members of a name.
     pub(crate) fn remove(&mut self, name: &str, key: &GroupingKey) {
         let emptied = self.list.modify_after(name, &mut self.name_hint, |entry| {
+            if entry.members.len() == 1 {
+                return entry.members.iter().all(|it| *it.key == *key);
+            }
             let entry = Arc::make_mut(entry);
             if let Some(old) = entry.members.remove(key) {
                 entry.subtract(&old);
             }
-            entry.members.is_empty()
+            false
         });
-        if emptied == Some(true) {
-            self.list.remove(name);
+        if emptied == Some(true)
+            && let Some(entry) = self.list.remove(name)
+        {
+            self.memory -= entry.memory();
         }
     }
 
@@ -267,9 +341,14 @@ impl Families {
             for member in entry.members.iter() {
                 if keep(member.slot) { members.push(member.clone()) } else { rest.subtract(member) }
             }
-            rest.members = Chunked::from_sorted(members);
-            (!rest.members.is_empty()).then(|| Arc::new(rest))
+            (!members.is_empty()).then(|| {
+                Arc::new(FamilyEntry {
+                    members: Members::List(Chunked::from_sorted(members)),
+                    ..rest
+                })
+            })
         };
         self.list = Chunked::from_sorted(self.list.iter().filter_map(retained).collect());
+        self.memory = self.list.iter().map(|entry| entry.memory()).sum();
     }
 }

@@ -1,5 +1,6 @@
 //! The stored groups, by grouping key and by slot.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::group::chunked::{Chunked, Entry};
@@ -112,5 +113,33 @@ impl Groups {
                 .resize_with(slot / PAGE_SLOTS + 1, || Arc::new([const { (0, None) }; PAGE_SLOTS]));
         }
         Arc::make_mut(pages.get_mut(slot / PAGE_SLOTS)?).get_mut(slot % PAGE_SLOTS)
+    }
+}
+
+/// The memory of the groups themselves, and of their largest writes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct GroupMemory {
+    pub(super) bytes: u64,
+    large_writes: BTreeSet<(u64, Slot)>,
+}
+
+impl GroupMemory {
+    /// Smaller writes count as this.
+    const LARGE_WRITE_MIN: u64 = 256 << 10;
+
+    pub(crate) fn add(&mut self, group: &Group) {
+        self.bytes += group.memory();
+        if group.largest_write > Self::LARGE_WRITE_MIN {
+            self.large_writes.insert((group.largest_write, group.slot));
+        }
+    }
+
+    pub(crate) fn subtract(&mut self, group: &Group) {
+        self.bytes -= group.memory();
+        self.large_writes.remove(&(group.largest_write, group.slot));
+    }
+
+    pub(super) fn largest_write(&self) -> u64 {
+        self.large_writes.last().map_or(Self::LARGE_WRITE_MIN, |(bytes, _)| *bytes)
     }
 }

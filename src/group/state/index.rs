@@ -42,6 +42,9 @@ impl SeriesIndex {
         if let Ok(entry) = shard.find_entry(series.table_hash(), |(other, _)| *other == series) {
             entry.remove();
         }
+        if shard.len() < shard.capacity() / 4 {
+            shard.shrink_to(shard.len() + shard.len() / 2, |(series, _)| series.table_hash());
+        }
     }
 
     /// Keeps only the series of these slots, and frees the memory of the others.

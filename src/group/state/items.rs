@@ -49,6 +49,8 @@ pub(crate) struct Totals {
     pub(crate) recent_indexes: u64,
     pub(crate) series: u64,
     pub(crate) state_bytes: u64,
+    /// The memory of the families and the writers.
+    pub(crate) memory: u64,
     pub(crate) digest: Digest,
 }
 
@@ -69,6 +71,7 @@ impl Totals {
             recent_indexes: 0,
             series: 0,
             state_bytes: 0,
+            memory: 0,
             digest: Digest::default(),
         }
     }
@@ -82,6 +85,7 @@ impl Totals {
         self.writers += writers.list.len() as u64;
         self.baselines += writers.baselines;
         self.state_bytes += writers.state_bytes;
+        self.memory += writers.memory();
         self.digest = self.digest.plus(writers.digest);
     }
 
@@ -89,6 +93,7 @@ impl Totals {
         self.writers -= writers.list.len() as u64;
         self.baselines -= writers.baselines;
         self.state_bytes -= writers.state_bytes;
+        self.memory -= writers.memory();
         self.digest = self.digest.minus(writers.digest);
     }
 
@@ -97,6 +102,7 @@ impl Totals {
     pub(crate) fn add_family(&mut self, family: &StoredFamily) {
         self.series += u64::from(family.series());
         self.state_bytes += family.state_bytes();
+        self.memory += family.memory();
         if !is_time_family(family.name()) {
             self.family_items += 1;
             self.digest = self.digest.plus(family.content.digest);
@@ -108,6 +114,7 @@ impl Totals {
     pub(crate) fn subtract_family(&mut self, family: &StoredFamily) {
         self.series -= u64::from(family.series());
         self.state_bytes -= family.state_bytes();
+        self.memory -= family.memory();
         if !is_time_family(family.name()) {
             self.family_items -= 1;
             self.digest = self.digest.minus(family.content.digest);

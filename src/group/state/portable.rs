@@ -14,8 +14,8 @@ use super::{Item, RecentEntry, Totals, View};
 use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes};
 use crate::pb::internal::v1;
 
-/// An item is encoded and decoded in memory, so no item should carry all writers.
-const WRITERS_PER_ITEM: u64 = 1024;
+/// An item is encoded and decoded in memory, so no item should carry all writers or all requests.
+const CARRIED_PER_ITEM: u64 = 64;
 
 /// A [`v1::Item`], with the field that only portable snapshots have.
 #[derive(Message)]
@@ -50,8 +50,9 @@ impl View {
     pub(crate) fn portable_items(&self, initial_key: HashKey) -> impl Iterator<Item = Vec<u8>> {
         let hashes = Hashes::new(&self.totals.hash_key.unwrap_or(initial_key));
         // Format 3 has no items for writers, so empty entries of the deduplication window carry them.
-        let count = (self.totals.writers / WRITERS_PER_ITEM).min(self.applied_index());
-        let share = usize::try_from(self.totals.writers / count.max(1)).unwrap_or(usize::MAX);
+        let carried = self.totals.writers + self.totals.recent_indexes;
+        let count = (carried / CARRIED_PER_ITEM).min(self.applied_index());
+        let share = usize::try_from(carried.div_ceil(count.max(1))).unwrap_or(usize::MAX);
         let stamp = (BatchFormat::V3, self.last_at());
         let empty: Vec<_> =
             (1..=count).map(|index| RecentEntry::new(&hashes, index, stamp, Vec::new())).collect();

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 
 use crate::group::chunked::{Chunked, Entry};
+use crate::group::model::footprint::{Footprint, allocation};
 use crate::group::model::{
     BatchFormat, Digest, Hashes, Outcome, Remark, RemarkKind, RequestId, shorten,
 };
@@ -19,6 +20,10 @@ use crate::time::clock::UnixNanos;
 const CHUNK_INDEXES: u64 = 32;
 /// Rejection reasons are truncated to this length in the window, to bound its memory.
 const REASON_BYTES_MAX: usize = 256;
+/// While the results in the window take more memory, remarks lose their texts. No digest covers them.
+const REMARKED_BYTES_MAX: u64 = 4 << 20;
+const REMARK_WITHOUT_TEXT: &str =
+    "some values were not stored as pushed; the response to the first attempt had the details";
 /// The most entries that one new entry evicts by age: enough to shrink the window, but gradually.
 const EVICTIONS_PER_ENTRY: usize = 2;
 
@@ -100,7 +105,21 @@ impl RecentEntry {
     }
 
     fn find(&self, id: RequestId) -> Option<Remembered> {
-        Some(self.request(self.ids.iter().position(|other| *other == id)?, id))
+        let mut found = self.request(self.ids.iter().position(|other| *other == id)?, id);
+        for remark in found.remarks.iter_mut().filter(|it| it.text.is_empty()) {
+            REMARK_WITHOUT_TEXT.clone_into(&mut remark.text);
+        }
+        Some(found)
+    }
+
+    /// The memory of the rejections and remarks.
+    fn result_bytes(&self) -> u64 {
+        let bytes = |(_, Remembered { outcome, remarks, .. }): &(usize, Remembered)| {
+            let reason = if let Outcome::Rejected(reason) = outcome { reason.len() } else { 0 };
+            let texts = remarks.iter().map(|it| it.text.len());
+            texts.chain([reason, size_of_val(&**remarks)]).map(allocation).sum::<u64>()
+        };
+        allocation(size_of_val(&*self.unusual)) + self.unusual.iter().map(bytes).sum::<u64>()
     }
 }
 
@@ -131,12 +150,21 @@ pub(crate) struct DedupWindow {
     by_index: Chunked<Arc<RecentEntry>>,
     /// The log index of each request. Never iterated.
     by_id: HashTable<Location>,
+    result_bytes: u64,
 }
 
 impl DedupWindow {
     /// The entries in the window, by log index.
     pub(crate) fn by_index(&self) -> &Chunked<Arc<RecentEntry>> {
         &self.by_index
+    }
+
+    /// The window's part of the state's memory. An entry is also an item of the state database.
+    pub(super) fn footprint(&self) -> Footprint {
+        let requests = self.by_id.len();
+        let entries = self.by_index.len() * 150 + requests * size_of::<RequestId>();
+        let window = (entries + self.by_id.allocation_size()) as u64 + self.result_bytes;
+        Footprint { window, window_results: self.result_bytes, requests, ..Footprint::default() }
     }
 
     /// Looks up the outcome of a request in the window, or in `so_far`: the requests already processed
@@ -167,9 +195,17 @@ impl DedupWindow {
     pub(crate) fn add_and_evict(
         &mut self,
         hashes: &Hashes,
-        recent: RecentEntry,
+        mut recent: RecentEntry,
     ) -> Vec<Arc<RecentEntry>> {
         let now = recent.at;
+        for (_, Remembered { remarks, .. }) in &mut recent.unusual {
+            remarks.shrink_to_fit();
+            if self.result_bytes > REMARKED_BYTES_MAX {
+                for remark in remarks {
+                    remark.text = String::new();
+                }
+            }
+        }
         self.add(hashes, recent);
         let mut evicted = Vec::new();
         while let Some(oldest) = self.oldest() {
@@ -191,6 +227,7 @@ impl DedupWindow {
         for id in &recent.ids {
             self.index_request(hashes, *id, recent.index);
         }
+        self.result_bytes += recent.result_bytes();
         self.by_index.insert(Arc::new(recent));
     }
 
@@ -200,6 +237,7 @@ impl DedupWindow {
 
     fn evict(&mut self, hashes: &Hashes, oldest: &RecentEntry) {
         self.by_index.remove(&oldest.index);
+        self.result_bytes -= oldest.result_bytes();
         for id in &oldest.ids {
             let hash = hashes.request(id);
             let is_match = |other: &Location| other.hash == hash && other.index == oldest.index;

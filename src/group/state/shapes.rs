@@ -13,6 +13,7 @@ const SHARDS: u32 = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct Shapes {
     shards: Vec<HashTable<Shared>>,
+    pub(super) memory: u64,
 }
 
 #[derive(Debug, Clone)]
@@ -26,7 +27,7 @@ struct Shared {
 
 impl Default for Shapes {
     fn default() -> Self {
-        Shapes { shards: vec![HashTable::new(); SHARDS as usize] }
+        Shapes { shards: vec![HashTable::new(); SHARDS as usize], memory: 0 }
     }
 }
 
@@ -43,12 +44,24 @@ impl Shapes {
         self.shards.get(shard)?.find(within, is_equal).map(|shared| &shared.shape)
     }
 
+    /// The number of stored families with this shape.
+    pub(crate) fn users(&self, shape: &Arc<Shape>) -> u32 {
+        let (shard, within) = split(shape.hash);
+        let table = self.shards.get(shard);
+        table
+            .and_then(|it| it.find(within, |it| Arc::ptr_eq(&it.shape, shape)))
+            .map_or(0, |it| it.users)
+    }
+
     /// Counts one more family with this shape.
     pub(crate) fn add_user(&mut self, shape: &Arc<Shape>) {
         let (shard, within) = split(shape.hash);
         let Some(table) = self.shards.get_mut(shard) else { return };
         let entry = table.entry(within, |it| Arc::ptr_eq(&it.shape, shape), |it| split(it.hash).1);
-        let new = || Shared { shape: Arc::clone(shape), hash: shape.hash, users: 0 };
+        let new = || {
+            self.memory += shape.memory();
+            Shared { shape: Arc::clone(shape), hash: shape.hash, users: 0 }
+        };
         entry.or_insert_with(new).get_mut().users += 1;
     }
 
@@ -62,6 +75,7 @@ impl Shapes {
         entry.get_mut().users -= 1;
         if entry.get().users == 0 {
             entry.remove();
+            self.memory -= shape.memory();
         }
         if table.len() < table.capacity() / 8 {
             table.shrink_to(2 * table.len(), |it| split(it.hash).1);

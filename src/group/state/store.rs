@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use super::groups::GroupMemory;
 use super::{
     DeadlineQueue, DedupWindow, Dirty, DirtyKeys, EntryReport, Families, Groups, JobUsage,
     RemovedGroups, SeriesIndex, Shapes, Totals, View, WriterQueue,
 };
 use crate::group::change::JobLimits;
 use crate::group::chunked::Chunked;
+use crate::group::model::footprint::Footprint;
 use crate::group::model::{BatchFormat, HashKey, Hashes, Slot};
 
 /// The replicated state: all groups, their indexes and the deduplication window.
@@ -15,6 +17,7 @@ use crate::group::model::{BatchFormat, HashKey, Hashes, Slot};
 pub struct GroupStore {
     pub(crate) hashes: Hashes,
     pub(crate) groups: Groups,
+    pub(crate) group_memory: GroupMemory,
     pub(crate) jobs: Chunked<JobUsage>,
     /// The limits in the entry that is being applied; `None` between entries.
     pub(crate) job_limits: Option<Arc<JobLimits>>,
@@ -44,6 +47,7 @@ impl GroupStore {
         GroupStore {
             hashes,
             groups: Groups::default(),
+            group_memory: GroupMemory::default(),
             jobs: Chunked::default(),
             job_limits: None,
             families: Families::default(),
@@ -72,6 +76,25 @@ impl GroupStore {
             families: self.families.clone(),
             recent: self.recent.by_index().clone(),
             totals: self.totals,
+            names: self.families.list().len() as u64,
+            mask: None,
+        }
+    }
+
+    /// Estimates the memory of the state, without its caches.
+    pub(crate) fn footprint(&self) -> Footprint {
+        let Totals { memory, groups, family_items, .. } = self.totals;
+        let jobs = (self.jobs.len() * size_of::<JobUsage>()) as u64;
+        Footprint {
+            groups: memory
+                + jobs
+                + self.group_memory.bytes
+                + self.shapes.memory
+                + self.families.memory,
+            largest_write: self.group_memory.largest_write(),
+            deletion: family_items * 24 + groups * 128,
+            listing: groups * 24,
+            ..self.recent.footprint()
         }
     }
 

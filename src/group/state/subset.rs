@@ -45,23 +45,28 @@ struct IndexedFamily {
 impl Subset {
     /// Updates the index to `view`, which may be any earlier or later state, and returns a view that is
     /// fit only for rendering the selected groups. `select` filters the new groups by their keys.
+    /// If `may_grow` denies the index more bytes, it is emptied, and there is no view.
     pub(crate) fn update<'v, E>(
         &mut self,
         view: &'v View,
         select: impl FnOnce(&[&'v Group]) -> Result<Vec<&'v Group>, E>,
-    ) -> Result<View, E> {
+        mut may_grow: impl FnMut(usize) -> bool,
+    ) -> Result<Option<View>, E> {
         let list = &view.groups.sorted;
         if !self.list.as_ref().is_some_and(|version| list.has_version(version)) {
             let new = self.unseen(view);
             let selected = select(&new)?;
+            if !may_grow(size_of_val(&*new) + selected.len() * GROUP_BYTES) {
+                *self = Subset::default();
+                return Ok(None);
+            }
             self.remove_deleted(view);
             for group in new {
                 set_seen(&mut self.seen, group.slot, Arc::downgrade(&group.key));
             }
             for group in selected {
                 let key = Arc::clone(&group.key);
-                let mut indexed = IndexedGroup { key, stamp: 0, families: Vec::new() };
-                indexed.update(group, &view.families, &mut self.families);
+                let indexed = IndexedGroup { key, stamp: !group.stamp, families: Vec::new() };
                 self.selected.insert(group.slot, indexed);
             }
             self.list = Some(list.version());
@@ -69,11 +74,13 @@ impl Subset {
         for (&slot, indexed) in &mut self.selected {
             if indexed.stamp != view.groups.stamp(std::iter::once(slot))
                 && let Some(group) = view.groups.at(slot)
+                && !indexed.update(group, &view.families, &mut self.families, &mut may_grow)
             {
-                indexed.update(group, &view.families, &mut self.families);
+                *self = Subset::default();
+                return Ok(None);
             }
         }
-        Ok(View { families: self.families.clone(), ..view.clone() })
+        Ok(Some(View { families: self.families.clone(), ..view.clone() }))
     }
 
     /// Whether the last update has selected this group of its view.
@@ -119,12 +126,21 @@ fn set_seen(seen: &mut Vec<Weak<GroupingKey>>, slot: Slot, key: Weak<GroupingKey
 
 impl IndexedGroup {
     /// Changes `index` for the families that `group` has gained, lost or reshaped. `all` is the index of
-    /// the group's state.
-    fn update(&mut self, group: &Group, all: &Families, index: &mut Families) {
+    /// the group's state. Returns false if the index may not grow.
+    fn update(
+        &mut self,
+        group: &Group,
+        all: &Families,
+        index: &mut Families,
+        may_grow: impl FnOnce(usize) -> bool,
+    ) -> bool {
         self.stamp = group.stamp;
         let mut pairs = self.families.iter().zip(&group.families);
         if self.families.len() == group.families.len() && pairs.all(|(old, new)| old.is(new)) {
-            return;
+            return true;
+        }
+        if !may_grow(group.families.len() * (MEMBER_BYTES + NAME_BYTES)) {
+            return false;
         }
         let current = group.families.iter().map(IndexedFamily::new).collect();
         let mut before = std::mem::replace(&mut self.families, current).into_iter().peekable();
@@ -138,6 +154,7 @@ impl IndexedGroup {
             }
         }
         before.for_each(|lost| index.remove(&lost.name, &self.key));
+        true
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::group_items::group_items;
 use super::items::{meta_item, recent_key, recent_value};
 use super::writers::{writer_key, writer_value};
-use super::{Families, Groups, Item, JobUsage, RecentEntry, Totals};
+use super::{Families, Groups, Item, JobUsage, Mask, RecentEntry, Totals};
 use crate::group::chunked::Chunked;
 use crate::group::model::{BatchFormat, Group, GroupingKey};
 use crate::instrument::fault_injection::{self, Bug};
@@ -19,6 +19,8 @@ pub struct View {
     pub(crate) families: Families,
     pub(crate) recent: Chunked<Arc<RecentEntry>>,
     pub(crate) totals: Totals,
+    pub(super) names: u64,
+    pub(crate) mask: Option<Mask>,
 }
 
 impl View {
@@ -54,7 +56,7 @@ impl View {
 
     /// Number of metric names, including the two push time families.
     pub fn family_count(&self) -> u64 {
-        self.families.list().len() as u64
+        self.names
     }
 
     /// Number of series, including the push time series.
@@ -96,6 +98,31 @@ impl View {
     /// A hash of the entire state: replicas that applied the same entries have the same digest.
     pub fn digest(&self) -> u128 {
         self.totals.digest.to_u128()
+    }
+
+    /// A view with the same counts and digest that keeps no data alive.
+    pub(crate) fn counts_only(self) -> View {
+        View {
+            groups: Groups::default(),
+            families: Families::default(),
+            recent: Chunked::default(),
+            ..self
+        }
+    }
+
+    /// Like [`View::items`], in another order. The last view of a state frees each group after its items.
+    pub(crate) fn drain_items<E>(
+        mut self,
+        mut visit: impl FnMut(Item) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let groups: Vec<_> = std::mem::take(&mut self.groups).iter().cloned().collect();
+        self.families = Families::default();
+        self.items().try_for_each(&mut visit)?;
+        groups.into_iter().try_for_each(|group| {
+            let writers = group.writers().map(|it| (writer_key(&it.key, it.id), writer_value(it)));
+            let mut items = group_items(&group, self.totals.is_packed()).chain(writers);
+            items.try_for_each(|(key, value)| visit(Item::new(key, value)))
+        })
     }
 
     /// Encodes the entire state as items, for a snapshot.

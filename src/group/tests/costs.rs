@@ -1,4 +1,4 @@
-//! Bounds on the memory that applying each kind of entry allocates; see `docs/limits.md`.
+//! Bounds on the memory that applying each kind of entry allocates; see decision 12.
 
 use std::fmt::Write as _;
 use std::time::Duration;

@@ -4,6 +4,7 @@ mod additions;
 mod costs;
 mod deadlines;
 mod exposition;
+mod footprint;
 mod formats;
 mod generate;
 mod job_limits;
@@ -175,7 +176,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
         assert!(!store.free_slots.contains(&group.slot));
         for family in &group.families {
             let entry = store.families.get(family.name()).unwrap();
-            let member = entry.members.get(&group.key).unwrap();
+            let member = entry.members.iter().find(|it| it.slot == group.slot).unwrap();
             assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));
             assert_eq!(member.weight, weight(&family.content.values));
             assert_eq!(
@@ -215,7 +216,15 @@ pub(crate) fn assert_index(store: &GroupStore) {
     assert_eq!(view.group_count(), store.groups.len() as u64);
     assert_eq!(store.families.list().iter().map(|f| f.members.len()).sum::<usize>(), families);
     for entry in store.families.list().iter() {
-        assert!(!entry.members.is_empty());
+        assert!(
+            entry.members.len() > 0
+                && entry.members.iter().is_sorted_by_key(|it| store
+                    .groups
+                    .at(it.slot)
+                    .unwrap()
+                    .key())
+        );
+        assert!(!entry.is_large() || entry.members.chunks().next().is_some());
         assert_eq!(entry.weight, entry.members.iter().map(|m| u64::from(m.weight)).sum::<u64>());
         assert_eq!(entry.needs_escaping(), entry.members.iter().any(|m| m.needs_escaping));
     }

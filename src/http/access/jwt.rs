@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::RwLock;
@@ -10,16 +11,19 @@ use serde_json::Value;
 use super::principal::Caller;
 pub(super) use crate::jwt::IssuerEntry;
 use crate::jwt::{Issuer, TokenError, Validity, verify};
+use crate::memory;
 use crate::reload::{FileError, Sources, with_path};
 use crate::telemetry::Metrics;
 
-const CACHED_TOKENS_MAX: usize = 10_000;
+/// The bytes of the cached tokens: about 10,000. What is kept of a token grows with its claims.
+const CACHED_BYTES_MAX: usize = 10 << 20;
 
 #[derive(Default)]
 pub(super) struct Issuers {
     all: Vec<Issuer>,
     /// By the SHA-256 of the token.
     verified: RwLock<BTreeMap<Vec<u8>, (Caller, Validity)>>,
+    verified_bytes: AtomicUsize,
 }
 
 impl Issuers {
@@ -42,7 +46,7 @@ impl Issuers {
             let loaded = loaded.map_err(|why| with_path(path)(format!("issuer {name:?}: {why}")));
             sources.recover(loaded.map(|issuer| all.push(issuer)), Some(()))?;
         }
-        Ok(Issuers { all, verified: RwLock::default() })
+        Ok(Issuers { all, ..Issuers::default() })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -71,7 +75,9 @@ impl Issuers {
         let (issuer, claims, validity) = Box::pin(verify(&self.all, token, wait)).await?;
         let caller = resolve(&issuer.entry.name, &claims);
         let mut verified = self.verified.write();
-        if verified.len() >= CACHED_TOKENS_MAX {
+        let bytes = self.verified_bytes.fetch_add(token.len(), Ordering::Relaxed);
+        if bytes > memory::limit().share(128, CACHED_BYTES_MAX) {
+            self.verified_bytes.store(token.len(), Ordering::Relaxed);
             verified.clear();
         }
         verified.insert(hash, (caller.clone(), validity));

@@ -1,4 +1,5 @@
-//! Memory budgets for all request bodies together, and for all responses together.
+//! The upper bounds on all request bodies together, and on all responses together. They apply on top of
+//! [`crate::memory`].
 //!
 //! Per-body limits do not bound the sum. A request that would exceed a budget is rejected instead
 //! of queued, because waiting while holding part of the budget could deadlock.
@@ -59,11 +60,6 @@ fn units(bytes: usize) -> Arc<Semaphore> {
 }
 
 impl Lease {
-    /// An empty lease of the same budget.
-    pub(in crate::http) fn sibling(&self) -> Lease {
-        self.budget.lease()
-    }
-
     /// Grows the lease to cover `bytes` in total.
     pub(in crate::http) fn grow_to(&mut self, bytes: usize) -> Result<(), Exhausted> {
         let held = self.held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);

@@ -2,4 +2,5 @@
 
 pub(super) mod budget;
 pub(super) mod concurrency;
+pub(super) mod outlet;
 pub(super) mod parsers;

@@ -1,5 +1,7 @@
 //! Client connections: the listeners, their timeouts, and the warnings that clients can cause.
 
+pub(super) mod activity;
+pub(super) mod buffers;
 pub(super) mod client_log;
 pub(super) mod listener;
 pub(super) mod quotes;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use memchr::{memchr, memmem};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::timeouts::Activity;
+use super::activity::Activity;
 
 /// Wraps a socket to percent-encode the quotes in the request line of `/api/v1/groups`.
 pub(in crate::http) struct QuoteEscaper<T> {

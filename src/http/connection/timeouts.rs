@@ -6,60 +6,19 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::task::AtomicWaker;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep_until};
 
+use super::activity::Activity;
+use super::buffers::Buffers;
 use crate::limits::{
     ANSWER_BYTES_PER_SECOND_MIN, CONNECTION_IDLE_CROWDED, CONNECTIONS_PER_SPARE, Limits,
 };
-
-/// The request activity of a connection, shared between its socket and its requests.
-#[derive(Debug, Default)]
-pub(in crate::http) struct Activity {
-    in_progress: AtomicUsize,
-    /// Number of requests started so far. A change signals the socket to restart its timers.
-    requests_started: AtomicU64,
-    /// Whether reading a request head timed out.
-    header_too_slow: AtomicBool,
-    /// Wakes a pending read when a request ends, which may happen in another task.
-    request_end_waker: AtomicWaker,
-}
-
-/// Marks a request as in progress on its connection until dropped.
-#[derive(Debug)]
-pub(in crate::http) struct InProgress(Arc<Activity>);
-
-impl Activity {
-    /// Records that a request head has arrived.
-    pub(in crate::http) fn begin(self: &Arc<Self>) -> InProgress {
-        self.in_progress.fetch_add(1, Ordering::Relaxed);
-        self.requests_started.fetch_add(1, Ordering::Relaxed);
-        InProgress(Arc::clone(self))
-    }
-
-    /// Whether no request is in progress, so the next bytes belong to a request head.
-    pub(super) fn is_idle(&self) -> bool {
-        self.in_progress.load(Ordering::Relaxed) == 0
-    }
-
-    /// Whether the connection was closed by the header timeout.
-    pub(in crate::http) fn header_was_too_slow(&self) -> bool {
-        self.header_too_slow.load(Ordering::Relaxed)
-    }
-}
-
-impl Drop for InProgress {
-    fn drop(&mut self) {
-        self.0.in_progress.fetch_sub(1, Ordering::Relaxed);
-        self.0.request_end_waker.wake();
-    }
-}
 
 /// What a read is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,6 +33,7 @@ enum Awaited {
 #[derive(Debug)]
 pub(in crate::http) struct TimeoutIo<S> {
     socket: S,
+    buffers: Buffers,
     /// This connection's share of `--limits.connections`.
     slot: OwnedSemaphorePermit,
     /// If no more slots than this are free, idle connections are closed early.
@@ -141,12 +101,13 @@ impl Timer {
 impl<S> TimeoutIo<S> {
     pub(in crate::http) fn new(
         socket: S,
-        slot: OwnedSemaphorePermit,
+        (slot, buffers): (OwnedSemaphorePermit, Buffers),
         activity: Arc<Activity>,
         limits: &Limits,
     ) -> TimeoutIo<S> {
         TimeoutIo {
             socket,
+            buffers,
             slot,
             reserved_slots: limits.connections / CONNECTIONS_PER_SPARE,
             activity,
@@ -167,13 +128,14 @@ impl<S> TimeoutIo<S> {
     }
 
     /// Starts the header timeout at the first bytes of a request head.
-    fn on_read(&mut self) {
-        if let Some(requests_started) = self.request_count_if_idle()
-            && self.awaited != Some((Awaited::Header, requests_started))
-        {
-            self.awaited = Some((Awaited::Header, requests_started));
+    fn on_read(&mut self, bytes: usize) -> io::Result<()> {
+        let head = self.request_count_if_idle().map(|started| (Awaited::Header, started));
+        let continues_head = head.is_some() && self.awaited == head;
+        if head.is_some() && !continues_head {
+            self.awaited = head;
             self.read_timer.arm(self.header_timeout);
         }
+        self.buffers.on_read(bytes, continues_head)
     }
 
     /// Applies the idle or header timeout while there is nothing to read.
@@ -226,6 +188,7 @@ impl<S> TimeoutIo<S> {
         context: &mut Context<'_>,
         result: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
+        self.activity.awaits_reader.store(result.is_pending(), Ordering::Relaxed);
         if let Poll::Ready(result) = result {
             self.write_timer.disarm();
             let requests_started = self.activity.requests_started.load(Ordering::Relaxed);
@@ -253,11 +216,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimeoutIo<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Poll::Ready(result) = Pin::new(&mut self.socket).poll_read(context, buffer) else {
-            return self.on_read_pending(context);
-        };
-        self.on_read();
-        Poll::Ready(result)
+        let (before, read_max) = (buffer.filled().len(), self.buffers.read_max as u64);
+        let read = Pin::new(&mut (&mut self.socket).take(read_max)).poll_read(context, buffer);
+        self.activity.awaits_input.store(read.is_pending(), Ordering::Relaxed);
+        let Poll::Ready(result) = read else { return self.on_read_pending(context) };
+        Poll::Ready(result.and_then(|()| self.on_read(buffer.filled().len() - before)))
     }
 }
 
@@ -296,7 +259,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TimeoutIo<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
+    use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
     use tokio::sync::Semaphore;
 
     type Parts = (DuplexStream, TimeoutIo<DuplexStream>, Arc<Activity>);
@@ -307,7 +270,16 @@ mod tests {
         let (client, socket) = duplex(16);
         let activity = Arc::new(Activity::default());
         let slot = Arc::new(Semaphore::new(free + 1)).try_acquire_owned().unwrap();
-        (client, TimeoutIo::new(socket, slot, Arc::clone(&activity), &limits), activity)
+        (
+            client,
+            TimeoutIo::new(
+                socket,
+                (slot, futures_util::FutureExt::now_or_never(Buffers::new(false)).unwrap()),
+                Arc::clone(&activity),
+                &limits,
+            ),
+            activity,
+        )
     }
 
     fn bounded(timeout: Duration) -> Parts {

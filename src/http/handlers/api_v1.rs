@@ -3,14 +3,13 @@
 use axum::extract::State;
 use http::StatusCode;
 
-use super::groups::leased_response;
 use super::scrape::read_values;
 use crate::api::{ServerStatus, json};
 use crate::http::response::document::json_response;
 use crate::http::response::error::ApiResult;
 use crate::http::response::metric_json::AllGroups;
 use crate::http::response::reply::{self, Reply};
-use crate::http::state::{HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload};
+use crate::http::state::{LogPosition, RequestContext, SharedState};
 use crate::time::clock::rfc3339;
 
 /// Returns build information, flags and start time.
@@ -26,9 +25,7 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
 pub(crate) async fn metrics(State(state): SharedState, ctx: RequestContext) -> ApiResult<Reply> {
     let (reading, omitted) = read_values(&state, &ctx).await?;
     let position = LogPosition::from_read(&reading);
-    let heavy = reading.view.series_count() > HEAVY_SERIES;
-    let lease = state.response_lease();
-    let reply = offload(heavy, move || leased_response(&AllGroups(&reading.view), lease)).await??;
+    let reply = state.outlet(&ctx).json(move |out| out.document(&AllGroups(&reading.view))).await?;
     Ok(state.with_position(omitted.mark(reply), position))
 }
 

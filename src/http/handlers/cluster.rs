@@ -3,7 +3,7 @@
 use axum::extract::State;
 
 use crate::api::cluster::{
-    ClusterInfo, Issue, LogIndexes, Member, StateDigest, Upgrade, UpgradeState, Waiting,
+    ClusterInfo, Issue, LogIndexes, Member, Memory, StateDigest, Upgrade, UpgradeState, Waiting,
 };
 use crate::api::json;
 use crate::group::BatchFormat;
@@ -41,6 +41,11 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         healthy: status.healthy,
         voters_wanted: usize::try_from(status.voters_wanted).unwrap_or(0),
         failure_tolerance: status.failure_tolerance,
+        memory: status.memory.map(|it| Memory {
+            used_bytes: it.used(),
+            capacity_bytes: it.total(),
+            limit_bytes: it.limit.0,
+        }),
         waits_for: status.waits_for,
         waiting: status.waits_at.map(|(id, address)| Waiting {
             fenced: status.fenced,

@@ -1,15 +1,16 @@
 //! `/api/v1/groups`: lists the groups that match selectors, or deletes them in one log entry.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
-use serde::Serialize;
 
-use crate::api::SuccessBody;
 use crate::api::groups::{GroupEntry, GroupList, Summary};
 use crate::api::json::{self, LazyList};
+use crate::group::Deletion;
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
-use crate::http::capacity::budget::Lease;
+use crate::http::capacity::outlet::Outlet;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;
@@ -18,7 +19,7 @@ use crate::http::request::selection::{
 };
 use crate::http::response::document::json_response;
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::http::response::reply::{self, Reply};
+use crate::http::response::reply::Reply;
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
 use crate::raft::Consistency;
 use crate::telemetry::audit;
@@ -34,11 +35,11 @@ pub(crate) async fn list(State(state): SharedState, ctx: RequestContext) -> ApiR
     let now = reference_time(&state, &ctx, &query).await?;
     let reading = state.read(&ctx).await?;
     let position = LogPosition::from_read(&reading);
-    let lease = state.response_lease();
-    let listed = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
-        let groups = found.groups.iter().take(limit).map(|group| full_entry(group, rules));
-        list_response(summarize(None, &found), groups, lease)
-    });
+    let (mut groups, summary, _) = find(&state, &ctx, (query, now), reading.view).await?;
+    groups.truncate(limit);
+    let rules = state.options.ttl.clone();
+    let listed =
+        list_response(state.outlet(&ctx), summary, groups.into(), move |it| full_entry(it, &rules));
     Ok(state.with_position(listed.await?, position))
 }
 
@@ -54,16 +55,14 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
     // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = state.replica.read(Consistency::Linearizable, deadline).await?;
     let position = LogPosition::from_read(&reading);
-    let lease = state.response_lease();
-    let evaluated = with_matches(&state, &ctx, (query, now), reading.view, move |found, rules| {
-        let summary = summarize(Some(dry_run), &found);
-        let groups = found.groups.iter().map(|group| preview_entry(group, rules));
-        let plan = dry_run.then(|| list_response(summary, groups, lease));
-        Ok((plan.transpose()?, summary, found.deletion))
-    });
-    let (plan, summary, deletion) = evaluated.await?;
-    if let Some(reply) = plan {
-        let reply = state.with_position(reply, position);
+    let (groups, summary, deletion) = find(&state, &ctx, (query, now), reading.view).await?;
+    let summary = Summary { dry_run: Some(dry_run), ..summary };
+    if let Some(groups) = dry_run.then_some(groups) {
+        let rules = state.options.ttl.clone();
+        let plan = list_response(state.outlet(&ctx), summary, groups.into(), move |it| {
+            preview_entry(it, &rules)
+        });
+        let reply = state.with_position(plan.await?, position);
         audit::update_current(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
@@ -75,7 +74,7 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
     }
     let deleted = state.replica.deleted(id, applied.index, deadline).await;
     let count = deleted.as_ref().map(|deleted| deleted.len());
-    let lease = state.response_lease();
+
     if let Some(count) = count {
         audit::update_current(|line| line.add_detail("groups", &count.to_string()));
     }
@@ -83,10 +82,11 @@ pub(crate) async fn delete(State(state): SharedState, ctx: RequestContext) -> Ap
         tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
     }
     let summary = Summary { count, ..summary };
-    let listed = offload(true, move || {
-        list_response(summary, deleted.as_ref()?.iter().map(|key| labels_entry(key)), lease).ok()
-    });
-    let reply = listed.await?.unwrap_or_else(|| response_without_list(summary));
+    let listed = match deleted {
+        Some(keys) => list_response(state.outlet(&ctx), summary, keys, labels_entry).await.ok(),
+        None => None,
+    };
+    let reply = listed.unwrap_or_else(|| response_without_list(summary));
     Ok(state.with_position(reply, LogPosition::from_write(&applied)))
 }
 
@@ -129,17 +129,27 @@ async fn reference_time(
     })
 }
 
-/// Finds the groups that match at `now`, and passes them to `then`.
-async fn with_matches<T: Send + 'static>(
+/// Finds the groups that match at `now`. Also returns their summary, and the change that deletes them.
+async fn find(
     state: &AppState,
     ctx: &RequestContext,
     (query, now): (GroupQuery, UnixNanos),
     view: View,
-    then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> ApiResult<T> + Send + 'static,
-) -> ApiResult<T> {
+) -> ApiResult<(Vec<Arc<Group>>, Summary, Deletion)> {
     let rules = state.options.ttl.clone();
     let format = state.replica.log_format();
-    let work = move || then(query.find(&view, now, &rules, format)?, &rules);
+    let work = move || {
+        let MatchedGroups { groups, kept, postponed, deletion } =
+            query.find(&view, now, &rules, format)?;
+        let kept_until_upgraded = Some(postponed).filter(|count| *count > 0);
+        let summary =
+            Summary { dry_run: None, count: Some(groups.len()), kept, kept_until_upgraded };
+        Ok((
+            groups.iter().filter_map(|it| view.groups.at(it.slot)).cloned().collect(),
+            summary,
+            deletion,
+        ))
+    };
     run_in_parser_slot(state, ctx, work).await
 }
 
@@ -157,23 +167,17 @@ pub(super) async fn run_in_parser_slot<T: Send + 'static>(
     offload(true, work).await?
 }
 
-/// Builds a JSON response whose memory is counted against `lease` until it has been sent.
-pub(super) fn leased_response(data: &impl Serialize, mut lease: Lease) -> ApiResult<Reply> {
-    let chunks = json::to_chunks(&SuccessBody { data }, |bytes| lease.grow_to(bytes).is_ok());
-    Ok(reply::hold(json_response(chunks.ok_or(ApiError::OutOfResponseMemory)?), lease))
-}
-
-fn summarize(dry_run: Option<bool>, found: &MatchedGroups<'_>) -> Summary {
-    let kept_until_upgraded = Some(found.postponed).filter(|count| *count > 0);
-    Summary { dry_run, count: Some(found.groups.len()), kept: found.kept, kept_until_upgraded }
-}
-
-fn list_response(
+async fn list_response<T: Send + Sync + 'static>(
+    outlet: Outlet,
     summary: Summary,
-    groups: impl Iterator<Item = GroupEntry> + Clone,
-    lease: Lease,
+    items: Arc<[Arc<T>]>,
+    entry: impl Fn(&T) -> GroupEntry + Send + 'static,
 ) -> ApiResult<Reply> {
-    leased_response(&GroupList { summary, groups: Some(LazyList(groups)), warning: None }, lease)
+    let write = move |out: &mut Outlet| {
+        let groups = Some(LazyList(items.iter().map(|item| entry(item))));
+        out.document(&GroupList { summary, groups, warning: None });
+    };
+    outlet.json(write).await
 }
 
 /// A committed deletion must be reported as a success, even if its groups cannot be listed.

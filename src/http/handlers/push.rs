@@ -21,6 +21,7 @@ use crate::http::routing::{GroupPath, PathKind};
 use crate::http::spans;
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState};
 use crate::limits::ADDITION_RETRY_MAX;
+use crate::memory::{self, Shortage};
 use crate::raft::Applied;
 use crate::telemetry::trace::Span;
 use crate::time::clock::UnixNanos;
@@ -72,7 +73,9 @@ pub(crate) async fn push(
         None => Action::Push(mode),
     };
     let mut body = ctx.exchange.body.lock().await;
-    let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
+    let full = |error| reject_growth(&state, &route, error);
+    let encoded =
+        spans::end_step(Span::child_of_current("read body"), body.read_all().await.map_err(full))?;
     ctx.waited = body.waited;
     let pushed = PendingPush::new(options, &ctx.head.headers, key, action);
     let mut deadline = ctx.write_deadline();
@@ -82,7 +85,7 @@ pub(crate) async fn push(
     // The change stays in memory until it is committed, so the lease is held until then.
     let ((mut change, mut notes), _lease) = Box::pin(parse_body(&state, pushed, encoded, deadline))
         .await
-        .map_err(|error| protocol::explain(error, &ctx.head))?;
+        .map_err(|error| protocol::explain(full(error), &ctx.head))?;
     if let (Some(_), Change::FailedPush { reason, .. }) = (&delay, &change) {
         return Err(ApiError::Rejected(reason.clone()));
     }
@@ -108,6 +111,19 @@ pub(crate) async fn push(
     let mut reply = respond(&state, &ctx, action, applied, notes);
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(state.with_position(reply, position))
+}
+
+/// If the state leaves no memory even to parse a push, that is final unless its group is about as large.
+fn reject_growth(state: &AppState, route: &GroupPath, error: ApiError) -> ApiError {
+    let ApiError::Memory(Shortage::Full(needed)) = error else { return error };
+    let labels = PathLabels::parse(route, state.settings().utf8_names).ok();
+    let stored =
+        labels.and_then(|it| Some(state.replica.view().group(&it.into_key().ok()?)?.bytes()));
+    if stored > Some(needed / 32) {
+        error
+    } else {
+        ApiError::OverLimit(memory::limit().describe_full())
+    }
 }
 
 /// Parses when a run ended, and when its result was sent.

@@ -5,12 +5,15 @@ use std::sync::Arc;
 use axum::extract::State;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::{HeaderMap, StatusCode};
+use http_body::Body as _;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use super::groups::run_in_parser_slot;
 use super::usage::gauges;
-use crate::group::{Exposition, Group, GroupStore, RenderOptions, Selection, View};
+use crate::group::{Group, GroupStore, RenderOptions, Selection, View};
 use crate::http::capacity::budget::Lease;
+use crate::http::capacity::outlet::Outlet;
 use crate::http::request::accept::AcceptedFormat;
 use crate::http::request::scrape_filter::ScrapeFilter;
 use crate::http::request::selection;
@@ -21,6 +24,7 @@ use crate::http::spans;
 use crate::http::state::{
     AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload, restrict,
 };
+use crate::memory::Spare;
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::raft::ReadResult;
 use crate::telemetry::trace::{Span, key};
@@ -39,18 +43,18 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
     state.metrics.observe_read_index(started.elapsed());
     let self_metrics =
         if filter.has_self_metrics() { inline_metrics(&state).await? } else { Vec::new() };
-    let mut scrape = Scrape::new(&state, &ctx.head.headers, self_metrics);
+    let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
+    let scrape = Scrape { accepted, self_metrics, outlet: state.outlet(&ctx) };
     let position = LogPosition::from_read(&reading);
-    let (mut view, shared) = (reading.view, Arc::clone(&state));
+    let mut view = reading.view;
     let render = Span::child_of_current("render");
     render.set_number(key::SERIES, view.series_count());
     let rendered = if filter == ScrapeFilter::default() {
-        let rendered = offload(view.series_count() > HEAVY_SERIES, move || {
-            scrape.omitted = totals.omit(&mut view, |_| true);
-            let body = scrape.render(&view, &shared.scrape_history)?;
-            Ok(scrape.into_reply(body))
-        });
-        rendered.await?
+        let heavy = matches!(totals, Totals::Unconfirmed);
+        let (omitted, view) =
+            offload(heavy, move || (totals.omit(&mut view, |_| true), view)).await?;
+        let rendered = scrape.render(view, omitted, &state.scrape_history).await;
+        rendered.map(|(reply, lease)| reply::hold(reply, lease))
     } else {
         scrape_subset(&state, scrape, (filter, selection), (view, totals), ctx.write_deadline())
             .await
@@ -62,27 +66,43 @@ pub(crate) async fn scrape(State(state): SharedState, ctx: RequestContext) -> Ap
 
 async fn scrape_subset(
     state: &AppState,
-    mut scrape: Scrape,
+    scrape: Scrape,
     (filter, selection): (ScrapeFilter, Selection),
     (view, totals): (View, Totals),
     deadline: Instant,
 ) -> ApiResult<Reply> {
     let rendered =
         Arc::clone(&state.subsets).with(filter.clone(), deadline, move |subset, history| {
-            let mut view = subset.update(&view, |new| {
-                let admitted: Vec<_> =
-                    new.iter().copied().filter(|it| filter.admits(it.key())).collect();
-                selection::find(|| admitted.iter().copied(), &selection)
-            })?;
-            scrape.omitted = totals.omit(&mut view, |group| subset.contains(group));
-            Ok((scrape.render(&view, history)?, scrape))
+            let mut spare = Spare::default();
+            let indexed = subset.update(
+                &view,
+                |new| select(new.iter().copied(), &filter, &selection),
+                |bytes| spare.take(bytes),
+            )?;
+            let is_indexed = indexed.is_some();
+            let mut view = match indexed {
+                Some(view) => view,
+                None => view.only(&select(view.groups(), &filter, &selection)?),
+            };
+            let omitted = totals.omit(&mut view, |group| !is_indexed || subset.contains(group));
+            Handle::current().block_on(scrape.render(view, omitted, history))
         });
-    let ((body, mut scrape), is_cached) = rendered.await?;
+    let ((reply, mut lease), is_cached) = rendered.await?;
     // Without a cache to share them with, the response alone holds its bytes.
-    if !is_cached && scrape.lease.grow_to(body.len).is_err() {
+    let buffered = usize::try_from(reply.size_hint().lower()).unwrap_or(usize::MAX);
+    if !is_cached && lease.grow_to(buffered).is_err() {
         return Err(ApiError::OutOfResponseMemory);
     }
-    Ok(scrape.into_reply(body))
+    Ok(reply::hold(reply, lease))
+}
+
+fn select<'v>(
+    groups: impl Iterator<Item = &'v Group>,
+    filter: &ScrapeFilter,
+    selection: &Selection,
+) -> ApiResult<Vec<&'v Group>> {
+    let admitted: Vec<_> = groups.filter(|it| filter.admits(it.key())).collect();
+    selection::find(|| admitted.iter().copied(), selection)
 }
 
 /// The self-metrics that a scrape shows beside the pushed ones.
@@ -182,41 +202,43 @@ pub(crate) async fn self_metrics(
     headers: HeaderMap,
 ) -> ApiResult<Reply> {
     let self_metrics = state.metrics.gather(&gauges(&state).await?);
-    let mut scrape = Scrape::new(&state, &headers, self_metrics);
-    let body = scrape.render(&GroupStore::new([0; 16]).view(), &ScrapeHistory::default())?;
-    Ok(scrape.into_reply(body))
+    let accepted = AcceptedFormat::from_headers(&headers);
+    let body =
+        GroupStore::new([0; 16]).view().exposition(&self_metrics, accepted.format, accepted.gzip);
+    Ok(with_format(reply::with_frames(StatusCode::OK, None, body.frames), accepted))
 }
 
 /// The response to a scrape, apart from its groups.
 struct Scrape {
     accepted: AcceptedFormat,
     self_metrics: Vec<MetricFamily>,
-    omitted: OmittedTotals,
-    lease: Lease,
+    outlet: Outlet,
 }
 
 impl Scrape {
-    fn new(state: &AppState, headers: &HeaderMap, self_metrics: Vec<MetricFamily>) -> Scrape {
-        let accepted = AcceptedFormat::from_headers(headers);
-        Scrape { accepted, self_metrics, omitted: OmittedTotals(0), lease: state.response_lease() }
-    }
-
-    fn render(&mut self, view: &View, history: &ScrapeHistory) -> ApiResult<Exposition> {
-        let AcceptedFormat { format, gzip } = self.accepted;
+    async fn render(
+        self,
+        view: View,
+        omitted: OmittedTotals,
+        history: &ScrapeHistory,
+    ) -> ApiResult<(Reply, Lease)> {
+        let Scrape { accepted, mut self_metrics, outlet } = self;
+        let AcceptedFormat { format, gzip } = accepted;
         // Compressed output is small, so it is always worth keeping.
-        let keep = gzip || history.record_scrape(self.accepted.is_protobuf(), Instant::now());
-        self.self_metrics.extend(self.omitted.gauge());
-        let reserve = &mut |bytes| self.lease.grow_to(bytes).is_ok();
-        view.exposition_within(&self.self_metrics, format, RenderOptions { gzip, keep }, reserve)
-            .ok_or(ApiError::OutOfResponseMemory)
+        let keep = gzip || history.record_scrape(accepted.is_protobuf(), Instant::now());
+        self_metrics.extend(omitted.gauge());
+        let write = move |out: &mut Outlet| {
+            view.render(&self_metrics, format, RenderOptions { gzip, keep }, out);
+        };
+        let (reply, lease) = outlet.respond(write).await?;
+        Ok((omitted.mark(with_format(reply, accepted)), lease))
     }
+}
 
-    fn into_reply(self, body: Exposition) -> Reply {
-        let mut reply = reply::with_frames(StatusCode::OK, None, body.frames);
-        reply::set_text(reply.headers_mut(), CONTENT_TYPE, &self.accepted.format.content_type());
-        if self.accepted.gzip {
-            reply.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-        }
-        reply::hold(self.omitted.mark(reply), self.lease)
+fn with_format(mut reply: Reply, accepted: AcceptedFormat) -> Reply {
+    reply::set_text(reply.headers_mut(), CONTENT_TYPE, &accepted.format.content_type());
+    if accepted.gzip {
+        reply.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
+    reply
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use axum::extract::State;
 
-use super::groups::leased_response;
 use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, Totals, Usage};
 use crate::group::{BatchFormat, JobUsage, View};
@@ -45,10 +44,10 @@ pub(crate) async fn usage(
     let reading = state.read(&ctx).await?;
     let position = LogPosition::from_read(&reading);
     let view = reading.view;
-    let lease = state.response_lease();
+
     let limits = state.options.job_limits.current();
     let limits_enforced = limits.is_some().then(|| are_limits_enforced(&state));
-    let response = offload(view.group_count() > HEAVY_SERIES, move || {
+    let response = state.outlet(&ctx).json(move |out| {
         let name = parameters.text("job");
         let jobs = view.jobs().filter(|job| name.is_none_or(|name| name == job.job()));
         let jobs = ranked(jobs, |job| sort_key(job), false, (from, limit));
@@ -80,9 +79,9 @@ pub(crate) async fn usage(
                 groups_limit,
             }
         });
-        leased_response(&Usage { total, jobs: LazyList(jobs), limits_enforced }, lease)
+        out.document(&Usage { total, jobs: LazyList(jobs), limits_enforced });
     });
-    Ok(state.with_position(response.await??, position))
+    Ok(state.with_position(response.await?, position))
 }
 
 /// The number of aggregated groups of each job that has any.

@@ -1,11 +1,13 @@
 //! The admission layer: checks the request head, and limits how many requests are served at once.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::Method;
 use http::header::CONTENT_ENCODING;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::context::RouteContext;
@@ -15,9 +17,13 @@ use crate::api::error::Effect;
 use crate::http::exchange::Exchange;
 use crate::http::response::document;
 use crate::http::response::error::ApiError;
+use crate::http::response::error::ApiResult;
 use crate::http::response::reply::{self, Reply};
-use crate::http::routing::Slot;
+use crate::http::routing::{Permission, Slot};
 use crate::http::state::QueueTime;
+use crate::limits::{EXPRESSION_BYTES_MAX, PAGE_BYTES_MAX, PAGES_PER_MEMORY};
+use crate::memory::{self, Lease, Use};
+use crate::telemetry::Handler;
 use crate::telemetry::audit;
 use crate::telemetry::trace::Span;
 
@@ -47,12 +53,12 @@ pub(super) async fn admit(
         }
     }
     exchange.admission_start.get_or_init(|| start);
-    let mut slot = None;
+    let (mut slot, mut lease) = (None, None);
     if spec.slot != Slot::None {
-        match route.state.slots.acquire(exchange.timeout).await {
-            Ok((permit, waited)) => {
+        match acquire(&route, request.uri().query(), exchange.timeout).await {
+            Ok((permit, memory, waited)) => {
                 request.extensions_mut().insert(QueueTime(waited));
-                slot = Some(permit);
+                (slot, lease) = (Some(permit), memory);
             }
             Err(error) => return fail(format_error(&route, error.into_response())),
         }
@@ -64,7 +70,46 @@ pub(super) async fn admit(
         next.run(request).await
     };
     let reply = format_error(&route, reply);
-    if spec.slot == Slot::Response { reply::hold(reply, slot) } else { reply }
+    if lease.is_some() {
+        reply::hold(reply, (lease, slot.filter(|_| spec.slot == Slot::Response)))
+    } else {
+        reply
+    }
+}
+
+/// Waits for a slot, and for memory if the route reads the state. Also returns the time waited.
+async fn acquire(
+    route: &RouteContext,
+    query: Option<&str>,
+    timeout: Duration,
+) -> ApiResult<(OwnedSemaphorePermit, Option<Lease>, Duration)> {
+    let (permit, waited) = route.state.slots.acquire(timeout).await?;
+    if !matches!(route.spec.permission, Permission::ReadGroups | Permission::DeleteSelected)
+        && route.spec.slot != Slot::Response
+    {
+        return Ok((permit, None, waited));
+    }
+    let mut lease = Lease::new(Use::Reading, 0);
+    let more = lease
+        .grow(memory_to_read(route, query.unwrap_or_default()), timeout.saturating_sub(waited))
+        .await;
+    Ok((permit, Some(lease), waited + more.map_err(ApiError::Memory)?))
+}
+
+/// The working memory of a read. Its response is buffered only in spare memory.
+fn memory_to_read(route: &RouteContext, query: &str) -> usize {
+    /// For a thread, a compressor and the frames of a stream.
+    const BUFFER_BYTES: usize = 768 << 10;
+    let state = route.state.replica.footprint();
+    // For copies of the largest family, and for lists of groups.
+    let for_state =
+        state.largest_write / if route.spec.slot == Slot::Response { 2 } else { 8 } + state.listing;
+    let has_regex = ["~", "%7E", "%7e"].iter().any(|it| query.contains(it));
+    let is_page = route.spec.handler_label == Some(Handler::Status);
+    BUFFER_BYTES
+        + usize::try_from(for_state).unwrap_or(0)
+        + usize::from(has_regex) * 3 * EXPRESSION_BYTES_MAX
+        + usize::from(is_page) * 8 * memory::limit().share(PAGES_PER_MEMORY, PAGE_BYTES_MAX)
 }
 
 /// Turns an error into a JSON document, if the route uses those.

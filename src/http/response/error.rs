@@ -8,6 +8,7 @@ use super::denial::Denial;
 use super::reply::{self, Reply};
 use crate::api::error::{Effect, ErrorCode, ErrorHeader};
 use crate::exposition::ParseError;
+use crate::memory::{self, Shortage};
 use crate::raft::{MembershipError, Unavailable};
 use crate::telemetry::{RejectReason, redact};
 
@@ -59,6 +60,12 @@ pub(crate) enum ApiError {
     ScrapesBusy,
     #[error("too much memory is in use for responses (--limits.answer-bytes); try again")]
     OutOfResponseMemory,
+    /// Other requests, or the state, leave too little of `--limits.memory`.
+    #[error("{}; try again, or raise the memory limit of {}", match .0 {
+        Shortage::Busy => "too little memory is free for this request at the moment",
+        _ => "the stored groups leave too little memory for this request",
+    }, memory::limit())]
+    Memory(Shortage),
     /// The body is not valid in its exposition format.
     #[error("{0}")]
     Parse(String),
@@ -109,6 +116,16 @@ impl From<ParseError> for ApiError {
     }
 }
 
+/// For the memory that a push needs.
+impl From<Shortage> for ApiError {
+    fn from(shortage: Shortage) -> ApiError {
+        match shortage {
+            Shortage::TooLarge => Unavailable::TooLarge(memory::limit()).into(),
+            other => ApiError::Memory(other),
+        }
+    }
+}
+
 impl ApiError {
     /// The status and code of the response, and the `reason` label that the error is counted with.
     fn classify(&self) -> (StatusCode, ErrorCode, Option<RejectReason>) {
@@ -141,6 +158,7 @@ impl ApiError {
             Self::OverLimit(_) => full(Code::STATE_LIMIT, Reason::Full),
             Self::OutOfBodyMemory
             | Self::OutOfResponseMemory
+            | Self::Memory(_)
             | Self::Overload(_)
             | Self::ScrapesBusy => busy,
             Self::ParsersBusy => retry(Code::OVERLOADED, Reason::Parsing),
@@ -169,6 +187,7 @@ impl ApiError {
                 Unavailable::TooStale { .. } => retry(Code::TOO_STALE, Reason::NoQuorum),
                 Unavailable::ShuttingDown => retry(Code::SHUTTING_DOWN, Reason::ShuttingDown),
                 Unavailable::Fatal(_) => retry(Code::REPLICA_FAILED, Reason::StorageFailed),
+                Unavailable::TooLarge(_) => too_large(Code::BODY_TOO_LARGE, Reason::BodyTooLarge),
                 Unavailable::DiskFull { .. } => full(Code::DISK_FULL, Reason::DiskFull),
                 Unavailable::NotUpgraded(_) => (Status::CONFLICT, Code::UPGRADE_PENDING, None),
             },

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::ser::SerializeSeq as _;
 use serde::{Serialize, Serializer};
 
 use super::native::{self, NativeBucket};
@@ -20,7 +21,7 @@ pub(crate) struct AllGroups<'a>(pub(crate) &'a View);
 
 impl Serialize for AllGroups<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.0.groups().map(members))
+        serializer.collect_seq(self.0.groups().map(|group| Members(self.0, group)))
     }
 }
 
@@ -41,35 +42,49 @@ enum Member<'a> {
     },
 }
 
-/// Families share the object with the fixed members, and win if names collide.
-fn members(group: &Group) -> BTreeMap<&str, Member<'_>> {
-    let mut members = BTreeMap::from([
-        ("labels", Member::Labels(group.key().labels().collect())),
-        ("last_push_successful", Member::Flag(group.last_push_successful())),
-    ]);
-    members.extend(group.is_aggregated().then_some(("aggregated", Member::Flag(true))));
-    let deadlines = group.deadlines();
-    members.extend(deadlines.expires_at.map(|at| ("expires_at", Member::Time(rfc3339(at)))));
-    members.extend(deadlines.expected.map(|push| ("expected_by", Member::Time(rfc3339(push.by)))));
-    for family in group.families() {
-        let member = Member::Family {
-            time_stamp: rfc3339(family.pushed_at()),
-            kind: family.kind().as_str_name(),
-            help: family.help(),
-            metrics: Metrics(family),
-        };
-        members.insert(family.name(), member);
+/// The object of one group. Families share it with the fixed members, and win if names collide.
+struct Members<'a>(&'a View, &'a Group);
+
+impl Serialize for Members<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Members(view, group) = *self;
+        let deadlines = group.deadlines();
+        let by_name = [
+            group.is_aggregated().then_some(("aggregated", Member::Flag(true))),
+            deadlines.expected.map(|push| ("expected_by", Member::Time(rfc3339(push.by)))),
+            deadlines.expires_at.map(|at| ("expires_at", Member::Time(rfc3339(at)))),
+            Some(("labels", Member::Labels(group.key().labels().collect()))),
+            Some(("last_push_successful", Member::Flag(group.last_push_successful()))),
+        ];
+        let mut fixed = by_name.into_iter().flatten().peekable();
+        let mut families = view.shown(group).peekable();
+        serializer.collect_map(std::iter::from_fn(|| {
+            let is_next =
+                |it: &&StoredFamily| fixed.peek().is_none_or(|(name, _)| it.name() <= *name);
+            let Some(family) = families.next_if(is_next) else { return fixed.next() };
+            fixed.next_if(|(name, _)| *name == family.name());
+            let member = Member::Family {
+                time_stamp: rfc3339(family.pushed_at()),
+                kind: family.kind().as_str_name(),
+                help: family.help(),
+                metrics: Metrics(family),
+            };
+            Some((family.name(), member))
+        }))
     }
-    members
 }
 
 struct Metrics<'a>(&'a StoredFamily);
 
 impl Serialize for Metrics<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let encoded = self.0.metrics();
-        serializer
-            .collect_seq(MetricsIter::new(&encoded).map(|it| MetricJson::new(it, self.0.kind())))
+        let mut list = serializer.serialize_seq(None)?;
+        for encoded in self.0.each_metric() {
+            for metric in MetricsIter::new(&encoded) {
+                list.serialize_element(&MetricJson::new(metric, self.0.kind()))?;
+            }
+        }
+        list.end()
     }
 }
 
@@ -174,7 +189,7 @@ mod tests {
         let label = vec![LabelPair { name: Some("job".into()), value: Some("<j>".into()) }];
         let stored = encode_metrics(&[Metric { label, ..metric.clone() }]);
         let shown = MetricJson::new(MetricsIter::new(&stored).next().unwrap(), kind);
-        let text = String::from_utf8(json::to_chunks(&shown, |_| true).unwrap().concat()).unwrap();
+        let text = String::from_utf8(json::to_bytes(&shown).into()).unwrap();
         assert_eq!(text, expected);
     }
 

@@ -82,6 +82,8 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {
         if let Err(blocker) = slot_for(&learner.name, &voters, target, replace_after) {
             learner.detail = blocker.to_string();
+        } else if let Some(why) = running.too_small(learner.id) {
+            learner.detail = format!("it does not vote, since {why}");
         }
     }
     members
@@ -153,7 +155,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         match_index,
         lag: None,
         applied: if is_me {
-            Some(local_applied(running))
+            Some(running.machine.digest())
         } else {
             report.as_ref().ok().and_then(reported_applied)
         },
@@ -186,12 +188,6 @@ pub(super) fn broken_links(running: &Running, members: &[MemberStatus]) -> Vec<S
 /// The target voter count; 0: unlimited.
 pub(in crate::raft) fn target_voters(running: &Running, metrics: &Metrics) -> usize {
     running.members.target_voters(metrics.membership_config.membership())
-}
-
-/// The local applied index and state digest.
-pub(in crate::raft) fn local_applied(running: &Running) -> (u64, u128) {
-    let (view, last_applied) = running.machine.view_at();
-    (last_applied.index().unwrap_or(0), view.digest())
 }
 
 fn reported_applied(report: &v1::IdentifyResponse) -> Option<(u64, u128)> {

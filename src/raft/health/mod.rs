@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::peers::capacity::Capacity;
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::raft::fault::Fault;
 use crate::raft::node::{reason::Problem, running::Running, state::NodeState};
@@ -95,6 +96,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         differing: running.peer_table.differing(),
         agreeing: running.peer_table.agreeing(),
         behind: running.staleness().filter(|_| !is_leader),
+        low_memory: Some(running.capacity()).filter(Capacity::is_low),
         is_unaudited: audit::forbids_changes(),
         rejecting: others
             .filter_map(|(id, _)| Some((*id, running.peer_table.push_reject_reason(*id)?)))

@@ -12,6 +12,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::instrument::fault_injection::{self, FailPoint};
+use crate::memory;
 use crate::raft::runtime::blocking;
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
 use crate::storage::{DataDir, Identity, OnDurable, RaftLog, Record};
@@ -21,7 +22,10 @@ use super::traced::TraceContexts;
 use super::votes::Votes;
 
 /// The byte limit of one read, so that a message to a peer stays small.
-pub(in crate::raft) const READ_BYTES_MAX: usize = 4 << 20;
+pub(in crate::raft) fn read_bytes_max() -> usize {
+    memory::limit().share(256, 4 << 20)
+}
+
 /// openraft keeps up to 2,048 entries in memory while they wait to be applied. Larger batches than this
 /// wait in the log instead.
 const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
@@ -85,7 +89,7 @@ impl LogStore {
     pub(in crate::raft) fn step_back(&self, index: u64) -> Option<LogId> {
         let distance = self.log.last_index()?.saturating_sub(index);
         let earlier = index.checked_sub(distance.max(1))?;
-        Some(self.read(earlier, earlier + 1, READ_BYTES_MAX).ok()?.first()?.log_id)
+        Some(self.read(earlier, earlier + 1, read_bytes_max()).ok()?.first()?.log_id)
     }
 
     /// Completes an entry from [`RaftLogReader::entries_stream`], which omits large batches.
@@ -133,10 +137,10 @@ impl LogStore {
 }
 
 fn without_large_batch(mut entry: Entry) -> Entry {
-    if let EntryPayload::Normal(command) = &mut entry.payload
-        && command.0.len() > WAITING_BATCH_BYTES_MAX
-    {
-        command.0 = Bytes::new();
+    if let EntryPayload::Normal(command) = &mut entry.payload {
+        let is_large = command.0.len() > memory::limit().share(64 * 2048, WAITING_BATCH_BYTES_MAX);
+        // A copy, because the batch may be a slice of a large message.
+        command.0 = if is_large { Bytes::new() } else { Bytes::copy_from_slice(&command.0) };
     }
     entry
 }
@@ -159,7 +163,7 @@ pub(in crate::raft) fn last_log_id(log: &RaftLog) -> io::Result<Option<LogId>> {
 
 /// The entry at `index`; `None`: it was compacted, or does not exist yet.
 pub(super) fn entry_at(log: &RaftLog, index: u64) -> io::Result<Option<Entry>> {
-    let records = log.read(index..index + 1, READ_BYTES_MAX).map_err(io::Error::other)?;
+    let records = log.read(index..index + 1, read_bytes_max()).map_err(io::Error::other)?;
     records.into_iter().next().map(|record| convert::decode_entry(record.bytes)).transpose()
 }
 
@@ -209,7 +213,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             }
             #[cfg(test)]
             log.until_readable(rest.start).await;
-            let entries = log.read(rest.start, rest.end, READ_BYTES_MAX)?;
+            let entries = log.read(rest.start, rest.end, read_bytes_max())?;
             let Some(last) = entries.last() else {
                 if log.log.last_index() < Some(rest.start) {
                     return Ok(None);
@@ -229,7 +233,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         #[cfg(test)]
         self.until_readable(start).await;
-        let entries = self.read(start, end, READ_BYTES_MAX)?;
+        let entries = self.read(start, end, read_bytes_max())?;
         let follows = entries.first().is_some_and(|first| first.log_id.index == start);
         Ok(if follows { entries } else { Vec::new() })
     }

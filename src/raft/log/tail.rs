@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 
+use crate::memory;
 use crate::raft::types::Entry;
 
 /// The cache size in encoded bytes. The newest entry is kept whatever its size.
@@ -38,7 +39,7 @@ impl LogTail {
             cache.bytes += bytes + ENTRY_OVERHEAD;
             cache.entries.push_back((entry, bytes));
         }
-        while cache.bytes > BYTES_MAX && cache.entries.len() > 1 {
+        while cache.bytes > memory::limit().share(64, BYTES_MAX) && cache.entries.len() > 1 {
             cache.drop_oldest();
         }
     }

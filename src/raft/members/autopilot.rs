@@ -113,7 +113,8 @@ impl Autopilot<'_> {
     fn observe(&mut self, metrics: &Metrics) {
         let membership = metrics.membership_config.membership();
         let now = Instant::now();
-        let caught_up = |id: u64| lag_reason(metrics, id).is_none();
+        let core = &self.members.core;
+        let caught_up = |id: u64| lag_reason(metrics, id).or_else(|| core.too_small(id)).is_none();
         let learners: BTreeSet<u64> = membership.non_write_voter_ids().collect();
         self.caught_up.retain(|id, _| learners.contains(id) && caught_up(*id));
         for id in learners.into_iter().filter(|id| caught_up(*id)) {

@@ -69,7 +69,7 @@ impl Members {
         if voters.contains(&id) {
             return Ok(());
         }
-        if let Some(lag) = lag_reason(metrics, id) {
+        if let Some(lag) = self.core.too_small(id).or_else(|| lag_reason(metrics, id)) {
             return Err(Retryable(format!("{name} (node {node}) cannot vote yet: {lag}")));
         }
         let same_name = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::group::BatchFormat;
+use crate::memory::{self, Limit};
 use crate::pb::internal::v1;
 use crate::raft::peers::followers::QUORUM_AGE_UNKNOWN;
 use crate::raft::peers::info::lineage_to_pb;
@@ -37,6 +38,7 @@ impl NodeState {
             bootstrap_expect: u32::try_from(self.options.expect).unwrap_or(u32::MAX),
             version: BuildInfo::current().version.to_owned(),
             batch_format_max: BatchFormat::NEWEST.number(),
+            memory_limit: Some(memory::limit().0).filter(|it| *it < Limit::NONE.0),
             sees: sees.into_iter().collect(),
             listed,
             cluster_id: if holds_cluster { self.identity.cluster.to_vec() } else { vec![] }.into(),
@@ -88,7 +90,7 @@ impl NodeState {
             last_log_term: running.last_log().map(|id| id.leader_id.term),
             durable_index: running.durable_index(),
             applied_index,
-            digest,
+            digest: digest.to_be_bytes().to_vec().into(),
             agrees_with: table.agreeing().into_iter().collect(),
             differs_from: table.differing().into_iter().collect(),
             disk_short: !running.disk_space.has_headroom(),
@@ -96,6 +98,7 @@ impl NodeState {
             disk_full: running.disk_space.check().is_err(),
             uncommitted_ms: convert::millis(running.stall.duration()),
             commits_slowly: running.stall.is_slow(),
+            measured_capacity: memory::measured_capacity(),
             ..self.describe(table)
         }
     }

@@ -38,6 +38,7 @@ use crate::raft::peers::link_monitor;
 use crate::raft::peers::network::Network;
 use crate::raft::peers::table::PeerTable;
 use crate::raft::recovery::recovered::Recovered;
+use crate::raft::requests::admission::Admission;
 use crate::raft::requests::committer::Committer;
 use crate::raft::requests::job_limits::{JobLimiter, QuotaLookup};
 use crate::raft::requests::proposer::Proposer;
@@ -159,6 +160,7 @@ impl Running {
             formats: formats.clone(),
             limits: options.limits,
             job_limiter: JobLimiter::new(options.job_limits),
+            admission: Admission::new(),
             log: Arc::downgrade(&log),
             metrics: options.metrics,
             log_access: RwLock::default(),

@@ -81,7 +81,8 @@ impl OfflineReplica {
 
     /// The state as a snapshot file of the old cluster. Needs a Tokio runtime.
     pub(crate) fn export(&self) -> SnapshotExport {
-        SnapshotExport::start(&self.machine, self.identity.cluster, u32::MAX)
+        let state = (self.machine.view(), self.machine.last_applied());
+        SnapshotExport::start(state, self.identity.cluster, u32::MAX)
     }
 
     /// Makes this replica the only voter of a new cluster, with a new node id and its full state.
@@ -104,14 +105,13 @@ impl OfflineReplica {
         let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
         let sources = Some(clusters_of(&data_dir, &identity)?);
         let identity = new_identity(&identity.name);
-        let mut items = Restore::new(identity.cluster);
+        let mut items = Restore::under_new_key(identity.cluster);
         let inconsistent = |err: crate::group::RestoreError| {
             ReplicaError::Untrusted(format!("the state is inconsistent: {err}; this is a bug"))
         };
-        for item in machine.view().items() {
-            items.push(&item.key, &item.value).map_err(inconsistent)?;
-        }
+        let view = machine.view();
         drop(machine);
+        view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
         let store = items.finish_under_new_key().map_err(inconsistent)?;
         Ok((identity, InitialState { store, applied, term, sources, replaces_sources: true }))
     }

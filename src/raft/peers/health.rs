@@ -34,10 +34,20 @@ pub(in crate::raft) enum NoReport {
 }
 
 impl PeerTable {
-    /// Resets the member records to their persisted durable indexes. Called before Raft starts.
-    pub(in crate::raft) fn reset_members(&self, known: &PeerDurableIndexes) {
+    /// Resets the member records to their persisted durable indexes and memory limits.
+    /// Called before Raft starts.
+    pub(in crate::raft) fn reset_members(&self, known: &PeerDurableIndexes, limits: &[(u64, u64)]) {
         let health = |index| MemberHealth { known_index: index, ..MemberHealth::default() };
-        self.lock().members = known.iter().map(|(id, index)| (*id, health(*index))).collect();
+        let members = &mut self.lock().members;
+        *members = known.iter().map(|(id, index)| (*id, health(*index))).collect();
+        for (id, limit) in limits {
+            members.entry(*id).or_default().memory_limit = Some(*limit);
+        }
+    }
+
+    /// The node id and the last reported memory limit of each member that has one.
+    pub(in crate::raft) fn memory_limits(&self) -> Vec<(u64, u64)> {
+        self.lock().members.iter().filter_map(|(id, it)| Some((*id, it.memory_limit?))).collect()
     }
 
     /// Drops the records of removed members. An empty membership means that Raft has none yet.

@@ -31,6 +31,8 @@ pub(super) struct MemberHealth {
     pub(super) failing_since: Option<Instant>,
     /// The highest log index that is known to be committed and durable on the member.
     pub(super) known_index: u64,
+    /// Its last reported memory limit, which this replica also remembers across restarts.
+    pub(super) memory_limit: Option<u64>,
 }
 
 impl MemberHealth {
@@ -50,6 +52,7 @@ impl MemberHealth {
         let now = Instant::now();
         match response {
             Ok(response) => {
+                self.memory_limit = response.memory_limit;
                 self.known_index = self.known_index.max(response.durable_index.min(committed));
                 let is_new = self.failure.take().is_some() || self.failing_since.is_none();
                 self.failing_since = match response.cannot_follow.is_empty() {

@@ -4,6 +4,7 @@
 //! peer is never mistaken for another replica that had the same address.
 
 mod appends;
+pub(super) mod capacity;
 mod commit_notices;
 pub(super) mod connections;
 pub(super) mod core;

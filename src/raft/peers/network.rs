@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::internal::v1;
-use crate::raft::log::store::LogStore;
+use crate::raft::log::store::{LogStore, read_bytes_max};
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::timings::DISK_TIMEOUT;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
@@ -143,8 +143,16 @@ impl Connection {
             let (spans, traces) = start_replication_spans(&request.entries, &member);
             let request =
                 v1::AppendRequest { quorum_age_ms, traces, ..convert::append_to_pb(&request) };
-            tracker.record_sent(request.encoded_len() as u64, spans);
-            request
+            let bytes = request.encoded_len();
+            tracker.record_sent(bytes as u64, spans);
+            (request, bytes)
+        });
+        // Both ends keep the buffers of a stream's largest request, so a large one ends it. openraft then
+        // opens the next stream.
+        let requests = stream::unfold(Some(requests), async |requests| {
+            let mut requests = requests?;
+            let (request, bytes) = requests.next().await?;
+            Some((request, (bytes <= 2 * read_bytes_max()).then_some(requests)))
         });
         let call = self.call(APPEND_OPEN_TIMEOUT);
         let responses = self.request(self.lane, |peer| peer.append(call, requests.boxed())).await;

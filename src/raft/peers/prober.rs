@@ -101,14 +101,13 @@ impl Prober {
         self.table.set_local(&probe.me);
         self.refresh_targets(&probe).await;
         let sample = probe.me.committed.filter(|_| probe.is_full);
-        let (applied_index, digest) =
-            probe.raft.as_ref().map(|raft| raft.machine.digest()).unwrap_or_default();
+        let (applied_index, digest) = probe.raft.as_ref().map(|raft| raft.machine.digest()).unzip();
         let request = v1::IdentifyRequest {
             sees: probe.sender.sees.clone(),
             committed: sample.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: sample.map_or(0, |sample| sample.crc),
-            applied_index,
-            digest,
+            applied_index: applied_index.unwrap_or(0),
+            digest: digest.map(|it| it.to_be_bytes().to_vec().into()).unwrap_or_default(),
             sender: Some(probe.sender.clone()),
             answered: self.responders.clone(),
         };

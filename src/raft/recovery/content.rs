@@ -9,8 +9,8 @@ use std::path::Path;
 use crate::group::{GroupStore, Restore};
 use crate::raft::error::Error;
 use crate::raft::state::last_applied::LastApplied;
+use crate::raft::state::pieces::LAST_APPLIED_KEY;
 use crate::raft::state::snapshots;
-use crate::raft::state::writer::LAST_APPLIED_KEY;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{
     self, CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
@@ -79,8 +79,10 @@ impl DiskContent {
             loaded => loaded.transpose()?.unwrap_or_default(),
         };
         let needed = purged.max(newest.as_ref().map(|file| file.index));
+        // An outdated state is freed before the snapshot is loaded.
+        let loaded = loaded.filter(|checkpoint| checkpoint.last_applied.index() >= needed);
         let (checkpoint, db) = match (loaded, &newest) {
-            (Some(checkpoint), _) if checkpoint.last_applied.index() >= needed => (checkpoint, db),
+            (Some(checkpoint), _) => (checkpoint, db),
             // The database does not hold the recovered state, so it is rebuilt.
             (_, Some(file)) => (from_snapshot(file, hash_key)?, None),
             // No checkpoint yet: both the state and the database are empty.
@@ -108,17 +110,24 @@ pub(in crate::raft) fn load_state(
     data_dir: &DataDir,
     hash_key: [u8; 16],
 ) -> Result<(Option<StateDb>, Option<Checkpoint>), Error> {
-    let (db, items) = match StateDb::open(data_dir)? {
-        OpenOutcome::Loaded { db, items } => (db, items),
+    let (mut restore, mut position, mut decoded) = (Restore::new(hash_key), None, None);
+    let mut visit = |(key, value): storage::Item| {
+        let is_intact = decoded.get_or_insert(Ok(())).is_ok();
+        if key == LAST_APPLIED_KEY {
+            position = Some(value);
+        } else if is_intact {
+            decoded = Some(restore.push(&key, &value));
+        }
+    };
+    let db = match StateDb::open(data_dir, &mut visit)? {
+        OpenOutcome::Loaded(db) => db,
         OpenOutcome::Rebuild { db, reason } => {
             tracing::warn!(reason, "the state database was set aside; rebuilding it");
             return Ok((Some(db), None));
         }
     };
-    if items.is_empty() {
-        return Ok((Some(db), None));
-    }
-    match decode_checkpoint(items, hash_key) {
+    let Some(decoded) = decoded else { return Ok((Some(db), None)) };
+    match decoded.map_err(io::Error::other).and_then(|()| finish_checkpoint(restore, position)) {
         Ok(checkpoint) => Ok((Some(db), Some(checkpoint))),
         Err(reason) => {
             tracing::warn!(%reason, "the state database is inconsistent; rebuilding it");
@@ -127,17 +136,9 @@ pub(in crate::raft) fn load_state(
     }
 }
 
-fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> io::Result<Checkpoint> {
-    let mut restore = Restore::new(hash_key);
-    let mut last_applied = None;
-    for (key, value) in items {
-        if key == LAST_APPLIED_KEY {
-            last_applied = Some(LastApplied::decode(&value)?);
-        } else {
-            restore.push(&key, &value).map_err(io::Error::other)?;
-        }
-    }
-    let last_applied = last_applied.ok_or_else(|| io::Error::other("it has no log position"))?;
+fn finish_checkpoint(restore: Restore, position: Option<Vec<u8>>) -> io::Result<Checkpoint> {
+    let position = position.ok_or_else(|| io::Error::other("it has no log position"))?;
+    let last_applied = LastApplied::decode(&position)?;
     Ok(Checkpoint { store: restore.finish().map_err(io::Error::other)?, last_applied })
 }
 

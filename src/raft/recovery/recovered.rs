@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use openraft::EntryPayload;
 
 use crate::raft::error::Error;
-use crate::raft::log::store::{LogStore, READ_BYTES_MAX, last_log_id};
+use crate::raft::log::store::{LogStore, last_log_id, read_bytes_max};
 use crate::raft::served::is_client_change;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::{Machine, decode};
@@ -197,7 +197,7 @@ pub(in crate::raft) fn for_each_record(
     mut visit: impl FnMut(Record) -> Result<(), Error>,
 ) -> Result<(), Error> {
     while log.last_index() >= Some(next) {
-        let records = log.read(next..u64::MAX, READ_BYTES_MAX)?;
+        let records = log.read(next..u64::MAX, read_bytes_max())?;
         let Some(last) = records.last() else { break };
         next = last.index + 1;
         records.into_iter().try_for_each(&mut visit)?;

@@ -8,11 +8,13 @@ use tokio::time::Instant;
 use super::Replica;
 use super::read::{self, Consistency, ReadResult};
 use super::timeouts::diagnose;
+use crate::group::Footprint;
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
 use crate::pb::internal::v1::change_members_request::Change as PbChange;
 use crate::raft::error::Unavailable;
 use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
 use crate::raft::node::running::Running;
+use crate::raft::requests::admission::check_size;
 use crate::raft::requests::attempt::Applied;
 
 /// How long a request waits for a replica that is starting.
@@ -44,6 +46,7 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
+        check_size(&running, &change)?;
         self.local().mark_served([&change]);
         // A leader of 0.3.0 would ignore the fields of format 5, and its last report may predate a rollback.
         if running.machine.newest_format() < Some(BatchFormat::V5)
@@ -72,6 +75,7 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Vec<Result<Applied, Unavailable>>, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
+        mutations.iter().try_for_each(|it| check_size(&running, &it.change))?;
         self.local().mark_served(mutations.iter().map(|it| &it.change));
         let started = Instant::now();
         let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
@@ -127,6 +131,18 @@ impl Replica {
         match self.maybe_running() {
             Some(running) => running.machine.view(),
             None => crate::group::GroupStore::new([0; 16]).view(),
+        }
+    }
+
+    /// The estimated memory of the local state.
+    pub(crate) fn footprint(&self) -> Footprint {
+        self.maybe_running().map(|running| running.machine.footprint()).unwrap_or_default()
+    }
+
+    /// Frees the lists of the groups that earlier requests have deleted. Blocks.
+    pub(crate) fn forget_deletions(&self) {
+        if let Some(running) = self.maybe_running() {
+            running.machine.forget_deletions();
         }
     }
 

@@ -4,18 +4,23 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use crate::group::View;
+use crate::memory::{self, Use};
 use crate::storage::encode_snapshot;
 
 use super::Replica;
 use super::read::Consistency;
 use crate::raft::error::Unavailable;
-use crate::raft::state::machine::Machine;
+use crate::raft::state::last_applied::LastApplied;
 
 /// Snapshot blocks that are encoded ahead of the network.
 const BLOCKS_AHEAD: usize = 2;
+/// An export keeps replaced groups in memory. It may hold up applying for this many shortages: about 5 s.
+const PATIENCE: u32 = 50;
 
 /// A snapshot file that is encoded while it is sent. A truncated stream lacks the footer, so it is
 /// never mistaken for a valid snapshot.
@@ -44,24 +49,24 @@ impl Replica {
     pub(crate) fn export_stale(&self, max_format: u32) -> Result<SnapshotExport, Unavailable> {
         let running = self.running()?;
         let age = running.staleness();
-        let export = SnapshotExport::start(&running.machine, running.identity.cluster, max_format);
+        let state = running.machine.view_at().ok_or_else(Unavailable::installing)?;
+        let export = SnapshotExport::start(state, running.identity.cluster, max_format);
         Ok(SnapshotExport { age, ..export })
     }
 }
 
 impl SnapshotExport {
-    /// Starts to encode the current state of a state machine. Needs a Tokio runtime.
+    /// Starts to encode a state. Needs a Tokio runtime.
     pub(in crate::raft) fn start(
-        machine: &Machine,
+        (view, last_applied): (View, LastApplied),
         cluster: [u8; 16],
         max_format: u32,
     ) -> SnapshotExport {
-        let (view, last_applied) = machine.view_at();
         let (index, term) = last_applied.index_and_term();
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
         // The task ends at the end of the file, or when the receiver is dropped.
         tokio::task::spawn_blocking(move || {
-            let out = ChannelWriter(sender);
+            let out = ChannelWriter { sender, patience: PATIENCE };
             let meta = last_applied.encode_with_cluster(cluster);
             let written = if view.newest_format().is_some_and(|it| it.number() > max_format) {
                 encode_snapshot(out, (index, term), &meta, view.portable_items(cluster))
@@ -78,13 +83,28 @@ impl SnapshotExport {
 }
 
 /// Sends each write to a channel, as one block of the file.
-struct ChannelWriter(mpsc::Sender<Bytes>);
+struct ChannelWriter {
+    sender: mpsc::Sender<Bytes>,
+    patience: u32,
+}
 
 impl io::Write for ChannelWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let sent = self.0.blocking_send(Bytes::copy_from_slice(bytes));
-        sent.map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the client disconnected"))?;
-        Ok(bytes.len())
+        Handle::current().block_on(async {
+        while self.patience > 0 {
+            tokio::select! {
+                biased;
+                permit = self.sender.reserve() => {
+                    let permit = permit.map_err(|_| io::Error::other("the client disconnected"))?;
+                    permit.send(Bytes::copy_from_slice(bytes));
+                    return Ok(bytes.len());
+                }
+                () = memory::next_shortage() => {}
+            }
+            self.patience -= u32::from(memory::is_waiting(Use::Writing));
+        }
+        Err(io::Error::other("the client reads too slowly, and memory is short"))
+    })
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -39,11 +39,11 @@ pub(in crate::raft) async fn read(
     deadline: Instant,
 ) -> Result<ReadResult, Unavailable> {
     let Consistency::Stale(max) = consistency else {
-        return Ok(read_local(running, catch_up(running, deadline).await?, None));
+        return read_local(running, catch_up(running, deadline).await?, None);
     };
     let age = running.staleness();
     if age.is_some_and(|age| age <= max) {
-        return Ok(read_local(running, running.metrics().current_term, age));
+        return read_local(running, running.metrics().current_term, age);
     }
     // The limit may be shorter than the time between two heartbeats of a healthy leader.
     let started = Instant::now();
@@ -51,7 +51,7 @@ pub(in crate::raft) async fn read(
     if age.is_some_and(|age| may_have_healthy_leader(age, timeout))
         && let Ok(term) = catch_up(running, deadline.min(started + timeout)).await
     {
-        return Ok(read_local(running, term, Some(Duration::ZERO)));
+        return read_local(running, term, Some(Duration::ZERO));
     }
     Err(Unavailable::TooStale { age, max })
 }
@@ -61,7 +61,7 @@ pub(super) async fn refresh(running: &Running, deadline: Instant) -> Option<Read
     let timeout = running.timing.election;
     running.leaderless_for().filter(|silence| may_have_healthy_leader(*silence, timeout))?;
     let term = catch_up(running, deadline.min(Instant::now() + 4 * timeout)).await.ok()?;
-    Some(read_local(running, term, Some(Duration::ZERO)))
+    read_local(running, term, Some(Duration::ZERO)).ok()
 }
 
 /// Whether a state of this age is normal under an idle leader. A heartbeat reports the quorum of the
@@ -83,9 +83,13 @@ async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailab
     Ok(term)
 }
 
-fn read_local(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
-    let (view, last_applied) = running.machine.view_at();
-    ReadResult { view, index: last_applied.index().unwrap_or(0), term, age }
+fn read_local(
+    running: &Running,
+    term: u64,
+    age: Option<Duration>,
+) -> Result<ReadResult, Unavailable> {
+    let (view, last_applied) = running.machine.view_at().ok_or_else(Unavailable::installing)?;
+    Ok(ReadResult { view, index: last_applied.index().unwrap_or(0), term, age })
 }
 
 #[cfg(test)]

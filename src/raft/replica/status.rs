@@ -3,11 +3,12 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::raft::peers::capacity::Capacity;
 use crate::telemetry::{HealthIssue, StateGauges};
 
 use crate::raft::fault::Fault;
 use crate::raft::health::diagnosis::Finding;
-use crate::raft::health::members::{MemberStatus, Role, local_applied, members, target_voters};
+use crate::raft::health::members::{MemberStatus, Role, members, target_voters};
 use crate::raft::leader::upgrade::UpgradePhase;
 use crate::raft::node::running::Running;
 use crate::raft::node::state::{NodeState, Phase};
@@ -50,6 +51,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) voters_wanted: u64,
     /// How many more voters can fail before the quorum is lost.
     pub(crate) failure_tolerance: u64,
+    /// `None` without a memory limit, or if Raft is not running.
+    pub(crate) memory: Option<Capacity>,
     /// What this replica waits for, if Raft is not running.
     pub(crate) waits_for: Option<String>,
     /// Its node id and peer address, if Raft is not running.
@@ -77,7 +80,7 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
     // Read the lowest index first, so that they stay ordered while all of them advance.
     let purged = running.log.purged_index();
     let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
-    let (applied_index, digest) = local_applied(running);
+    let (applied_index, digest) = running.machine.digest();
     let metrics = running.metrics();
     let committed = metrics.local_committed.map_or(0, |id| id.index);
     let last = running.log.last_index().unwrap_or(0).max(snapshot);
@@ -111,6 +114,7 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
         digest,
         checkpoint: running.machine.checkpoint(),
         log: Some(log),
+        memory: running.capacity().if_limited(),
         healthy,
         voters_wanted: target_voters(running, &metrics) as u64,
         failure_tolerance: if healthy { failure_tolerance(running, &up, voters) as u64 } else { 0 },
@@ -227,6 +231,8 @@ pub(in crate::raft) fn gauges(running: &Running, troubles: &[Finding]) -> StateG
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.disk_space.free(),
         disk_reserve_bytes: running.disk_space.reserve(),
+        memory_used: Some(running.capacity().used()),
+        memory_capacity: running.capacity().if_limited().map(|it| it.total()),
         log_format: Some(upgrade.format.number()),
         downgrade_window_left: match upgrade.phase {
             UpgradePhase::Finished => Some(Duration::ZERO),

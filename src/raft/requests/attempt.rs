@@ -104,6 +104,7 @@ fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
                 | Unavailable::Stalled(_)
                 | Unavailable::ShuttingDown
                 | Unavailable::Starting(_)
+                | Unavailable::TooLarge(_)
                 | Unavailable::TooStale { .. } => (Kind::NotProposed, (0, 0)),
                 Unavailable::NotUpgraded(_) => (Kind::NotUpgraded, (0, 0)),
                 Unavailable::DiskFull { free, needed } => (Kind::DiskFull, (free, needed)),

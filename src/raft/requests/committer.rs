@@ -25,7 +25,7 @@ use crate::pb::internal::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer};
-use crate::raft::log::backpressure::wait_for_capacity;
+use crate::raft::log::backpressure::{make_room, wait_for_capacity};
 use crate::raft::peers::core::Core;
 use crate::raft::runtime::blocking;
 use crate::raft::transport::{CallError, Lane};
@@ -35,6 +35,7 @@ use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
 
+use super::admission::{Admission, Withheld};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::job_limits::JobLimiter;
 use super::older_format::{downgrade, import_of};
@@ -43,6 +44,7 @@ use super::{pending::PendingChange, spans::BatchSpan};
 /// How long changes that set no expiry time wait for the other voters to report their clocks.
 const CLOCK_WAIT: Duration = Duration::from_secs(2);
 const NO_QUORUM: &str = "the leader cannot reach a quorum";
+const NO_MEMORY: &str = "earlier pushes are using the memory for log entries (--limits.memory)";
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
@@ -50,6 +52,7 @@ pub(in crate::raft) struct Committer {
     pub(in crate::raft) formats: Arc<FormatSelector>,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) job_limiter: JobLimiter,
+    pub(in crate::raft) admission: Admission,
     pub(in crate::raft) log: Weak<RaftLog>,
     pub(in crate::raft) metrics: telemetry::Metrics,
     /// Writers take this lock shared, except one that must know the exact state its entry applies to.
@@ -120,7 +123,8 @@ impl Committer {
         let Limits { groups, series, state_bytes, .. } = self.limits;
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
-        let hash_key = self.core.machine.next_hash_key(format);
+        let hash_key =
+            self.core.machine.next_hash_key(format).filter(|_| self.core.capacity().can_rehash());
         Some(BatchHeader { format, hash_key, at, agreed_at, limits })
     }
 
@@ -159,6 +163,10 @@ impl Committer {
         deadline: Instant,
     ) -> Attempt {
         let count = waiting.len();
+        let Ok(_share) = timeout_at(deadline, self.admission.enter(&self.core, waiting)).await
+        else {
+            return Attempt::retry(count, false, NO_MEMORY);
+        };
         match leader {
             Leader::Local(me) => tokio::select! {
                 biased;
@@ -212,15 +220,7 @@ impl Committer {
         let reserved =
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
         let fitting: Vec<_> = reserved.map(|(w, _)| w).collect();
-        let written = if fitting.is_empty() {
-            Attempt::retry(0, false, NO_QUORUM)
-        } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
-            Box::pin(self.write_with_imports(header, &fitting, deadline)).await
-        } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
-            self.write(header, &fitting, deadline).await.0
-        } else {
-            Attempt::retry(fitting.len(), false, "the log is overloaded")
-        };
+        let written = self.write_admitted(header, fitting, deadline).await;
         let mut results = written.results.into_iter();
         let result_for = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
@@ -232,6 +232,51 @@ impl Committer {
         };
         let results = reservations.into_iter().filter_map(result_for).collect();
         Attempt { results, detail: written.detail }
+    }
+
+    /// Appends the changes for which every voter has memory.
+    async fn write_admitted(
+        &self,
+        header: BatchHeader,
+        mut waiting: Vec<&PendingChange>,
+        deadline: Instant,
+    ) -> Attempt {
+        let judged = timeout_at(deadline, self.admission.judge(&self.core, header, &waiting)).await;
+        let Ok((withheld, reservation)) = judged else {
+            return Attempt::retry(waiting.len(), false, NO_MEMORY);
+        };
+        let mut verdicts = withheld.iter();
+        waiting.retain(|_| verdicts.next().is_none_or(Option::is_none));
+        let records = withheld.iter().flatten().flat_map(|it| &it.record);
+        let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).chain(records).collect();
+        let mut written = if mutations.is_empty() {
+            Attempt::retry(0, false, NO_QUORUM)
+        } else if header.format < BatchFormat::V4 && waiting.iter().any(|w| import_of(w).is_some())
+        {
+            Box::pin(self.write_with_imports(header, &waiting, deadline)).await
+        } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
+            self.append(header, &mutations, &waiting, None, deadline).await.0
+        } else {
+            Attempt::retry(waiting.len(), false, "the log is overloaded")
+        };
+        if written.results.iter().any(|it| matches!(it, MutationResult::Retry { proposed: true })) {
+            reservation.hold_until_applied(&self.core);
+        }
+        // An entry proves that the state which a push was found invalid against is current.
+        let failure = written
+            .results
+            .iter()
+            .find(|it| !matches!(it, MutationResult::Decided(Ok(_))))
+            .cloned();
+        written.results.truncate(waiting.len());
+        for (at, verdict) in withheld.into_iter().enumerate() {
+            let Some(Withheld { outcome, .. }) = verdict else { continue };
+            let failure = failure.clone().filter(|_| matches!(outcome, Outcome::Rejected(_)));
+            let (index, term) = self.core.machine.last_applied().index_and_term();
+            let applied = Applied { outcome, index, term, repeat: false, remarks: Vec::new() };
+            written.results.insert(at, failure.unwrap_or(MutationResult::Decided(Ok(applied))));
+        }
+        written
     }
 
     /// Writes a batch with imports in a format that does not support them.
@@ -249,7 +294,8 @@ impl Committer {
         };
         // Written even if it is empty: once it is applied, so is everything proposed before it.
         let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
-        let (first, mut last) = self.write(header, &others, deadline).await;
+        let mutations: Vec<_> = others.iter().map(|w| &w.mutation).collect();
+        let (first, mut last) = self.append(header, &mutations, &others, None, deadline).await;
         let mut other_results = first.results.into_iter();
         let mut detail = first.detail;
         let mut results = Vec::with_capacity(waiting.len());
@@ -298,18 +344,8 @@ impl Committer {
         }
     }
 
-    /// Writes one entry with these changes. Also returns its log id, if it was applied.
-    async fn write(
-        &self,
-        header: BatchHeader,
-        waiting: &[&PendingChange],
-        deadline: Instant,
-    ) -> (Attempt, Option<LogId>) {
-        let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).collect();
-        self.append(header, &mutations, waiting, None, deadline).await
-    }
-
     /// Writes one entry with `mutations` on behalf of `waiting`. With `after`, only in that entry's term.
+    /// Also returns its log id, if it was applied.
     async fn append(
         &self,
         header: BatchHeader,
@@ -326,6 +362,7 @@ impl Committer {
         let job_limits = self.job_limiter.for_entry(header.format, mutations);
         let bytes = encode_batch(&header, mutations.iter().copied().chain(&job_limits));
         batch.span.set_number("quorumgate.changes", count).set_number(key::BYTES, bytes.len());
+        let _lease = make_room(bytes.len()).await;
         let command = Command(bytes, batch.span.context().clone());
         let failed = match timeout_at(deadline, self.client_write(command, after)).await {
             Ok(Ok(Ok(response))) => {

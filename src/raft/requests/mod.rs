@@ -4,6 +4,7 @@
 //! retried; a read index covers everything acknowledged before the read. Never: a request is delayed
 //! to fill a batch, or an unknown outcome is reported as a failure.
 
+pub(super) mod admission;
 pub(super) mod attempt;
 mod batch;
 pub(super) mod committer;

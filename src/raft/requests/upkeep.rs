@@ -1,6 +1,7 @@
 //! Proposes maintenance entries: the first one of a new log format, and those that set the hash key.
 
 use std::sync::Arc;
+use std::sync::Once;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -57,6 +58,14 @@ async fn upgrade(committer: &Committer) -> Option<Change> {
 /// The next step of setting the hash key: announce a key, or once prepared, write an entry to carry it.
 async fn rehash(committer: &Committer) -> Option<Change> {
     let machine = Arc::clone(&committer.core.machine);
+    if !committer.core.capacity().can_rehash() {
+        static LOGGED: Once = Once::new();
+        LOGGED.call_once(|| {
+            tracing::warn!("rehashing is postponed until the memory is less than half full");
+        });
+        machine.rehash.discard();
+        return None;
+    }
     if machine.rehash.announced().is_none() {
         // A small state gets its key with the next entry.
         let is_due = machine.newest_format() >= Some(BatchFormat::V4) && !machine.is_small();

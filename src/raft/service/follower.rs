@@ -7,11 +7,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::{Either, ready};
 use futures_util::stream::unfold;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
+
 use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
@@ -19,7 +21,9 @@ use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::internal::v1;
 use crate::raft::fault::Fault;
 use crate::raft::leader::contact::{self, LeaderContact};
-use crate::raft::log::backpressure::{WAITING_APPENDS_MAX, wait_for_capacity};
+use crate::raft::log::backpressure::{
+    Unacknowledged, WAITING_APPENDS_MAX, make_room, wait_for_capacity,
+};
 use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
 use crate::raft::peers::followers::{QUORUM_AGE_UNKNOWN, has_quorum};
@@ -106,9 +110,11 @@ pub(in crate::raft) fn append(
     requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
 ) -> ResponseStream<v1::AppendResponse> {
     // An idle stream must not keep a stopped Raft in memory.
-    let state = (Box::pin(requests), Arc::downgrade(running), None);
-    let accepted = unfold(state, move |(mut requests, weak, guard)| async move {
+    let state = (Box::pin(requests), Arc::downgrade(running), None, Unacknowledged::new());
+    let accepted = unfold(state, move |(mut requests, weak, guard, window)| async move {
         let request = requests.next().await?.ok()?;
+        let bytes = request.entries.iter().flat_map(|it| &it.batch).map(Bytes::len).sum();
+        let held = (window.admit(bytes).await?, make_room(bytes).await);
         let running = weak.upgrade()?;
         let request = accept(&running, route, request).await?;
         let guard = guard.or_else(|| running.exits.on_stream(request.vote, route.process));
@@ -116,9 +122,9 @@ pub(in crate::raft) fn append(
             Either::Left(ready(Ok(Ok(request.prev_log_id))))
         } else {
             // The first poll must submit the request, or a later one could overtake it.
-            Either::Right(unconstrained(submit(running.raft.clone(), request)))
+            Either::Right(unconstrained(submit(running.raft.clone(), request, held)))
         };
-        Some((result, (requests, weak, guard)))
+        Some((result, (requests, weak, guard, window)))
     });
     // Entries are applied before they are durable, so reading ahead keeps scrapes off a slow disk.
     let results = Some(pipelined(accepted, WAITING_APPENDS_MAX).boxed());
@@ -200,6 +206,10 @@ fn confirm_heartbeat(running: &Running, request: &AppendRequest) -> bool {
 }
 
 /// Passes a request to openraft, and waits until it is durable or rejected.
-async fn submit(raft: Raft, request: AppendRequest) -> Result<AppendResult, CallError> {
+async fn submit(
+    raft: Raft,
+    request: AppendRequest,
+    _held: impl Send,
+) -> Result<AppendResult, CallError> {
     raft.append_entries(request).await.map_err(|err| CallError::Failed(err.to_string()))
 }

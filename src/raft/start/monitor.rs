@@ -168,7 +168,9 @@ impl Monitor {
         let stored_addresses = Arc::clone(&self.stored_addresses);
         let addresses = Some(self.prober.known_addresses(&round.me))
             .filter(|it| !it.is_empty() && *it != *stored_addresses.lock());
-        if known.is_none() && history.is_none() && addresses.is_none() {
+        let limits = Some(running.peer_table.memory_limits())
+            .filter(|it| *it != self.replica.state().metadata.memory_limits);
+        if known.is_none() && history.is_none() && addresses.is_none() && limits.is_none() {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
@@ -180,6 +182,11 @@ impl Monitor {
             if replica.state().identity.node == node {
                 let written = known.map_or(Ok(()), |it| data_dir.write_peer_durable_indexes(&it));
                 log_store_error(&throttle, written);
+                if let Some(limits) = limits {
+                    let written =
+                        replica.local().update_metadata(|it| it.memory_limits.clone_from(&limits));
+                    log_store_error(&throttle, written);
+                }
                 if let Some(History(spans)) = history {
                     let written =
                         replica.local().update_metadata(|it| it.memberships.clone_from(&spans));

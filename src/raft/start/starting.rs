@@ -139,7 +139,7 @@ impl Starting {
         let route = Route { cluster, from, to: 0, incarnation, process };
         let known = self.data_dir.peer_durable_indexes()?;
         let table = Arc::clone(replica.peer_table());
-        table.reset_members(&known);
+        table.reset_members(&known, &state.metadata.memory_limits);
         let task = tokio::spawn(async move {
             let _guard = replica.lock_start().await;
             if replica.is_stopping() {

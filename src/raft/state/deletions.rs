@@ -4,6 +4,7 @@
 //! stored: on a retry too, and if the replica that served the request has failed.
 
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 use crate::group::{Removal, RemovalCause, RemovedKeys, RequestId};
 use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
@@ -22,23 +23,29 @@ pub(super) fn audit(Removal { id, cause, keys }: &Removal, index: u64, at: UnixN
 
 /// The groups of the latest deletions by selector, newest first. The newest is kept whatever its size.
 #[derive(Default)]
-pub(super) struct Deletions(VecDeque<(RequestId, RemovedKeys)>);
+pub(super) struct Deletions(VecDeque<(RequestId, RemovedKeys, Instant)>);
 
 impl Deletions {
     pub(super) fn record(&mut self, id: RequestId, removed: RemovedKeys) {
         self.0.truncate(DELETIONS_KEPT - 1);
         let mut keys = 0;
-        self.0.retain(|(_, removed)| {
+        self.0.retain(|(_, removed, _)| {
             keys += removed.len();
             keys <= DELETED_KEYS_KEPT
         });
-        self.0.push_front((id, removed));
+        self.0.push_front((id, removed, Instant::now()));
+    }
+
+    /// Takes the deletions whose clients have had time to get their response.
+    pub(super) fn take_old(&mut self) -> Deletions {
+        let recent = self.0.partition_point(|(.., at)| at.elapsed() < Duration::from_secs(1));
+        Deletions(self.0.split_off(recent))
     }
 
     pub(super) fn get(&self, id: RequestId) -> Option<RemovedKeys> {
         self.0
             .iter()
-            .find(|(known, _)| *known == id)
-            .map(|(_, removed)| RemovedKeys::clone(removed))
+            .find(|(known, ..)| *known == id)
+            .map(|(_, removed, _)| RemovedKeys::clone(removed))
     }
 }

@@ -12,11 +12,13 @@ use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::group::{
-    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, GroupStore, HashKey, Import,
-    Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
+    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, Footprint, Forecast, GroupStore,
+    HashKey, Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, Size, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
+use crate::memory::{self, Lease};
+use crate::os::allocator;
 use crate::raft::runtime::{blocking, random::random, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
 use crate::telemetry;
@@ -26,6 +28,8 @@ use super::deletions::{self, Deletions};
 use super::rehash::{QUICK_SERIES_MAX, Rehash};
 use super::{digests::Digests, history::History, last_applied::LastApplied};
 
+const HAS_STORE: &str = "Raft stops if a snapshot fails to load";
+
 /// The state machine: the groups, and the last log entry applied to them.
 pub(in crate::raft) struct Machine {
     state: Mutex<State>,
@@ -34,11 +38,12 @@ pub(in crate::raft) struct Machine {
     pub(in crate::raft) rehash: Rehash,
     /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
-    /// The newest log format in the state, or 0. This and the next two fields mirror the state, for
+    /// The newest log format in the state, or 0. This and the next three fields mirror the state, for
     /// readers that must not wait while an entry is applied.
     newest_format: AtomicU32,
     has_hash_key: AtomicBool,
     next_deadline: AtomicI64,
+    footprint: Mutex<Footprint>,
     metrics: telemetry::Metrics,
 }
 
@@ -56,34 +61,38 @@ enum Store {
     Present(Box<GroupStore>),
     /// An expensive entry is being applied to it. This is the state before that entry.
     Lent(Box<View>),
+    /// It was freed to make room for a snapshot. Only its counts are left.
+    Freed(Box<View>),
 }
 
 impl Store {
     fn view(&self) -> View {
         match self {
             Store::Present(store) => store.view(),
-            Store::Lent(view) => View::clone(view),
+            Store::Lent(view) | Store::Freed(view) => View::clone(view),
         }
     }
 
     fn digest(&self) -> u128 {
         match self {
             Store::Present(store) => store.digest(),
-            Store::Lent(view) => view.digest(),
+            Store::Lent(view) | Store::Freed(view) => view.digest(),
         }
     }
 
-    /// The store itself. Only for the applying task, or with `Machine::store_lent` held.
-    fn get_mut(&mut self) -> &mut GroupStore {
-        let store = if let Store::Present(store) = self { Some(store) } else { None };
-        store.expect("the store is not lent")
+    /// The store itself. With `Machine::store_lent` held, it is missing only after a snapshot has failed
+    /// to load, which stops the replica.
+    fn get_mut(&mut self) -> Option<&mut GroupStore> {
+        if let Store::Present(store) = self { Some(store) } else { None }
     }
 
     /// Moves the store out, and leaves a view for readers.
-    fn lend(&mut self) -> Box<GroupStore> {
-        let lent = std::mem::replace(self, Store::Lent(Box::new(self.view())));
-        let store = if let Store::Present(store) = lent { Some(store) } else { None };
-        store.expect("one entry is applied at a time")
+    fn lend(&mut self) -> Option<Box<GroupStore>> {
+        let view = Box::new(self.get_mut()?.view());
+        match std::mem::replace(self, Store::Lent(view)) {
+            Store::Present(store) => Some(store),
+            _ => None,
+        }
     }
 }
 
@@ -121,11 +130,12 @@ impl Machine {
         metrics: telemetry::Metrics,
     ) -> Self {
         let (applied, _) = watch::channel(last_applied.index());
-        let view = store.view();
+        let (view, footprint) = (store.view(), store.footprint());
         let machine = Machine {
             next_deadline: AtomicI64::new(next_deadline(&store)),
             state: Mutex::new(State::new(store, last_applied)),
             store_lent: Mutex::default(),
+            footprint: Mutex::default(),
             rehash: Rehash::default(),
             applied,
             newest_format: AtomicU32::new(0),
@@ -133,6 +143,7 @@ impl Machine {
             metrics,
         };
         machine.record_format(&view);
+        machine.record_footprint(footprint);
         machine
     }
 
@@ -141,6 +152,61 @@ impl Machine {
         let format = view.newest_format().map_or(0, BatchFormat::number);
         self.newest_format.store(format, Ordering::Relaxed);
         self.has_hash_key.store(view.has_hash_key(), Ordering::Relaxed);
+    }
+
+    fn record_footprint(&self, footprint: Footprint) {
+        *self.footprint.lock() = footprint;
+        memory::set_state(footprint.groups + footprint.window);
+    }
+
+    pub(in crate::raft) fn footprint(&self) -> Footprint {
+        *self.footprint.lock()
+    }
+
+    /// Frees the lists of deleted groups.
+    pub(in crate::raft) fn forget_deletions(&self) {
+        let old = self.lock().deletions.take_old();
+        drop(old);
+    }
+
+    /// See [`GroupStore::forecast`]. It blocks, and holds up applying but no reader.
+    pub(in crate::raft) fn forecast<'m>(
+        &self,
+        header: BatchHeader,
+        mutations: impl Iterator<Item = &'m Mutation>,
+    ) -> Vec<Option<Forecast>> {
+        let _guard = self.store_lent.lock();
+        let Some(store) = self.lock().store.lend() else {
+            return mutations.map(|_| None).collect();
+        };
+        let forecasts = mutations.map(|mutation| store.forecast(header, mutation)).collect();
+        self.lock().store = Store::Present(store);
+        forecasts
+    }
+
+    /// Leases the memory for applying a batch, unless that is plentiful.
+    fn make_room(&self, batch: &Batch) -> Option<Lease> {
+        let state = self.footprint();
+        let changes = || batch.mutations.iter().map(|mutation| &mutation.change);
+        // The copies for replication exist already.
+        let work = |change: &Change| {
+            change.size().map_or(0, Size::work) / 2
+                + if change.is_bulk() { state.deletion } else { 0 }
+        };
+        let work = changes().map(work).max().unwrap_or(0);
+        let mut growth: u64 = changes().map(|change| change.growth_max(&state)).sum();
+        let is_large = growth > memory::limit().reserve() / 8;
+        if memory::is_plentiful(work + growth) {
+            return is_large.then(|| memory::make_room(work + growth));
+        }
+        blocking::in_place(|| {
+            if is_large {
+                let _lease = memory::make_room(work);
+                let forecasts = self.forecast(batch.terms, batch.mutations.iter());
+                growth = forecasts.iter().flatten().map(|it| it.growth).sum();
+            }
+            Some(memory::make_room(work + growth))
+        })
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -189,23 +255,25 @@ impl Machine {
     }
 
     fn apply_batch(&self, id: LogId, bytes: &Bytes) -> io::Result<Reply> {
-        if bytes.len() > BATCH_BYTES_MAX {
-            return blocking::in_place(|| Ok(self.apply_unlocked(id, &decode(id.index, bytes)?)));
-        }
-        let batch = decode(id.index, bytes)?;
+        let is_large = bytes.len() > BATCH_BYTES_MAX;
+        let decode = || decode(id.index, bytes);
+        let batch = if is_large { blocking::in_place(decode) } else { decode() }?;
+        let _lease = self.make_room(&batch);
         let mut state = self.lock();
-        if state.store.get_mut().is_expensive(&batch) {
+        // A forecast may have borrowed the store.
+        let Some(store) = state.store.get_mut().filter(|it| !is_large && !it.is_expensive(&batch))
+        else {
             drop(state);
             return Ok(blocking::in_place(|| self.apply_unlocked(id, &batch)));
-        }
-        let outcomes = state.store.get_mut().apply(id.index, &batch);
+        };
+        let outcomes = store.apply(id.index, &batch);
         Ok(self.publish(state, id, &batch, outcomes))
     }
 
     /// Applies an expensive batch outside the state lock.
     fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Reply {
         let _guard = self.store_lent.lock();
-        let mut store = self.lock().store.lend();
+        let mut store = self.lock().store.lend().expect(HAS_STORE);
         let before = store.view();
         if let Some(rekeyed) = self.rehash.finish(&before, &batch.terms) {
             store.adopt(rekeyed);
@@ -227,7 +295,8 @@ impl Machine {
         batch: &Batch,
         outcomes: Vec<Outcome>,
     ) -> Reply {
-        let store = state.store.get_mut();
+        let store = state.store.get_mut().expect(HAS_STORE);
+        self.record_footprint(store.footprint());
         if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
             self.record_format(&store.view());
         }
@@ -264,7 +333,7 @@ impl Machine {
         import: &Import,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         let _guard = self.store_lent.lock();
-        self.lock().store.get_mut().import_in_older_format(header, id, import)
+        self.lock().store.get_mut().expect(HAS_STORE).import_in_older_format(header, id, import)
     }
 
     /// The hash key for the next entry to carry, if the state has none: a random one while the state is
@@ -316,11 +385,10 @@ impl Machine {
         self.lock().digests.checkpoint()
     }
 
-    /// The applied index and the digest at that index, as reported to peers.
-    pub(in crate::raft) fn digest(&self) -> (u64, Bytes) {
+    /// The applied index and the digest at that index.
+    pub(in crate::raft) fn digest(&self) -> (u64, u128) {
         let state = self.lock();
-        let digest = Bytes::copy_from_slice(&state.store.digest().to_be_bytes());
-        (state.last_applied.index().unwrap_or(0), digest)
+        (state.last_applied.index().unwrap_or(0), state.store.digest())
     }
 
     /// Whether the local state had a peer's digest at `index`; `None`: unknown.
@@ -330,32 +398,44 @@ impl Machine {
         Some(local == u128::from_be_bytes(digest.try_into().ok()?))
     }
 
-    /// An immutable view of the state. Taking it blocks applying only for an instant.
+    /// An immutable view of the state. Taking it blocks applying only for an instant. While a snapshot is
+    /// installed, it has only counts.
     pub(in crate::raft) fn view(&self) -> View {
         self.lock().store.view()
     }
 
-    /// A view of the state, and the last entry applied to it.
-    pub(in crate::raft) fn view_at(&self) -> (View, LastApplied) {
+    /// A view of the state, and the last entry applied to it; `None` while a snapshot is installed.
+    pub(in crate::raft) fn view_at(&self) -> Option<(View, LastApplied)> {
         let state = self.lock();
-        (state.store.view(), state.last_applied.clone())
+        (!matches!(state.store, Store::Freed(_)))
+            .then(|| (state.store.view(), state.last_applied.clone()))
     }
 
     /// Takes the changes that the state database lacks. They are encoded later, while applying continues.
-    pub(super) fn take_changes(&self) -> (Dirty, LastApplied) {
+    pub(super) fn take_changes(&self) -> Option<(Dirty, LastApplied)> {
         let _guard = self.store_lent.lock();
         let mut state = self.lock();
-        (state.store.get_mut().take_dirty(), state.last_applied.clone())
+        Some((state.store.get_mut()?.take_dirty(), state.last_applied.clone()))
     }
 
-    /// Replaces the entire state with that of a received snapshot.
-    pub(in crate::raft) fn replace(&self, store: GroupStore, last_applied: LastApplied) {
-        let index = last_applied.index();
+    /// Replaces the entire state with that of a received snapshot. The old state is freed first.
+    pub(in crate::raft) fn replace(
+        &self,
+        last_applied: LastApplied,
+        load: impl FnOnce() -> io::Result<GroupStore>,
+    ) -> io::Result<()> {
+        let _guard = self.store_lent.lock();
+        let counts = Store::Freed(Box::new(self.view().counts_only()));
+        let old = std::mem::replace(&mut self.lock().store, counts);
+        drop(old);
+        allocator::trim();
+        let (store, index) = (load()?, last_applied.index());
         self.record_format(&store.view());
+        self.record_footprint(store.footprint());
         self.next_deadline.store(next_deadline(&store), Ordering::Relaxed);
-        let replaced = std::mem::replace(&mut *self.lock(), State::new(store, last_applied));
-        blocking::drop_in_background(replaced);
+        *self.lock() = State::new(store, last_applied);
         self.applied.send_replace(index);
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ mod digests;
 pub(super) mod history;
 pub(super) mod last_applied;
 pub(super) mod machine;
+pub(super) mod pieces;
 mod rehash;
 pub(super) mod snapshots;
 pub(super) mod store;

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::group::{GroupStore, Restore, View};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
+use crate::memory;
 use crate::raft::types::{SnapshotMeta, TypeConfig};
 use crate::storage::{self, SnapshotFile, Snapshots as SnapshotDir};
 use crate::time::clock::UnixNanos;
@@ -162,7 +163,9 @@ pub(in crate::raft) fn discard(path: &Path) {
 /// Reads a snapshot back into a state, verifying every part of it.
 pub(in crate::raft) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::Result<GroupStore> {
     let mut restore = Restore::new(hash_key);
-    for item in file.items().map_err(io::Error::other)? {
+    for (item, count) in file.items().map_err(io::Error::other)?.zip(0_u64..) {
+        // Readers may still hold the state that this one replaces.
+        let _lease = count.is_multiple_of(16).then(|| memory::make_room(0));
         restore.push_encoded(&item.map_err(io::Error::other)?).map_err(io::Error::other)?;
     }
     restore.finish().map_err(io::Error::other)

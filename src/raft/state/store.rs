@@ -9,6 +9,7 @@ use openraft::{OptionalSend, RaftSnapshotBuilder};
 
 use crate::group::View;
 use crate::instrument::fault_injection::{self, FailPoint};
+use crate::memory;
 use crate::raft::log::store::LogStore;
 use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
@@ -61,7 +62,8 @@ impl RaftStateMachine<TypeConfig> for StateStore {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        let (view, last_applied) = self.machine.view_at();
+        let (view, last_applied) =
+            self.machine.view_at().expect("this task also installs snapshots");
         Builder { state_store: self.clone(), view, last_applied, needed: true }
     }
 
@@ -76,9 +78,10 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         let hash_key = self.hash_key;
         let snapshots = Arc::clone(&self.snapshots);
         let installed = blocking::spawn_blocking(move || {
-            let store = snapshots::restore(&data, hash_key)?;
-            fault_injection::at(FailPoint::SnapshotInstallBefore)?;
-            machine.replace(store, last_applied);
+            machine.replace(last_applied, || {
+                let store = snapshots::restore(&data, hash_key)?;
+                fault_injection::at(FailPoint::SnapshotInstallBefore).map(|()| store)
+            })?;
             snapshots.adopt(data);
             fault_injection::at(FailPoint::SnapshotInstallAfter)?;
             Ok::<_, io::Error>(())
@@ -114,8 +117,13 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let view = self.view.clone();
         let last_applied = self.last_applied.clone();
         let snapshots = Arc::clone(&self.state_store.snapshots);
-        let written =
-            blocking::spawn_blocking(move || snapshots.write(&view, &last_applied)).await?;
+        // An item has at least one entire family, which encoding copies three times.
+        let copies = self.state_store.machine.footprint().largest_write / 4;
+        let write = move || {
+            let _lease = memory::make_room(copies);
+            snapshots.write(&view, &last_applied)
+        };
+        let written = blocking::spawn_blocking(write).await?;
         match &written {
             Ok(file) => _ = span.set_number(key::BYTES, file.bytes),
             Err(err) => span.fail(err),

@@ -13,12 +13,12 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::group::View;
 use crate::instrument::fault_injection::{self, Bug};
+use crate::memory::{self, Limit};
 use crate::storage::{self, DataDir, StateDb};
 
-use super::last_applied::LastApplied;
 use super::machine::Machine;
+use super::pieces::{WriteError, write_all, write_changes};
 use super::snapshots::Snapshots;
 
 /// How long changes are collected before they are written: at least, and at most.
@@ -27,11 +27,6 @@ const INTERVAL_MAX: Duration = Duration::from_mins(1);
 /// The interval as a multiple of the time that the last write took. This bounds the share of the CPU that
 /// the database takes: the longer the interval, the more pushes to one group make only one write.
 const INTERVAL_PER_WRITE_TIME: u32 = 200;
-/// Changes per write. sled keeps a copy of a page for each change until all are written, and freeing
-/// those fragments the heap.
-const PIECE_CHANGES: usize = 512;
-/// Bytes per write, so that only a small part of the state is encoded at once.
-const PIECE_BYTES: usize = 1 << 20;
 /// A rebuild needs this multiple of the disk space of a write, so that it is not discarded again at once.
 const REBUILD_SPACE_FACTOR: u64 = 2;
 /// Pause before a failed database is rebuilt.
@@ -44,9 +39,6 @@ const SLACK_BYTES: u64 = 32 << 20;
 const REMOVED_ITEMS_MAX: u64 = 100_000;
 /// The capacity of the command queue. Commands are rare.
 const COMMANDS_MAX: usize = 16;
-
-/// The database key of the last applied log position.
-pub(in crate::raft) const LAST_APPLIED_KEY: &[u8] = b"position";
 
 enum WriterCommand {
     /// Write everything and make it durable.
@@ -88,6 +80,7 @@ impl StateWriter {
             overhead: 0,
             disk_free_min,
             lacks_space: false,
+            lacks_memory: None,
             retry_at: Instant::now(),
             up: Arc::clone(&up),
         };
@@ -154,6 +147,8 @@ struct Thread {
     disk_free_min: u64,
     /// Whether the lack of disk space has been logged.
     lacks_space: bool,
+    /// The memory for want of which the database is disabled.
+    lacks_memory: Option<u64>,
     retry_at: Instant,
     up: Arc<AtomicBool>,
 }
@@ -162,7 +157,7 @@ impl Thread {
     fn run(mut self, commands: &Receiver<WriterCommand>) {
         let mut interval = INTERVAL_MIN;
         loop {
-            let command = commands.recv_timeout(interval);
+            let command = self.wait(commands, interval);
             if matches!(command, Ok(WriterCommand::Rebuild)) {
                 self.db = None;
                 self.retry_at = Instant::now();
@@ -188,6 +183,30 @@ impl Thread {
         }
     }
 
+    /// Waits for a command, or until the next write is due. Unwritten changes and sled's cache take memory,
+    /// so a large deletion or a shortage ends the wait.
+    fn wait(
+        &mut self,
+        commands: &Receiver<WriterCommand>,
+        interval: Duration,
+    ) -> Result<WriterCommand, RecvTimeoutError> {
+        let (start, mut largest) = (Instant::now(), 0);
+        loop {
+            largest = self.machine.footprint().groups.max(largest);
+            let command = commands.recv_timeout(INTERVAL_MIN);
+            let is_short = memory::is_short();
+            if let Some(Err(err)) = self.db.as_mut().filter(|_| is_short).map(StateDb::drop_cache) {
+                self.handle_failure(&err);
+            }
+            let is_due = is_short
+                || start.elapsed() >= interval
+                || self.machine.footprint().groups < largest / 8 * 7;
+            if is_due || !matches!(command, Err(RecvTimeoutError::Timeout)) {
+                return command;
+            }
+        }
+    }
+
     /// Writes the newly applied changes, or tries to rebuild the database if there is none.
     fn write(&mut self) {
         let Some(db) = &mut self.db else {
@@ -196,9 +215,9 @@ impl Thread {
             return self.recreate();
         };
         let written = if self.machine.last_applied().index() == self.written_index {
-            db.collect_garbage()
+            db.collect_garbage().map_err(WriteError::Failed)
         } else {
-            let (dirty, last_applied) = self.machine.take_changes();
+            let Some((mut dirty, last_applied)) = self.machine.take_changes() else { return };
             if dirty.removed_in_bulk() > REMOVED_ITEMS_MAX {
                 drop(dirty);
                 (self.db, self.retry_at) = (None, Instant::now());
@@ -210,11 +229,26 @@ impl Thread {
             }
             let Some(db) = &mut self.db else { return };
             self.written_index = last_applied.index();
-            pieces(dirty.encode(), &last_applied).try_for_each(|piece| db.write(piece))
+            write_changes(db, dirty.encode(), &last_applied)
         };
         if let Err(err) = written {
-            self.handle_failure(&err);
+            self.handle_write_error(err);
         }
+    }
+
+    fn handle_write_error(&mut self, err: WriteError) {
+        let needed = match err {
+            WriteError::Failed(err) => return self.handle_failure(&err),
+            WriteError::Memory(needed) => needed,
+        };
+        if self.lacks_memory.replace(needed).is_none() {
+            tracing::warn!(
+                needed,
+                "no memory for the state database: it is disabled until memory is freed; no push is \
+                 affected, and a restart uses the snapshot and the log"
+            );
+        }
+        self.remove();
     }
 
     /// Rebuilds a database that is mostly garbage. sled keeps the space of deleted items, and leaks
@@ -271,7 +305,8 @@ impl Thread {
     }
 
     fn recreate(&mut self) {
-        if Instant::now() < self.retry_at {
+        let lacks = |needed| !memory::fits(needed, Limit::for_caches);
+        if Instant::now() < self.retry_at || self.lacks_memory.is_some_and(lacks) {
             return;
         }
         // Free the old database's space first.
@@ -287,7 +322,7 @@ impl Thread {
             Err(err) => return self.handle_failure(&err),
         };
         // Change tracking restarts with the state that is written.
-        let (dirty, last_applied) = self.machine.take_changes();
+        let Some((dirty, last_applied)) = self.machine.take_changes() else { return };
         let view = dirty.into_view();
         match write_all(&mut db, &view, &last_applied) {
             Ok(()) => {
@@ -298,8 +333,14 @@ impl Thread {
                 if std::mem::take(&mut self.lacks_space) {
                     tracing::info!("disk space is available again; the state database was rebuilt");
                 }
+                if self.lacks_memory.take().is_some() {
+                    tracing::info!("memory is available again; the state database was rebuilt");
+                }
             }
-            Err(err) => self.handle_failure(&err),
+            Err(err) => {
+                drop((db, view));
+                self.handle_write_error(err);
+            }
         }
     }
 
@@ -321,52 +362,15 @@ impl Thread {
     }
 }
 
-/// Splits changes into pieces that are written in order. With several, the first removes the last applied
-/// position and the last restores it, so that a partial write is never mistaken for a complete one.
-fn pieces(
-    changes: impl Iterator<Item = storage::Change>,
-    last_applied: &LastApplied,
-) -> impl Iterator<Item = Vec<storage::Change>> {
-    let mut changes = changes.peekable();
-    let mut is_first = true;
-    let mut position = Some(Vec::from(last_applied.encode()));
-    std::iter::from_fn(move || {
-        position.as_ref()?;
-        let mut piece = Vec::new();
-        let mut bytes = 0;
-        while let Some((key, value)) =
-            changes.next_if(|_| piece.len() < PIECE_CHANGES && bytes < PIECE_BYTES)
-        {
-            bytes += key.len() + value.as_ref().map_or(0, Vec::len);
-            piece.push((key, value));
-        }
-        let is_last = changes.peek().is_none();
-        if std::mem::take(&mut is_first) || is_last {
-            piece.push((LAST_APPLIED_KEY.to_vec(), position.take_if(|_| is_last)));
-        }
-        Some(piece)
-    })
-}
-
-/// Writes the entire state to an empty database.
-pub(in crate::raft) fn write_all(
-    db: &mut StateDb,
-    view: &View,
-    last_applied: &LastApplied,
-) -> Result<(), storage::Error> {
-    let items = view.items().map(|item| (item.key.into(), Some(item.value.into())));
-    pieces(items, last_applied).try_for_each(|piece| db.write(piece))
-}
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use openraft::EntryPayload;
     use openraft::vote::RaftLeaderId as _;
 
     use super::*;
     use crate::group::{Batch, BatchHeader, GroupStore, Mutation, StateLimits};
+    use crate::raft::state::last_applied::LastApplied;
     use crate::raft::tests::{id, push};
     use crate::raft::types::{Command, Entry, LeaderId, LogId};
     use crate::telemetry::Metrics;
@@ -398,6 +402,7 @@ mod tests {
             overhead: 0,
             disk_free_min: u64::MAX,
             lacks_space: false,
+            lacks_memory: None,
             retry_at: Instant::now(),
             up: Arc::new(AtomicBool::new(true)),
         };
@@ -408,50 +413,21 @@ mod tests {
             assert!(!thread.up.load(Ordering::Relaxed));
             assert!(!dir.path().join("state").exists());
             // Only the item that is always written.
-            assert_eq!(machine.take_changes().0.into_items().len(), 1);
+            assert_eq!(machine.take_changes().unwrap().0.into_items().len(), 1);
         }
         (thread.disk_free_min, thread.retry_at) = (0, Instant::now());
         thread.write();
         assert!(thread.db.is_some() && thread.up.load(Ordering::Relaxed) && !thread.lacks_space);
 
-        let (view, last_applied) = machine.view_at();
+        let (view, last_applied) = machine.view_at().unwrap();
         thread.snapshots.write(&view, &last_applied).unwrap();
         apply(5);
-        let (view, last_applied) = machine.view_at();
+        let (view, last_applied) = machine.view_at().unwrap();
         std::fs::write(&thread.snapshots.write(&view, &last_applied).unwrap().path, "corrupt")
             .unwrap();
         thread.disk_free_min = u64::MAX;
         apply(6);
         thread.write();
         assert!(thread.db.is_none() && dir.path().join("state").exists(), "it is the only copy");
-    }
-
-    #[test]
-    fn a_partial_write_has_no_last_applied_position() {
-        let before = BTreeMap::from([(LAST_APPLIED_KEY.to_vec(), vec![1])]);
-        let small =
-            [0, 1, PIECE_CHANGES, PIECE_CHANGES + 1, 3 * PIECE_CHANGES].map(|count| (count, 1));
-        for (count, len) in small.into_iter().chain([(5, PIECE_BYTES / 2)]) {
-            let items = (0..count).map(|i| (format!("z{i:05}").into_bytes(), Some(vec![3; len])));
-            let pieces: Vec<_> = pieces(items.clone(), &LastApplied::default()).collect();
-            assert_eq!(
-                pieces.len(),
-                if len == 1 { count.div_ceil(PIECE_CHANGES).max(1) } else { 3 }
-            );
-            let mut db = before.clone();
-            let last = pieces.len() - 1;
-            for (at, piece) in pieces.into_iter().enumerate() {
-                assert!(piece.len() <= PIECE_CHANGES + 1);
-                for (key, value) in piece {
-                    match value {
-                        Some(value) => drop(db.insert(key, value)),
-                        None => drop(db.remove(&key)),
-                    }
-                }
-                assert_eq!(db.contains_key(LAST_APPLIED_KEY), at == last);
-            }
-            assert_eq!(db.remove(LAST_APPLIED_KEY).unwrap(), LastApplied::default().encode());
-            assert!(db.into_iter().map(|(key, value)| (key, Some(value))).eq(items));
-        }
     }
 }

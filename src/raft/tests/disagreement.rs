@@ -8,7 +8,7 @@ use crate::telemetry::HealthIssue;
 /// Replaces a replica's state, as an entry that only its log contains would.
 fn diverge(replica: &Replica, mark: u8) {
     let machine = &replica.running().unwrap().machine;
-    machine.replace(GroupStore::new([mark; 16]), machine.last_applied());
+    machine.replace(machine.last_applied(), || Ok(GroupStore::new([mark; 16]))).unwrap();
 }
 
 fn node_ids(cluster: &Cluster) -> Vec<u64> {

@@ -47,7 +47,7 @@ async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
     cluster.push(leader, 1, "job", 1.0).await;
     let running = cluster.replica(leader).running().unwrap();
     eventually("the leader to be fresh", || running.staleness()).await;
-    running.machine.replace(GroupStore::new([0; 16]), LastApplied::default());
+    running.machine.replace(LastApplied::default(), || Ok(GroupStore::new([0; 16]))).unwrap();
     assert_eq!(running.staleness(), None);
 }
 

@@ -108,7 +108,7 @@ fn every_limit_has_a_flag() {
         // The released `Limits` cannot gain fields for these flags.
         .filter(|flag| !flag.name.ends_with("-per-job") && flag.name != "limits.config.file")
         .filter(|flag| flag.name != "limits.series-per-added-family")
-        .filter(|flag| flag.name != "limits.writer-series")
+        .filter(|flag| flag.name != "limits.writer-series" && flag.name != "limits.memory")
         .filter(|flag| flag.name != "limits.filter-cache-bytes")
         .enumerate()
         .map(|(i, flag)| match (flag.slot)(&mut Settings::default()) {

@@ -85,6 +85,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("limits.inflight-bytes", "1GiB", "3MiB", "3MiB"),
     ("limits.label-value-bytes", "1MiB", "2048KiB", "2MiB"),
     ("limits.labels-per-series", "128", "64", "64"),
+    ("limits.memory", "", "512Mi", "512MiB"),
     ("limits.name-bytes", "64KiB", "100", "100"),
     ("limits.request-timeout", "10s", "0.25s", "250ms"),
     ("limits.series", "10000000", "7", "7"),

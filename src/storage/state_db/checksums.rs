@@ -1,8 +1,8 @@
 //! Integrity checks for the state database: a hash per item, and totals over all items.
 
+use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 
-use hashbrown::HashMap;
 use siphasher::sip::SipHasher13;
 use siphasher::sip128::{Hasher128 as _, SipHasher13 as SipHasher13x128};
 
@@ -21,9 +21,11 @@ const HASH_KEY: [u8; 16] = *b"quorumgate-state";
 #[derive(Debug, Default)]
 pub(super) struct Checksums {
     totals: Totals,
-    /// Item hashes by key hash. A key collision is very unlikely, and would only cause a needless
+    /// Item hashes and size classes by key hash. A key collision is very unlikely, and would only cause a needless
     /// rebuild at the next start.
-    hashes: HashMap<u64, u128>,
+    hashes: BTreeMap<u64, ([u8; 16], u8)>,
+    /// The number of items, by the logarithm of their size.
+    sizes: BTreeMap<u8, u64>,
     /// The totals that were loaded. A new database has no totals record, and no items.
     expected: Totals,
 }
@@ -47,7 +49,7 @@ impl Checksums {
         let key_hash = hash_key(key);
         let stored_key = [&[ITEM], key].concat();
         let hash = hash(&stored_key, value);
-        self.add(key_hash, hash);
+        self.add(key_hash, hash, key.len() + value.len());
         (stored_key, [&hash.to_le_bytes(), value].concat())
     }
 
@@ -80,7 +82,7 @@ impl Checksums {
         }
         match key.split_first() {
             Some((&ITEM, key)) => {
-                self.add(hash_key(key), claimed);
+                self.add(hash_key(key), claimed, key.len() + stored.len());
                 Ok(Some((key.to_vec(), fields.0.to_vec())))
             }
             Some((&TOTALS, [])) => {
@@ -112,16 +114,29 @@ impl Checksums {
         Ok(())
     }
 
-    fn add(&mut self, key_hash: u64, hash: u128) {
-        self.hashes.insert(key_hash, hash);
+    /// About the bytes of the `count` largest items.
+    pub(super) fn largest(&self, mut count: u64) -> u64 {
+        let bytes = self.sizes.iter().rev().map(|(class, items)| {
+            let taken = count.min(*items);
+            count -= taken;
+            (3 * taken) << class >> 1
+        });
+        bytes.sum()
+    }
+
+    fn add(&mut self, key_hash: u64, hash: u128, bytes: usize) {
+        let class = u8::try_from(bytes.max(1).ilog2()).unwrap_or_default();
+        *self.sizes.entry(class).or_default() += 1;
+        self.hashes.insert(key_hash, (hash.to_le_bytes(), class));
         self.totals.items += 1;
         self.totals.sum = self.totals.sum.wrapping_add(hash);
     }
 
     fn subtract(&mut self, key: &[u8]) {
-        if let Some(hash) = self.hashes.remove(&hash_key(key)) {
+        if let Some((hash, class)) = self.hashes.remove(&hash_key(key)) {
+            *self.sizes.entry(class).or_default() -= 1;
             self.totals.items -= 1;
-            self.totals.sum = self.totals.sum.wrapping_sub(hash);
+            self.totals.sum = self.totals.sum.wrapping_sub(u128::from_le_bytes(hash));
         }
     }
 }

@@ -33,6 +33,7 @@ use super::fsutil;
 use super::panics::{self, Scope};
 use super::slots::SlotFile;
 use crate::instrument::fault_injection::{self, Bug};
+use crate::os::memory::resident;
 use crate::os::private;
 
 /// A key and its value.
@@ -40,8 +41,12 @@ pub(crate) type Item = (Vec<u8>, Vec<u8>);
 /// A key and its new value, or `None` to remove it.
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 
-/// sled's page cache. Reads happen only at start, so this bounds what writing keeps around.
+/// sled's page cache. It keeps far more: each of its 256 shards holds one page of any size, and evicts
+/// only at every 64th access. Only closing sled frees those pages.
 const CACHE_BYTES: u64 = 2 << 20;
+/// The most items in a page, and the memory of each besides its bytes.
+const PAGE_ITEMS: u64 = 16;
+const ITEM_OVERHEAD: usize = 160;
 
 /// Size of a file segment and of a log buffer in sled. Used buffers are freed only 64 at a time, so
 /// this bounds their memory. Larger values go to separate blob files.
@@ -68,11 +73,7 @@ const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(crate) enum OpenOutcome {
     /// The database is intact. It is empty at the first start.
-    Loaded {
-        db: StateDb,
-        /// All its items, in the order of their keys.
-        items: Vec<Item>,
-    },
+    Loaded(StateDb),
     /// The database could not be trusted and was quarantined. The caller must rebuild the state.
     Rebuild {
         /// A new, empty database.
@@ -94,6 +95,8 @@ pub(crate) struct StateDb {
     garbage: usize,
     /// Bytes written since the last [`release_blobs`].
     unreleased: usize,
+    /// Whether sled has been used since it was opened.
+    has_cache: bool,
     /// Why `db` is `None`.
     failure: String,
     timeout: Duration,
@@ -101,11 +104,15 @@ pub(crate) struct StateDb {
 
 impl StateDb {
     /// Opens the database and verifies every item. Any corruption yields [`OpenOutcome::Rebuild`]; an
-    /// I/O error is returned, and leaves the database in place.
-    pub(crate) fn open(data_dir: &DataDir) -> Result<OpenOutcome, Error> {
+    /// I/O error is returned, and leaves the database in place. `visit` gets the items in the order of
+    /// their keys, before it is known whether they are complete.
+    pub(crate) fn open(
+        data_dir: &DataDir,
+        visit: &mut dyn FnMut(Item),
+    ) -> Result<OpenOutcome, Error> {
         let files = Files::new(data_dir);
-        let reason = match load(&files) {
-            Ok((db, items)) => return Ok(OpenOutcome::Loaded { db, items }),
+        let reason = match load(&files, visit) {
+            Ok(db) => return Ok(OpenOutcome::Loaded(db)),
             Err(Unusable::Inaccessible(error)) => return Err(error),
             Err(Unusable::Corrupt(reason)) => reason,
         };
@@ -149,6 +156,7 @@ impl StateDb {
             checksums,
             garbage: 0,
             unreleased: 0,
+            has_cache: true,
             failure: String::new(),
             timeout: OPERATION_TIMEOUT,
         }
@@ -183,6 +191,7 @@ impl StateDb {
             Ok(())
         })?;
         self.garbage += count;
+        self.has_cache = true;
         Ok(())
     }
 
@@ -198,6 +207,26 @@ impl StateDb {
         }
     }
 
+    /// The memory that sled may need for the pages of this many changes. It reads and rewrites each as a whole.
+    pub(crate) fn page_memory(&self, changes: usize) -> u64 {
+        self.checksums.largest(PAGE_ITEMS * changes as u64) + 2 * self.checksums.largest(PAGE_ITEMS)
+    }
+
+    /// Frees sled's cache by opening it again. A repeated call is free.
+    pub(crate) fn drop_cache(&mut self) -> Result<(), Error> {
+        if !std::mem::take(&mut self.has_cache) {
+            return Ok(());
+        }
+        let (old, files) = (self.db.take(), self.files.clone());
+        let old = old.ok_or_else(|| self.files.error(Action::Open, &self.failure))?;
+        self.db = Some(self.on_thread(Action::Open, Scope::Sled, move || {
+            drop(old);
+            free_garbage(0);
+            open_sled(&files).map_err(|unusable| unusable.into_error(&files).to_string())
+        })?);
+        Ok(())
+    }
+
     /// Makes everything written so far durable.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
         self.run(Action::Sync, |db| db.flush().map(drop))?;
@@ -209,17 +238,25 @@ impl StateDb {
         synced.map_err(|e| self.fail(Action::Sync, e.to_string()))
     }
 
-    /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
     fn run(
         &mut self,
         action: Action,
         work: impl FnOnce(&sled::Db) -> sled::Result<()> + Send + 'static,
     ) -> Result<(), Error> {
         let db = self.db.clone().ok_or_else(|| self.files.error(action, &self.failure))?;
+        self.on_thread(action, Scope::Thread, move || work(&db).map_err(|e| e.to_string()))
+    }
+
+    /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
+    fn on_thread<T: Send + 'static>(
+        &mut self,
+        action: Action,
+        scope: Scope,
+        work: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, Error> {
         let (sender, receiver) = sync_channel(1);
         let worker = move || {
-            let result = panics::catch(Scope::Thread, || work(&db).map_err(|e| e.to_string()));
-            drop(db);
+            let result = panics::catch(scope, work);
             // The send fails if the caller has timed out.
             drop(sender.send(result.flatten()));
         };
@@ -258,6 +295,13 @@ enum Unusable {
 }
 
 impl Unusable {
+    fn into_error(self, files: &Files) -> Error {
+        match self {
+            Unusable::Inaccessible(error) => error,
+            Unusable::Corrupt(text) => files.error(Action::Open, &text),
+        }
+    }
+
     /// Classifies an error or a panic message.
     fn of(files: &Files, failure: &impl ToString) -> Unusable {
         let text = failure.to_string();
@@ -267,7 +311,7 @@ impl Unusable {
 }
 
 /// Runs `read` in `guard_open`. An interrupted open counts as corruption.
-fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
+fn load(files: &Files, visit: &mut dyn FnMut(Item)) -> Result<StateDb, Unusable> {
     files.check_space().map_err(Unusable::Inaccessible)?;
     files.read_all().map_err(|e| Unusable::of(files, &e))?;
     if files.is_new().map_err(Unusable::Inaccessible)? {
@@ -276,38 +320,48 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
         let reason = "the process exited or was killed while it was being opened";
         return Err(Unusable::Corrupt(reason.to_owned()));
     }
-    let loaded = files.guard_open(|| panics::catch(Scope::Sled, || read(files)));
+    let loaded = files.guard_open(|| panics::catch(Scope::Sled, || read(files, visit)));
     loaded.map_err(Unusable::Inaccessible)?.map_err(|panic| Unusable::of(files, &panic))?
 }
 
 /// Opens sled, then reads and verifies every item.
-fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
+fn read(files: &Files, visit: &mut dyn FnMut(Item)) -> Result<StateDb, Unusable> {
     let (mark, flushed) = files.open_mark().map_err(|e| Unusable::of(files, &e))?;
     if flushed > 0 && !std::fs::exists(files.dir()).map_err(|e| Unusable::of(files, &e))? {
         return Err(Unusable::Corrupt("its directory is missing".to_owned()));
     }
-    let db = open_sled(files)?;
-    // Not dropped on failure: that would flush, and may panic or block forever.
-    let db = std::mem::ManuallyDrop::new(db);
     let mut checksums = Checksums::default();
-    let mut items = Vec::new();
-    for item in db.iter() {
-        let (key, stored) = item.map_err(|e| Unusable::of(files, &e))?;
-        items.extend(checksums.load(&key, &stored)?);
-    }
+    let mut next = Vec::new();
+    // sled caches what it reads, so it is opened again whenever that is a good part of the process.
+    let db = loop {
+        // Not dropped on failure: that would flush, and may panic or block forever.
+        let db = std::mem::ManuallyDrop::new(open_sled(files)?);
+        let mut cacheable = (resident() / 8).max(2 * CACHE_BYTES);
+        for item in db.range(next.clone()..) {
+            let (key, stored) = item.map_err(|e| Unusable::of(files, &e))?;
+            checksums.load(&key, &stored)?.into_iter().for_each(&mut *visit);
+            cacheable = cacheable.saturating_sub((key.len() + stored.len() + ITEM_OVERHEAD) as u64);
+            if cacheable == 0 {
+                next = [&key[..], &[0]].concat();
+                break;
+            }
+        }
+        if cacheable > 0 {
+            break db;
+        }
+        drop(std::mem::ManuallyDrop::into_inner(db));
+        free_garbage(0);
+    };
     checksums.verify(flushed)?;
     files.sync_dirs().map_err(Unusable::Inaccessible)?;
     let db = std::mem::ManuallyDrop::into_inner(db);
-    Ok((StateDb::new(db, files, mark, checksums), items))
+    Ok(StateDb::new(db, files, mark, checksums))
 }
 
 /// The part of `StateDb::create_empty` that may panic: opens sled in a new directory.
 fn open_empty(files: &Files) -> Result<StateDb, Error> {
     let (mark, _) = files.open_mark()?;
-    let db = open_sled(files).map_err(|unusable| match unusable {
-        Unusable::Inaccessible(error) => error,
-        Unusable::Corrupt(text) => files.error(Action::Open, &text),
-    })?;
+    let db = open_sled(files).map_err(|unusable| unusable.into_error(files))?;
     files.sync_dirs()?;
     Ok(StateDb::new(db, files, mark, Checksums::default()))
 }

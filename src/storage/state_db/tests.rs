@@ -10,15 +10,16 @@ type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn loaded(path: &Path) -> (StateDb, Model) {
     let data_dir = DataDir::lock(path).unwrap();
-    match StateDb::open(&data_dir).unwrap() {
-        OpenOutcome::Loaded { db, items } => (db, items.into_iter().collect()),
+    let mut items = Model::new();
+    match StateDb::open(&data_dir, &mut |item| items.extend([item])).unwrap() {
+        OpenOutcome::Loaded(db) => (db, items),
         OpenOutcome::Rebuild { reason, .. } => panic!("{reason}"),
     }
 }
 
 fn rebuilt(path: &Path) -> (StateDb, String) {
     let data_dir = DataDir::lock(path).unwrap();
-    match StateDb::open(&data_dir).unwrap() {
+    match StateDb::open(&data_dir, &mut drop).unwrap() {
         OpenOutcome::Rebuild { db, reason } => (db, reason),
         OpenOutcome::Loaded { .. } => panic!("it was loaded"),
     }
@@ -112,8 +113,9 @@ fn corruption_is_never_silent() {
             let file = if rng.below(4) > 0 { &data } else { any };
             let how = corrupt_file(file, &mut rng);
             let data_dir = DataDir::lock(victim.path()).unwrap();
-            match StateDb::open(&data_dir).unwrap() {
-                OpenOutcome::Loaded { items, .. } => {
+            let mut items = Vec::new();
+            match StateDb::open(&data_dir, &mut |item| items.push(item)).unwrap() {
+                OpenOutcome::Loaded(_) => {
                     let found: Model = items.into_iter().collect();
                     assert_eq!(found, model, "seed {seed} trial {trial}: {how}");
                 }
@@ -247,6 +249,6 @@ fn held_lock_is_not_corruption() {
     let dir = temp_dir();
     let (_db, _) = loaded(dir.path());
     let data_dir = DataDir::lock(dir.path()).unwrap();
-    assert_eq!(StateDb::open(&data_dir).unwrap_err().kind, Kind::InUse);
+    assert_eq!(StateDb::open(&data_dir, &mut drop).unwrap_err().kind, Kind::InUse);
     assert!(!dir.path().join("state.damaged-1").exists());
 }

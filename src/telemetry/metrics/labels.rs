@@ -136,6 +136,8 @@ label_values! {
         MemberDown = "member_down",
         /// Another member follows the leader, but rejects pushes from clients.
         MemberRefuses = "member_refuses",
+        /// The stored groups take most of the memory that the smallest voter has for them.
+        MemoryLow = "memory_low",
         /// This replica has not joined or formed a cluster yet.
         NoCluster = "no_cluster",
         /// A quorum of voters is reachable, but there is no leader.
@@ -175,6 +177,7 @@ impl HealthIssue {
             | Self::LinkDown
             | Self::MemberDown
             | Self::MemberRefuses
+            | Self::MemoryLow
             | Self::Slow
             | Self::TooFewVoters => false,
         }

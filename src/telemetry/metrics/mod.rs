@@ -93,6 +93,9 @@ pub(crate) struct StateGauges {
     pub(crate) disk_free_bytes: Option<u64>,
     /// The free space below which pushes are rejected.
     pub(crate) disk_reserve_bytes: u64,
+    /// The memory of the stored data, and the most that the smallest voter has for it.
+    pub(crate) memory_used: Option<u64>,
+    pub(crate) memory_capacity: Option<u64>,
     /// Whether the state database accepts writes.
     pub(crate) state_db_up: bool,
     /// The number and total size of `set-aside-*` directories.

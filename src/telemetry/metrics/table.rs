@@ -152,6 +152,10 @@ static TABLE: &[Family] = &[
         .help("Log lines dropped because standard error was not being read."),
     gauge("quorumgate_member_fault", member_faults)
         .help("1 for each member that does not count as up, with the cause."),
+    gauge("quorumgate_memory_capacity_bytes", |s| int(s.state.memory_capacity))
+        .help("Memory that the smallest voter has for stored data; absent without a limit."),
+    gauge("quorumgate_memory_used_bytes", |s| int(s.state.memory_used))
+        .help("Estimated memory of the stored data, without caches."),
     gauge("quorumgate_oldest_remembered_request_age_seconds", |s| {
         seconds(s.state.oldest_request_age)
     })

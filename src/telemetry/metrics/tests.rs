@@ -15,6 +15,8 @@ fn state() -> StateGauges {
         downgrade_window_left: Some(Duration::ZERO),
         staleness: Some(Duration::from_millis(50)),
         disk_free_bytes: Some(1 << 40),
+        memory_used: Some(1),
+        memory_capacity: Some(2),
         state_db_up: true,
         oldest_request_age: Some(Duration::from_secs(30)),
         ..StateGauges::default()

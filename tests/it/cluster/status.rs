@@ -91,6 +91,7 @@ fn the_status_reports_every_member_including_a_lagging_learner() {
             "leader",
             "log",
             "members",
+            "memory",
             "replica",
             "term",
             "upgrade",

@@ -20,6 +20,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("group", &["limits", "pb", "time", "instrument", "exposition"], &["prost"]),
     ("otlp", &["limits", "pb", "time", "exposition", "group"], &["prost"]),
     ("persistence", &["pb", "time", "exposition", "group"], &["prost"]),
+    ("memory", &["os"], &["tokio", "tracing"]),
     ("storage", &["limits", "time", "instrument", "os"], &["sled", "raft_engine"]),
     (
         "telemetry",
@@ -30,7 +31,18 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("tls", &["limits", "time", "reload", "telemetry"], &["tokio", "tracing"]),
     (
         "raft",
-        &["limits", "pb", "time", "instrument", "group", "persistence", "storage", "telemetry"],
+        &[
+            "limits",
+            "pb",
+            "time",
+            "instrument",
+            "group",
+            "memory",
+            "os",
+            "persistence",
+            "storage",
+            "telemetry",
+        ],
         &["openraft", "tokio", "tracing", "rand", "prost"],
     ),
     (
@@ -44,6 +56,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "exposition",
             "group",
             "jwt",
+            "memory",
             "otlp",
             "raft",
             "settings",
@@ -55,7 +68,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "grpc",
-        &["limits", "pb", "raft", "telemetry", "reload", "tls"],
+        &["limits", "memory", "pb", "raft", "telemetry", "reload", "tls"],
         &["tonic", "prost", "tower", "hyper", "hyper_util", "tokio", "tracing"],
     ),
     ("settings", &["limits", "time", "telemetry", "tls"], &[]),
@@ -95,6 +108,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "client",
             "grpc",
             "http",
+            "memory",
             "raft",
             "telemetry",
             "reload",

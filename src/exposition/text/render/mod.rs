@@ -63,6 +63,17 @@ pub fn write_samples(
     }
 }
 
+/// A buffer that may pass on its content, and so become empty, each time that it is asked for.
+pub(crate) trait Output {
+    fn buffer(&mut self) -> &mut Vec<u8>;
+}
+
+impl Output for Vec<u8> {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        self
+    }
+}
+
 /// Writes the sample lines of one family.
 pub(crate) struct SampleWriter<'a> {
     name: Cow<'a, str>,
@@ -82,7 +93,7 @@ impl<'a> SampleWriter<'a> {
     #[inline]
     pub(crate) fn write(
         &self,
-        out: &mut Vec<u8>,
+        out: &mut impl Output,
         metric: MetricRef<'_>,
         labels: impl Fn(&mut LabelWriter<'_>),
     ) {
@@ -124,8 +135,8 @@ impl LabelWriter<'_> {
 }
 
 /// Writes the lines of one metric.
-struct Lines<'a, L> {
-    out: &'a mut Vec<u8>,
+struct Lines<'a, O, L> {
+    out: &'a mut O,
     family: &'a SampleWriter<'a>,
     write_labels: L,
     timestamp_ms: Option<i64>,
@@ -133,7 +144,7 @@ struct Lines<'a, L> {
     labels: Option<Range<usize>>,
 }
 
-impl<L: Fn(&mut LabelWriter<'_>)> Lines<'_, L> {
+impl<O: Output, L: Fn(&mut LabelWriter<'_>)> Lines<'_, O, L> {
     fn write_summary(&mut self, summary: SummaryRef<'_>) {
         for (quantile, value) in summary.quantiles() {
             self.write("", Some(("quantile", quantile)), value);
@@ -159,59 +170,52 @@ impl<L: Fn(&mut LabelWriter<'_>)> Lines<'_, L> {
 
     /// Writes one sample line; `bound` is its `quantile` or `le` label.
     fn write(&mut self, suffix: &str, bound: Option<(&str, f64)>, value: f64) {
+        let out = self.out.buffer();
+        let has_earlier_lines = !out.is_empty();
         let mut separator = b'{';
         if self.family.quoted {
-            self.out.extend_from_slice(b"{\"");
-            write_escaped_value(self.out, self.family.name.as_bytes());
-            self.out.extend_from_slice(suffix.as_bytes());
-            self.out.push(b'"');
+            out.extend_from_slice(b"{\"");
+            write_escaped_value(out, self.family.name.as_bytes());
+            out.extend_from_slice(suffix.as_bytes());
+            out.push(b'"');
             separator = b',';
         } else {
-            self.out.extend_from_slice(self.family.name.as_bytes());
+            out.extend_from_slice(self.family.name.as_bytes());
             if !suffix.is_empty() {
-                self.out.extend_from_slice(suffix.as_bytes());
+                out.extend_from_slice(suffix.as_bytes());
             }
         }
-        if self.write_labels(separator) {
+        let start = out.len();
+        match self.labels.clone().filter(|_| has_earlier_lines) {
+            Some(labels) => out.extend_from_within(labels),
+            None => (self.write_labels)(&mut LabelWriter {
+                out,
+                separator,
+                escaping: self.family.escaping,
+            }),
+        }
+        self.labels = Some(start..out.len());
+        if out.len() > start {
             separator = b',';
         }
         if let Some((label, bound)) = bound {
-            self.out.push(separator);
-            self.out.extend_from_slice(label.as_bytes());
-            self.out.extend_from_slice(b"=\"");
-            write_float(self.out, bound);
-            self.out.push(b'"');
+            out.push(separator);
+            out.extend_from_slice(label.as_bytes());
+            out.extend_from_slice(b"=\"");
+            write_float(out, bound);
+            out.push(b'"');
             separator = b',';
         }
         if separator == b',' {
-            self.out.push(b'}');
+            out.push(b'}');
         }
-        self.out.push(b' ');
-        write_float(self.out, value);
+        out.push(b' ');
+        write_float(out, value);
         if let Some(timestamp_ms) = self.timestamp_ms {
-            self.out.push(b' ');
-            write_signed_integer(self.out, timestamp_ms);
+            out.push(b' ');
+            write_signed_integer(out, timestamp_ms);
         }
-        self.out.push(b'\n');
-    }
-
-    /// Writes `separator` and the metric's labels, if it has any; returns whether it has.
-    fn write_labels(&mut self, separator: u8) -> bool {
-        if let Some(labels) = self.labels.clone() {
-            if labels.is_empty() {
-                return false;
-            }
-            self.out.push(separator);
-            self.out.extend_from_within(labels);
-            return true;
-        }
-        let start = self.out.len();
-        let escaping = self.family.escaping;
-        (self.write_labels)(&mut LabelWriter { out: self.out, separator, escaping });
-        // Exclude the leading separator, which may differ on the next line.
-        let end = self.out.len();
-        self.labels = Some((start + 1).min(end)..end);
-        end > start
+        out.push(b'\n');
     }
 }
 

@@ -44,6 +44,7 @@ impl ClusterPanel {
         };
         if !shows_details {
             status.troubles.clear();
+            status.memory = None;
             return ClusterPanel { tone, headline, summary, members: Vec::new(), status };
         }
         let members = take(&mut status.members).into_iter().chain(take(&mut status.stored_members));

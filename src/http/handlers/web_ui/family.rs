@@ -58,10 +58,11 @@ impl FamilyTable {
         budget.charge_text(&name);
         budget.charge_text(&help);
         let mut rows = Vec::new();
-        for metric in MetricsIter::new(&family.metrics()) {
-            if !budget.charge_series() {
+        for encoded in family.each_metric() {
+            let Some(metric) = MetricsIter::new(&encoded).next().filter(|_| budget.charge_series())
+            else {
                 break;
-            }
+            };
             let row = Row::new(metric, kind, key, budget);
             for line in &row.value {
                 budget.charge_text(line);

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use crate::limits::{PAGE_BYTES_MAX, PAGE_SERIES_MAX, PAGE_TEXT_BYTES_MAX};
+use crate::limits::{PAGE_BYTES_MAX, PAGE_SERIES_MAX, PAGE_TEXT_BYTES_MAX, PAGES_PER_MEMORY};
+use crate::memory;
 
 /// Approximate markup overhead per text, and (`BLOCK_BYTES`) per group or family.
 const MARKUP_BYTES: usize = 32;
@@ -17,7 +18,10 @@ pub(super) struct PageBudget {
 
 impl PageBudget {
     pub(super) fn new() -> PageBudget {
-        PageBudget { series: PAGE_SERIES_MAX, bytes: PAGE_BYTES_MAX }
+        PageBudget {
+            series: PAGE_SERIES_MAX,
+            bytes: memory::limit().share(PAGES_PER_MEMORY, PAGE_BYTES_MAX),
+        }
     }
 
     /// Whether any bytes are left. Ignores the number of series.

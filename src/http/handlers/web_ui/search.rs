@@ -57,8 +57,10 @@ impl Word {
 
     fn is_in_family(&mut self, family: &StoredFamily) -> bool {
         self.is_in(family.name())
-            || MetricsIter::new(&family.metrics())
-                .any(|metric| metric.labels().any(|label| self.is_in_label(label)))
+            || family.each_metric().any(|encoded| {
+                MetricsIter::new(&encoded)
+                    .any(|metric| metric.labels().any(|label| self.is_in_label(label)))
+            })
     }
 
     fn is_in_label(&mut self, (name, value): (&str, &str)) -> bool {

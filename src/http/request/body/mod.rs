@@ -2,7 +2,6 @@
 
 mod min_rate;
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use self::min_rate::{MinRate, is_fragmented};
+use crate::exposition::ReserveMemory;
 use crate::http::capacity::budget::{Lease, MemoryBudget};
 use crate::http::capacity::concurrency::ConcurrencyLimit;
 use crate::http::request::decode::gzip::Header;
@@ -23,6 +23,7 @@ use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::{
     BODY_BYTES_FREE, BODY_BYTES_PER_SECOND_CROWDED, BODY_BYTES_PER_SECOND_MIN, BODY_LINGER, Limits,
 };
+use crate::memory::{self, Use};
 
 /// How often a lagging upload checks whether another request is waiting for its slot.
 const WAITER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -40,6 +41,10 @@ pub(crate) struct BodyResources {
 }
 
 impl BodyResources {
+    fn hold_nothing(&self) -> Held {
+        Held { inflight: self.budget.lease(), memory: memory::Lease::new(Use::SmallPush, 0) }
+    }
+
     pub(crate) fn new(limits: &Limits) -> BodyResources {
         BodyResources {
             limits: limits.clone(),
@@ -80,19 +85,19 @@ impl ContentEncoding {
     }
 }
 
-/// A complete body as it was sent, with its lease on the memory budget.
+/// A complete body as it was sent.
 #[derive(Debug)]
 pub(crate) struct Encoded {
     pub(crate) bytes: Bytes,
     pub(crate) encoding: ContentEncoding,
-    lease: Lease,
+    pub(crate) held: Held,
 }
 
-/// A decompressed body, with its lease on the memory budget.
+/// The memory of a push: its parts of `--limits.inflight-bytes` and of `--limits.memory`.
 #[derive(Debug)]
-pub(crate) struct Decoded {
-    pub(crate) bytes: Bytes,
-    pub(crate) lease: Lease,
+pub(crate) struct Held {
+    pub(crate) inflight: Lease,
+    pub(crate) memory: memory::Lease,
 }
 
 impl Encoded {
@@ -105,21 +110,25 @@ impl Encoded {
             _ => typical,
         }
     }
+}
 
-    /// Decompresses the body. If it exceeds `within` but not yet the limit, returns `Continue(self)`.
+impl ContentEncoding {
+    /// Decompresses a body; `None` if it exceeds `within` but not yet the limit.
     pub(crate) fn decode(
-        mut self,
+        self,
+        body: &Bytes,
         limits: &Limits,
         within: usize,
-    ) -> ApiResult<ControlFlow<Decoded, Encoded>> {
+        reserve: ReserveMemory<'_>,
+    ) -> ApiResult<Option<Bytes>> {
         let max = limits.decoded_body_bytes.min(within);
-        let decoded = match self.encoding {
-            ContentEncoding::Identity => Ok(None),
-            ContentEncoding::Gzip => gzip::decode(&self.bytes, max, &mut self.lease).map(Some),
-            ContentEncoding::Snappy => snappy::decode(&self.bytes, max, &mut self.lease).map(Some),
+        let decoded = match self {
+            ContentEncoding::Identity => return Ok(Some(body.clone())),
+            ContentEncoding::Gzip => gzip::decode(body, max, reserve),
+            ContentEncoding::Snappy => snappy::decode(body, max, reserve),
         };
         if decoded == Err(DecodeError::TooLarge) && max < limits.decoded_body_bytes {
-            return Ok(ControlFlow::Continue(self));
+            return Ok(None);
         }
         let decoded = decoded.map_err(|error| match error {
             DecodeError::Corrupt(text) => ApiError::Encoding(text),
@@ -128,8 +137,7 @@ impl Encoded {
             )),
             DecodeError::Exhausted => ApiError::OutOfBodyMemory,
         })?;
-        let bytes = decoded.map_or(self.bytes, Bytes::from);
-        Ok(ControlFlow::Break(Decoded { bytes, lease: self.lease }))
+        Ok(Some(decoded.into()))
     }
 }
 
@@ -146,13 +154,15 @@ pub(crate) struct BodyReader {
     contended_min_rate: Option<MinRate>,
     slot: Option<OwnedSemaphorePermit>,
     slot_timeout: Duration,
-    /// How long the request waited for its concurrency slot.
+    /// How long the request waited for its concurrency slot and its memory.
     pub(crate) waited: Duration,
     frames: usize,
     /// Whether the end was read. A chunked body does not track this itself.
     ended: bool,
     received: Received,
-    lease: Lease,
+    held: Held,
+    /// The length of body that `held.memory` covers.
+    covered: usize,
     /// Whether the upload broke off or was too slow, so that draining the rest is pointless.
     aborted: bool,
 }
@@ -196,7 +206,8 @@ impl BodyReader {
             frames: 0,
             ended: false,
             received: Received::One(Bytes::new()),
-            lease: bodies.budget.lease(),
+            held: bodies.hold_nothing(),
+            covered: 0,
             aborted: false,
         }
     }
@@ -246,9 +257,8 @@ impl BodyReader {
             Received::One(bytes) => bytes,
             Received::Many(bytes) => Bytes::from(bytes),
         };
-        let empty = self.lease.sibling();
-        let lease = std::mem::replace(&mut self.lease, empty);
-        Ok(Encoded { encoding: self.encoding.or_sniffed(&bytes), bytes, lease })
+        let held = std::mem::replace(&mut self.held, self.bodies.hold_nothing());
+        Ok(Encoded { encoding: self.encoding.or_sniffed(&bytes), bytes, held })
     }
 
     /// Reads one frame. Returns false at the end of the body.
@@ -281,13 +291,36 @@ impl BodyReader {
         }
         // 1.5 times the length, for the spare capacity of the buffer.
         let held = len.saturating_add(len / 2);
-        self.lease.grow_to(held).map_err(|_| ApiError::OutOfBodyMemory)?;
+        self.held.inflight.grow_to(held).map_err(|_| ApiError::OutOfBodyMemory)?;
+        if len > self.covered {
+            self.lease_memory(len).await?;
+        }
         self.received.add(data);
         Ok(true)
     }
 
     fn hold_slot(&mut self, (slot, waited): (OwnedSemaphorePermit, Duration)) {
-        (self.slot, self.waited) = (Some(slot), waited);
+        (self.slot, self.waited) = (Some(slot), self.waited + waited);
+    }
+
+    /// Waits for the memory of a body of which `len` bytes have arrived. It asks for all of it at once, if
+    /// the length is known: half-read bodies would wait for each other.
+    async fn lease_memory(&mut self, len: usize) -> ApiResult<()> {
+        let rest = self.body.size_hint().exact().and_then(|rest| usize::try_from(rest).ok());
+        let guess = if len <= BODY_BYTES_FREE { BODY_BYTES_FREE } else { 2 * len };
+        let expected = rest.map_or(guess, |rest| len.saturating_add(rest));
+        if std::mem::replace(&mut self.covered, expected) <= BODY_BYTES_FREE
+            && expected > BODY_BYTES_FREE
+        {
+            self.held.memory = memory::Lease::new(Use::LargePush, 0);
+        }
+        let timeout = self.slot_timeout.saturating_sub(self.waited);
+        let waited = self.held.memory.grow(expected.saturating_mul(2), timeout).await?;
+        self.waited += waited;
+        for rate in self.min_rate.iter_mut().chain(&mut self.contended_min_rate) {
+            rate.due += waited;
+        }
+        Ok(())
     }
 
     async fn next_frame(&mut self) -> ApiResult<Option<Frame<Bytes>>> {
@@ -322,7 +355,7 @@ impl BodyReader {
     pub(crate) fn finish(&mut self, in_progress: impl Send + 'static) {
         self.slot = None;
         self.received = Received::One(Bytes::new());
-        self.lease = self.lease.sibling();
+        self.held = self.bodies.hold_nothing();
         let has_ended = self.has_ended();
         let mut body = std::mem::take(&mut self.body);
         // A client that still waits for `100 Continue` will not send the body.

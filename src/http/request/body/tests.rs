@@ -43,7 +43,11 @@ async fn read(body: RequestBody, headers: &HeaderMap) -> Result<Vec<u8>, ApiErro
     let mut reader = BodyReader::new(body, headers, &bodies);
     reader.check_gzip_header(false).await?;
     let encoded = reader.read_all().await?;
-    Ok(encoded.decode(&limits, usize::MAX)?.break_value().unwrap().bytes.to_vec())
+    Ok(encoded
+        .encoding
+        .decode(&encoded.bytes, &limits, usize::MAX, &mut |_| true)?
+        .unwrap()
+        .to_vec())
 }
 
 fn gzipped(bytes: &[u8]) -> Vec<u8> {

@@ -3,7 +3,7 @@
 use flate2::{Decompress, FlushDecompress, Status};
 
 use super::{DecodeError, DecodeResult, Output, UNEXPECTED_EOF, corrupt};
-use crate::http::capacity::budget::Lease;
+use crate::exposition::ReserveMemory;
 
 const INVALID_HEADER: &str = "gzip: invalid header";
 const INVALID_CHECKSUM: &str = "gzip: invalid checksum";
@@ -79,8 +79,12 @@ fn skip_string(bytes: &[u8]) -> Result<&[u8], Header> {
 }
 
 /// Decompresses a complete body to at most `bytes_max` bytes.
-pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Lease) -> DecodeResult {
-    let mut output = Output::new(encoded.len(), bytes_max, lease);
+pub(in crate::http) fn decode(
+    encoded: &[u8],
+    bytes_max: usize,
+    reserve: ReserveMemory<'_>,
+) -> DecodeResult {
+    let mut output = Output::new(encoded.len(), bytes_max, reserve);
     let mut rest = encoded;
     loop {
         let header = Header::read(rest);
@@ -130,7 +134,6 @@ fn inflate<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8], Deco
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::capacity::budget::MemoryBudget;
     use crate::limits::Limits;
     use flate2::Compression;
     use flate2::write::GzEncoder;
@@ -144,7 +147,7 @@ mod tests {
     }
 
     fn decoded(encoded: &[u8], bytes_max: usize) -> Result<Vec<u8>, DecodeError> {
-        decode(encoded, bytes_max, &mut MemoryBudget::for_bodies(&Limits::default()).lease())
+        decode(encoded, bytes_max, &mut |_| true)
     }
 
     fn check(encoded: &[u8], expected: Result<&[u8], &str>) {
@@ -223,8 +226,8 @@ mod tests {
         assert_eq!(decoded(&bomb, 10_000_000).map(|bytes| bytes.len()), Ok(10_000_000));
         assert_eq!(decoded(&gzip(b"a"), 0), Err(DecodeError::TooLarge));
         let small = Limits { inflight_bytes: 8 << 10, ..Limits::default() };
-        let mut lease = MemoryBudget::for_bodies(&small).lease();
-        assert_eq!(decode(&bomb, 10_000_000, &mut lease), Err(DecodeError::Exhausted));
+        let mut reserve = |bytes| bytes <= small.inflight_bytes;
+        assert_eq!(decode(&bomb, 10_000_000, &mut reserve), Err(DecodeError::Exhausted));
     }
 
     proptest! {

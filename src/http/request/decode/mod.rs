@@ -2,7 +2,7 @@
 //!
 //! Clients see the error messages, so they match those of the Pushgateway's Go libraries.
 
-use crate::http::capacity::budget::Lease;
+use crate::exposition::ReserveMemory;
 
 pub(crate) mod gzip;
 pub(crate) mod snappy;
@@ -29,16 +29,16 @@ const UNEXPECTED_EOF: &str = "unexpected EOF";
 struct Output<'a> {
     bytes: Vec<u8>,
     bytes_max: usize,
-    /// The size of the compressed body, which the lease must cover too.
+    /// The size of the compressed body, which is reserved too.
     encoded_len: usize,
-    lease: &'a mut Lease,
+    reserve: ReserveMemory<'a>,
 }
 
 const GROWTH_BYTES_MIN: usize = 16 << 10;
 
 impl<'a> Output<'a> {
-    fn new(encoded_len: usize, bytes_max: usize, lease: &'a mut Lease) -> Output<'a> {
-        Output { bytes: Vec::new(), bytes_max, encoded_len, lease }
+    fn new(encoded_len: usize, bytes_max: usize, reserve: ReserveMemory<'a>) -> Output<'a> {
+        Output { bytes: Vec::new(), bytes_max, encoded_len, reserve }
     }
 
     /// Ensures spare capacity. Allows one byte over the limit, to detect that it is exceeded.
@@ -52,7 +52,9 @@ impl<'a> Output<'a> {
         let size = self.bytes.len().saturating_mul(2).max(GROWTH_BYTES_MIN);
         let size = size.min(self.bytes_max.saturating_add(1));
         let total = self.encoded_len.saturating_add(size);
-        self.lease.grow_to(total).map_err(|_| DecodeError::Exhausted)?;
+        if !(self.reserve)(total) {
+            return Err(DecodeError::Exhausted);
+        }
         self.bytes.reserve_exact(size - self.bytes.len());
         Ok(())
     }

@@ -5,15 +5,19 @@ use std::io::Read as _;
 use snap::read::FrameDecoder;
 
 use super::{DecodeResult, Output, corrupt};
-use crate::http::capacity::budget::Lease;
+use crate::exposition::ReserveMemory;
 
 const CORRUPT: &str = "snappy: corrupt input";
 const UNSUPPORTED: &str = "snappy: unsupported input";
 const STEP_BYTES: usize = 64 << 10;
 
 /// Decompresses a complete body to at most `bytes_max` bytes.
-pub(in crate::http) fn decode(encoded: &[u8], bytes_max: usize, lease: &mut Lease) -> DecodeResult {
-    let mut output = Output::new(encoded.len(), bytes_max, lease);
+pub(in crate::http) fn decode(
+    encoded: &[u8],
+    bytes_max: usize,
+    reserve: ReserveMemory<'_>,
+) -> DecodeResult {
+    let mut output = Output::new(encoded.len(), bytes_max, reserve);
     let mut decoder = FrameDecoder::new(encoded);
     loop {
         output.reserve()?;
@@ -42,9 +46,7 @@ fn go_error_text(error: &std::io::Error) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::capacity::budget::MemoryBudget;
     use crate::http::request::decode::DecodeError;
-    use crate::limits::Limits;
     use proptest::prelude::*;
     use std::io::Write as _;
 
@@ -55,7 +57,7 @@ mod tests {
     }
 
     fn decoded(encoded: &[u8], bytes_max: usize) -> Result<Vec<u8>, DecodeError> {
-        decode(encoded, bytes_max, &mut MemoryBudget::for_bodies(&Limits::default()).lease())
+        decode(encoded, bytes_max, &mut |_| true)
     }
 
     #[test]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::raft::fault::Fault;
 use crate::raft::leader::latency::SLOW;
 use crate::raft::node::messages;
+use crate::raft::peers::capacity::Capacity;
 use crate::raft::peers::info::Mismatch;
 use crate::storage::ReplicaRef;
 use crate::telemetry::HealthIssue;
@@ -101,6 +102,8 @@ pub(super) struct HealthInputs {
     /// The maximum staleness of a follower's state; `None`: unknown, or this is the leader.
     pub(super) behind: Option<Duration>,
     pub(super) disk: DiskState,
+    /// The capacity of the smallest voter, if it is nearly used up.
+    pub(super) low_memory: Option<Capacity>,
     /// Whether this replica rejects changes because it cannot write the audit log.
     pub(super) is_unaudited: bool,
     /// The other members that reject pushes from clients, and why.
@@ -184,6 +187,7 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         findings.extend(members_rejecting(inputs));
         findings.extend(inputs.is_slow.then(slow));
     }
+    findings.extend(inputs.low_memory.map(memory_low));
     findings.extend(Finding::from_foreign(&inputs.foreign));
     findings
 }
@@ -205,6 +209,18 @@ fn own_stall(fault: Fault) -> Option<Finding> {
         Fault::Unreachable | Fault::Dns | Fault::Space | Fault::Stopped => return None,
     };
     Some(Finding::new(issue, format!("this replica {what}: {}", fault.text()), remedy))
+}
+
+fn memory_low(capacity: Capacity) -> Finding {
+    let text = format!(
+        "the stored groups take {}% of what fits into the smallest voter's memory of {}; near 100%, \
+         pushes that add data get 507",
+        capacity.percent(),
+        capacity.limit
+    );
+    let remedy =
+        "find the largest job with `quorumgate ctl usage` and delete it, or raise the limit";
+    Finding::new(HealthIssue::MemoryLow, text, remedy)
 }
 
 fn slow() -> Finding {

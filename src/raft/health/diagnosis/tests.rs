@@ -57,6 +57,7 @@ fn facts_of(members: [MemberStatus; 3]) -> HealthInputs {
         commit_timeout: DISK_TIMEOUT,
         is_slow: false,
         is_unaudited: false,
+        low_memory: None,
         rejecting: BTreeMap::new(),
         differing: BTreeSet::new(),
         agreeing: [2, 3].into(),

@@ -109,7 +109,7 @@ fn check_applied(
     name: &'static str,
     running: &Running,
 ) {
-    let (view, last_applied) = running.machine.view_at();
+    let (view, last_applied) = running.machine.view_at().unwrap();
     let at = last_applied.index().unwrap_or(0);
     let before = std::mem::replace(&mut record.seen.entry(index).or_default().applied, at);
     if at < before {

@@ -114,7 +114,8 @@ fn differ(a: &Replica, b: &Replica) -> Option<String> {
     if differ {
         return Some(CONTRADICTION.to_owned());
     }
-    let ((mine, here), (theirs, there)) = (a.machine.view_at(), b.machine.view_at());
+    let ((mine, here), (theirs, there)) =
+        (a.machine.view_at().unwrap(), b.machine.view_at().unwrap());
     let differ = here.index() == there.index() && mine.digest() != theirs.digest();
     differ.then(|| "with different states at one index".to_owned())
 }

@@ -1,0 +1,179 @@
+//! Predicts how much memory a change would take, without applying it.
+
+use super::push::AGGREGATED;
+use super::{overdue, shared};
+use crate::group::change::{BatchHeader, Change, Mutation, PushedFamily};
+use crate::group::check::{Delta, MergeError, Plan};
+use crate::group::model::footprint::{self, Footprint, Size};
+use crate::group::model::{Group, Outcome, Remarks, StoredFamily};
+use crate::group::state::GroupStore;
+use crate::limits::FAILURE_REASON_BYTES_MAX;
+
+/// What a change would do to the current state.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Forecast {
+    /// The memory that the state gains.
+    pub(crate) growth: u64,
+    /// The memory for writing the families that it leaves.
+    pub(crate) work: u64,
+    /// Whether it adds no series or writer, and lengthens values or labels by a quarter at most.
+    pub(crate) is_update: bool,
+    /// Whether it changes only values.
+    pub(crate) keeps_shapes: bool,
+    pub(crate) has_group: bool,
+    /// The accounted size of its job so far.
+    pub(crate) job_bytes: u64,
+    /// Why it is invalid, if it is.
+    pub(crate) rejection: Option<String>,
+}
+
+impl Change {
+    /// The size of what it stores; `None` if it stores nothing.
+    pub(crate) fn size(&self) -> Option<Size> {
+        /// A series with the shortest labels has this length.
+        const SERIES_BYTES_MIN: u64 = 32;
+        let unpacked = |families: &[PushedFamily]| {
+            let bytes = self.encoded_len() as u64;
+            let series = bytes / SERIES_BYTES_MIN;
+            Size { families: families.len() as u64, series, packed: bytes, unpacked: bytes }
+        };
+        let key = self.key()?;
+        let size = match self {
+            Change::PackedPush { families, .. } | Change::SharedPush { families, .. } => {
+                families.size(key)
+            }
+            Change::Addition(addition) => addition.families.size(key),
+            Change::Push { families, .. } => unpacked(families),
+            Change::Import(import) => unpacked(&import.families),
+            Change::FailedPush { .. } => unpacked(&[]),
+            _ => return None,
+        };
+        Some(Size { packed: size.packed + key.memory(), ..size })
+    }
+
+    /// An upper bound on [`Forecast::growth`] in a state with this footprint. It costs next to nothing.
+    pub(crate) fn growth_max(&self, state: &Footprint) -> u64 {
+        let Some(size) = self.size() else { return 0 };
+        // An addition may give its group a copy of shared shapes, and each series a writer.
+        let copied = state.largest_write / 4 + size.series * 256;
+        2 * size.growth_alone() + if matches!(self, Change::Addition(_)) { copied } else { 0 }
+    }
+}
+
+impl GroupStore {
+    /// Costs about as much as applying the change. `None` if it stores nothing, as is true of a retry.
+    pub(crate) fn forecast(
+        &self,
+        header: BatchHeader,
+        Mutation { id, change }: &Mutation,
+    ) -> Option<Forecast> {
+        let key = change.key().filter(|_| change.size().is_some())?;
+        if self.recent.find(&self.hashes, *id, (0, &[])).is_some() {
+            return None;
+        }
+        let group = self.groups.get(key).map(|group| &**group);
+        let mut forecast = self.rehearse(header, change, group)?.unwrap_or_else(|outcome| {
+            let rejection = if let Outcome::Rejected(why) = outcome { Some(why) } else { None };
+            let memory = |reason: Option<&str>| {
+                reason.map_or(0, |it| footprint::shared(it.len().min(FAILURE_REASON_BYTES_MAX)))
+            };
+            let before = memory(group.and_then(Group::failure_reason));
+            let growth = memory(rejection.as_deref()).saturating_sub(before);
+            Forecast { growth, rejection, ..Forecast::default() }
+        });
+        if group.is_none() {
+            forecast.growth += footprint::GROUP_BYTES + key.memory() + 2 * footprint::family(1, 0);
+        }
+        let job_bytes = self.jobs.get(key.job()).map_or(0, |job| job.bytes);
+        Some(Forecast { has_group: group.is_some(), job_bytes, ..forecast })
+    }
+
+    /// Plans and checks a change as applying would; `None` if it is malformed. `header` has no limits.
+    fn rehearse(
+        &self,
+        header: BatchHeader,
+        change: &Change,
+        group: Option<&Group>,
+    ) -> Option<Result<Forecast, Outcome>> {
+        let schedule = change.schedule().copied().unwrap_or_default();
+        let before = group.map(Group::deadlines).unwrap_or_default();
+        let deadlines = before.after_success(&schedule, header.at);
+        let gauge = deadlines.expected.map(|_| overdue::gauge(false));
+        let check = |mut plan: Plan<'_>| {
+            self.check_plan(header, &mut plan, deadlines).map(|()| self.measure(&plan))
+        };
+        Some(match change {
+            Change::Push { .. } | Change::PackedPush { .. }
+                if group.is_some_and(Group::is_aggregated) =>
+            {
+                Err(Outcome::Rejected(AGGREGATED.to_owned()))
+            }
+            Change::Push { key, mode, .. }
+            | Change::PackedPush { key, mode, .. }
+            | Change::SharedPush { key, mode, .. } => {
+                let families = change.packed_families()?;
+                let families = overdue::add_to_push(families.list()?, gauge.as_ref());
+                let mut plan = self.plan(key, *mode, families, header.at)?;
+                if matches!(change, Change::SharedPush { .. }) {
+                    shared::keep_added(&mut plan, &mut Remarks::default());
+                }
+                check(plan)
+            }
+            Change::Addition(addition) => {
+                match self.plan_within_limits(header, addition, deadlines, gauge.as_ref()) {
+                    Ok((plan, _)) => check(plan),
+                    Err(MergeError::Invalid(reason)) => Err(Outcome::Rejected(reason)),
+                    Err(MergeError::OverLimit(text)) => Err(Outcome::OverLimit(text)),
+                    Err(MergeError::Malformed) => return None,
+                }
+            }
+            Change::Import(import) => self
+                .plan_import(header, import, &import.stored_families())
+                .map(|it| self.measure(&it)),
+            Change::FailedPush { reason, .. } => Err(Outcome::Rejected(reason.clone())),
+            _ => return None,
+        })
+    }
+
+    fn measure(&self, plan: &Plan<'_>) -> Forecast {
+        // A shape or a name takes memory for its first user, and frees it with its last.
+        let shape =
+            |shape, users| if self.shapes.users(shape) == users { shape.memory() } else { 0 };
+        let joins = |name| match self.families.get(name) {
+            Some(entry) => footprint::name(name) + footprint::LIST_BYTES - entry.memory(),
+            None => footprint::name(name),
+        };
+        let leaves = |name| {
+            self.families.get(name).filter(|it| it.members.len() == 1).map_or(0, |it| it.memory())
+        };
+        let mut added = 2 * plan.writer_bytes.added;
+        let mut removed = 2 * plan.writer_bytes.removed;
+        for planned in &plan.pushed {
+            let old = planned.replaced.and_then(|at| plan.stored(at));
+            let series = plan.shape(planned).map_or(0, |shape| shape.series);
+            added += footprint::family(series, planned.content.values.memory());
+            removed += old.map_or(0, StoredFamily::memory);
+            if let Some(new) = &planned.new_shape {
+                added +=
+                    shape(&new.shape, 0) + if old.is_none() { joins(planned.name()) } else { 0 };
+                removed += old.map_or(0, |old| shape(&old.shape, 1));
+            }
+        }
+        for old in plan.removed.iter().filter_map(|at| plan.stored(*at)) {
+            removed += old.memory() + shape(&old.shape, 1) + leaves(old.name());
+        }
+        let is_slight = |it: Delta| it.added <= it.removed + it.removed / 4;
+        let counts = plan.growth();
+        let is_update = counts.series.added <= counts.series.removed
+            && is_slight(counts.bytes)
+            && is_slight(plan.writer_bytes);
+        let growth = added.saturating_sub(removed);
+        Forecast {
+            growth,
+            work: plan.size().work(),
+            is_update,
+            keeps_shapes: plan.pushed.iter().all(|it| it.new_shape.is_none()),
+            ..Forecast::default()
+        }
+    }
+}

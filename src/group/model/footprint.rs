@@ -1,0 +1,84 @@
+//! Estimates of the memory that stored data takes, and that writing it takes for a moment.
+//!
+//! They follow the layout of the state, and `tests/footprint.rs` compares them with real allocations.
+//! The leader uses them before it proposes a change. No outcome of applying depends on them.
+
+/// For a group: its two allocations, and its entries in the lists, the queue and the state database.
+pub(crate) const GROUP_BYTES: u64 = 520;
+/// For a metric name: its entry, and its list of members if it has had several.
+const NAME_BYTES: u64 = 84;
+pub(crate) const LIST_BYTES: u64 = 290;
+/// For a shape: its allocation, and its entry in the table.
+pub(crate) const SHAPE_BYTES: u64 = 120;
+/// For a family of a group: its entries in the group and among the members of its name.
+const FAMILY_BYTES: u64 = 112;
+/// For a series: its entry in a hash table that is just over half full.
+const SERIES_BYTES: u64 = 36;
+
+/// The memory of a state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Footprint {
+    /// The groups with their indexes.
+    pub(crate) groups: u64,
+    /// The deduplication window, and the part of it that is the results of unusual requests.
+    pub(crate) window: u64,
+    pub(crate) window_results: u64,
+    /// The requests in that window.
+    pub(crate) requests: usize,
+    /// What writing the largest stored push again would take.
+    pub(crate) largest_write: u64,
+    /// What a deletion of many groups would take, which copies the indexes.
+    pub(crate) deletion: u64,
+    /// What a list of all groups takes.
+    pub(crate) listing: u64,
+}
+
+/// The size of some families.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Size {
+    pub(crate) families: u64,
+    pub(crate) series: u64,
+    /// The bytes as they are stored and replicated, and with all labels on every series.
+    pub(crate) packed: u64,
+    pub(crate) unpacked: u64,
+}
+
+impl Size {
+    /// The memory for parsing, replicating, applying and saving them, each of which makes copies. It
+    /// was measured with three replicas.
+    pub(crate) fn work(self) -> u64 {
+        self.families * 150 + self.packed * 12 + self.unpacked
+    }
+
+    /// About what they add to an empty state.
+    pub(crate) fn growth_alone(self) -> u64 {
+        let family = NAME_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
+        2 * GROUP_BYTES + self.families * family + self.series * SERIES_BYTES + self.packed
+    }
+}
+
+/// The memory of one allocation: glibc adds a header, and jemalloc rounds up to a size class.
+#[inline]
+pub(crate) fn allocation(bytes: usize) -> u64 {
+    (match bytes {
+        0 => 0,
+        1..=128 => (bytes + 8).next_multiple_of(16),
+        _ => bytes.next_multiple_of((1 << (bytes.ilog2() - 2)).min(8 << 10)),
+    }) as u64
+}
+
+/// The memory of an `Arc` of this many bytes.
+#[inline]
+pub(crate) fn shared(bytes: usize) -> u64 {
+    allocation(bytes + 2 * size_of::<usize>())
+}
+
+pub(crate) fn name(name: &str) -> u64 {
+    NAME_BYTES + shared(name.len())
+}
+
+/// The memory of a family without its shape, given that of its values.
+#[inline]
+pub(crate) fn family(series: u32, values: u64) -> u64 {
+    FAMILY_BYTES + u64::from(series) * SERIES_BYTES + values
+}

@@ -1,0 +1,138 @@
+//! The estimates of memory against real allocations, and the peaks of reading and loading a state.
+
+use bytes::Bytes;
+use proptest::prelude::*;
+
+use super::additions::add;
+use super::generate::batches;
+use super::writers::{counters, histogram, sum};
+use super::*;
+use crate::group::{Group, Restore, Sink};
+use crate::instrument::peak_memory::measure;
+
+fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
+    (0..count).map(line).collect::<Vec<_>>().concat()
+}
+
+#[test]
+fn the_estimate_follows_the_allocations() {
+    let long = "x".repeat(3000);
+    let path = |n| format!("j/i={n}");
+    let shapes: [(&str, &dyn Fn(u8) -> Change); 9] = [
+        ("small", &|n| put(&path(n), &lines(5, |i| format!("m{i} 1\n")))),
+        ("names", &|n| put(&path(n), &lines(20, |i| format!("m{n}_{i} 1\n")))),
+        ("labels", &|n| put(&path(n), &format!("m{{a=\"{n}{long}\"}} 1\n"))),
+        ("help", &|n| put(&path(n), &format!("# HELP m {long}\nm{{a=\"{n}\"}} 1\n"))),
+        ("keys", &|n| put(&format!("j/i={n}{long}"), "m 1\n")),
+        ("series", &|n| put(&path(n), &counters(0..70, 1))),
+        ("histograms", &|n| put(&path(n), &histogram(&[(1, 1), (2, 2), (3, 3)], 3))),
+        ("additions", &|n| add(&path(n), &counters(0..70, 1))),
+        ("writers", &|n| sum("j", n, &counters(0..50, 1))),
+    ];
+    for (name, change) in shapes {
+        let mut fixture = Fixture::new();
+        let ((), memory) = measure(|| {
+            (0..250).for_each(|n| assert_eq!(fixture.apply(change(n)), Outcome::Applied));
+        });
+        let footprint = fixture.store.footprint();
+        // The estimate includes the allocator's overhead and the state database's checksums.
+        let percent = 100 * (footprint.groups + footprint.window) / memory.retained as u64;
+        assert!((95..135).contains(&percent), "{name}: {percent} %");
+    }
+}
+
+/// Counts the bytes of a body, and has no memory for caches.
+struct Counter(usize);
+
+impl Sink for Counter {
+    fn send(&mut self, frame: Bytes, _: bool) -> bool {
+        self.0 += frame.len();
+        true
+    }
+
+    fn may_cache(&mut self, _: usize) -> bool {
+        false
+    }
+}
+
+#[test]
+fn rendering_takes_little_memory_however_much_a_family_expands() {
+    let buckets: Vec<_> = (1..200).map(|le| (le, 1)).collect();
+    let body = lines(200, |n| format!("{{\"a.b\",n=\"{n}\"}} 1\n")) + &histogram(&buckets, 1);
+    let view = Fixture::with([put(&format!("j/i={}", "x".repeat(10_000)), &body)]).store.view();
+    for encoding in [Encoding::Text, Encoding::ProtoDelimited, Encoding::ProtoText] {
+        let format = Format { encoding, escaping: Escaping::Underscores };
+        let (mut sink, options) = (Counter(0), RenderOptions { gzip: false, keep: true });
+        let (is_complete, memory) = measure(|| view.render(&[], format, options, &mut sink));
+        assert!(
+            is_complete && sink.0 > 2_000_000 && memory.peak < 500_000,
+            "{encoding:?}: {memory:?}"
+        );
+        assert_eq!(sink.0, view.exposition(&[], format, false).len);
+    }
+    view.drop_caches();
+    assert_eq!(view.cache_bytes(), 0);
+}
+
+#[test]
+fn a_restore_holds_few_items_at_a_time() {
+    // The groups share this shape in memory, but each item has a copy.
+    let body = format!("m{{a=\"{}\"}} 1\n", "x".repeat(20_000));
+    let groups = (0..400).map(|n| put(&format!("j/i={n}"), &body));
+    let view =
+        Fixture::with(groups.chain((0..250).map(|n| sum("w", n, &counters(0..9, 1))))).store.view();
+    let in_snapshot: Vec<_> = view.items().collect();
+    let mut in_database = in_snapshot.clone();
+    in_database.sort();
+    for items in [in_snapshot, in_database] {
+        let (store, memory) = measure(|| {
+            let mut restore = Restore::new(HASH_KEY);
+            for item in &items {
+                restore.push(&item.key, &item.value).unwrap();
+            }
+            restore.finish().unwrap()
+        });
+        assert_eq!(store.digest(), view.digest());
+        assert!(memory.peak < memory.retained + (2 << 20), "{memory:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn a_forecast_covers_the_growth_and_a_wipe_frees_it(batches in batches(1..20)) {
+        /// A forecast omits the usage of a new job, and the names and shapes of the push times.
+        const OMITTED_BYTES: u64 = 1600;
+        let mut fixture = Fixture::new();
+        for change in batches.into_iter().flat_map(|it| it.mutations).map(|it| it.change) {
+            if matches!(change, Change::JobLimits(_)) {
+                continue;
+            }
+            let header = BatchHeader::new(UnixNanos(fixture.next.cast_signed() * SECOND), StateLimits::default());
+            let forecast = fixture.store.forecast(header, &Mutation { id: id(0), change: change.clone() });
+            let before = fixture.store.footprint().groups;
+            fixture.apply(change);
+            let growth = fixture.store.footprint().groups.saturating_sub(before);
+            prop_assert!(growth <= forecast.map_or(0, |it| it.growth) + OMITTED_BYTES, "{growth}");
+        }
+        fixture.apply(Change::Wipe);
+        prop_assert_eq!(fixture.store.footprint().groups, 0);
+    }
+
+    #[test]
+    fn a_mask_shows_what_an_index_shows(batches in batches(1..20)) {
+        let mut store = GroupStore::new(HASH_KEY);
+        for (batch, index) in batches.iter().zip(1..) {
+            store.apply(index, batch);
+        }
+        let view = store.view();
+        let some: Vec<&Group> = view.groups().step_by(2).collect();
+        let indexed = crate::group::Subset::default().update(&view, |_| Ok::<_, ()>(some.clone()), |_| true);
+        let views = [indexed.unwrap().unwrap(), view.only(&some)];
+        for encoding in [Encoding::Text, Encoding::ProtoDelimited, Encoding::ProtoText] {
+            let [a, b] = views.each_ref().map(|it| it.exposition(&[], Format { encoding, ..TEXT }, false).to_vec());
+            prop_assert_eq!(a, b);
+        }
+    }
+}

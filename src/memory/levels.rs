@@ -1,0 +1,63 @@
+//! How a memory limit is divided. Pure.
+
+use std::fmt;
+
+const MIB: u64 = 1 << 20;
+
+/// A memory limit in bytes. Its methods are the levels of use at which something gives way, lowest first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Limit(pub(crate) u64);
+
+impl Limit {
+    /// No limit: far above any machine, and far below an overflow.
+    pub(crate) const NONE: Limit = Limit(1 << 56);
+
+    /// What the state leaves to the process itself, requests, log entries and the kernel.
+    pub(crate) fn reserve(self) -> u64 {
+        (36 * MIB + self.0 / 16).min(self.0 / 2)
+    }
+
+    /// The state and the caches may grow up to this.
+    pub(crate) fn for_state(self) -> u64 {
+        self.0 - self.reserve()
+    }
+
+    /// Above this, caches are dropped.
+    pub(crate) fn for_caches(self) -> u64 {
+        self.0 - self.reserve() / 4 * 3
+    }
+
+    /// Above this, requests wait.
+    pub(crate) fn for_requests(self) -> u64 {
+        self.0 - self.reserve() / 2
+    }
+
+    /// Above this, even committed entries wait for a while.
+    pub(crate) fn for_entries(self) -> u64 {
+        self.0 - self.reserve() / 4
+    }
+
+    /// What each use of memory always gets, so that none can lock out another.
+    pub(crate) fn guaranteed(self) -> u64 {
+        self.reserve() / 16
+    }
+
+    /// The error for a push for which the stored groups leave no memory.
+    pub(crate) fn describe_full(self) -> String {
+        format!(
+            "the stored groups leave no room for this push within the memory limit of {self}; delete \
+             groups of the largest jobs (`quorumgate ctl usage`), or raise the limit"
+        )
+    }
+
+    /// A size for a queue or a table: `max`, or one of this many parts of a small limit.
+    pub(crate) fn share<T: TryFrom<u64> + Ord + Copy>(self, parts: u64, max: T) -> T {
+        T::try_from(self.0 / parts).map_or(max, |share| share.min(max))
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} MiB (--limits.memory)", self.0 / MIB)
+    }
+}

@@ -1,0 +1,18 @@
+//! The memory budget of this process (`--limits.memory`).
+//!
+//! What is in use is measured, so nothing can be forgotten. What is about to be used is announced with
+//! a [`Lease`]. As their sum rises through the levels of the [`Limit`], caches stop growing and are
+//! dropped, requests wait, and at last applying slows down. `raft::requests::admission` limits the state.
+//!
+//! The budget is global, because the kernel limits the process.
+
+mod budget;
+mod levels;
+mod monitor;
+
+pub(crate) use budget::{
+    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit, make_room,
+    set_state, wait_for_room,
+};
+pub(crate) use levels::Limit;
+pub(crate) use monitor::{Monitor, measured_capacity, next_shortage};

@@ -1,0 +1,93 @@
+//! Follows the limit, and frees memory while it is short.
+
+use std::path::Path;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::budget::{HAS_CACHED, LIMIT, STATE, WAKE_MONITOR, is_short, leased, limit, resident};
+use super::levels::Limit;
+use crate::os::allocator;
+use crate::os::memory::LimitFiles;
+
+/// How often the limit is read, and for how long a high use must last to lower the capacity.
+const PERIOD: Duration = Duration::from_secs(2);
+/// How often memory is checked from half of the limit on.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+static SHORTAGE: Notify = Notify::const_new();
+static MEASURED_CAPACITY: AtomicU64 = AtomicU64::new(0);
+
+/// Completes about ten times a second while memory is short.
+pub(crate) async fn next_shortage() {
+    SHORTAGE.notified().await;
+}
+
+/// How large the state's estimate may get, if memory stays short even without caches. The estimate
+/// knows nothing of a fragmented heap.
+pub(crate) fn measured_capacity() -> Option<u64> {
+    Some(MEASURED_CAPACITY.load(Relaxed)).filter(|bytes| *bytes > 0)
+}
+
+pub(crate) struct Monitor {
+    /// `None` if the flag sets the limit.
+    files: Option<LimitFiles>,
+}
+
+impl Monitor {
+    /// Sets the limit of this process to `--limits.memory`.
+    pub(crate) fn new(flag: Option<u64>) -> Monitor {
+        allocator::configure();
+        let files = flag.is_none().then(|| LimitFiles::new(Path::new("/")));
+        set_limit(flag.or_else(|| files.as_ref()?.limit()));
+        Monitor { files }
+    }
+
+    /// Never returns. `drop_caches` may block, and its argument is whether scrapes have cached anything new.
+    pub(crate) async fn run(self, drop_caches: impl Fn(bool) + Clone + Send + 'static) {
+        let (mut period, mut lowest, mut trimmed) = (Instant::now(), u64::MAX, None);
+        loop {
+            let (start, used, state) = (Instant::now(), resident(), STATE.load(Relaxed));
+            lowest = lowest.min(used.saturating_sub(leased()));
+            let stays_short = lowest > limit().for_caches();
+            if !stays_short {
+                MEASURED_CAPACITY.store(0, Relaxed);
+            }
+            if period.elapsed() >= PERIOD {
+                let capacity = state + limit().for_requests().saturating_sub(lowest);
+                MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
+                set_limit(self.files.as_ref().and_then(LimitFiles::limit));
+                (period, lowest, trimmed) = (start, u64::MAX, None);
+            }
+            if !is_short() {
+                let pause = if used > limit().0 / 2 { INTERVAL } else { PERIOD };
+                let _elapsed = timeout(pause, WAKE_MONITOR.notified()).await;
+                continue;
+            }
+            SHORTAGE.notify_waiters();
+            let has_cached = HAS_CACHED.swap(false, Relaxed);
+            // Trimming stalls other threads, so it is not repeated at once if nothing has changed.
+            let is_new = trimmed.replace(used >> 20) != Some(used >> 20) || has_cached;
+            let drop_caches = drop_caches.clone();
+            let _stopped = tokio::task::spawn_blocking(move || {
+                drop_caches(has_cached);
+                if is_new {
+                    allocator::trim();
+                }
+            })
+            .await;
+            sleep(INTERVAL.max(start.elapsed())).await;
+        }
+    }
+}
+
+fn set_limit(bytes: Option<u64>) {
+    if let Some(bytes) = bytes.filter(|it| (1..Limit::NONE.0).contains(it))
+        && LIMIT.swap(bytes, Relaxed) != bytes
+    {
+        tracing::info!(bytes, "memory limit set");
+    }
+}

@@ -1,0 +1,118 @@
+//! How much state the members have memory for. All store the same state, so the smallest voter decides.
+
+use std::sync::Arc;
+
+use openraft::async_runtime::WatchReceiver as _;
+
+use super::core::Core;
+use crate::group::Footprint;
+use crate::instrument::fault_injection::{Bug, bug};
+use crate::memory::{self, Limit};
+
+/// The memory of the deduplication window once it is full.
+const WINDOW_BYTES: u64 = 13 << 20;
+
+/// The state in the memory of one member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Capacity {
+    pub(crate) limit: Limit,
+    /// See [`memory::measured_capacity`].
+    pub(in crate::raft) measured: Option<u64>,
+    pub(in crate::raft) state: Footprint,
+    /// The size of the cluster. The leader copies an entry for each member.
+    pub(in crate::raft) members: u64,
+}
+
+impl Capacity {
+    /// What is kept for the deduplication window, which grows with any request. Half is part of the reserve.
+    fn window(&self) -> u64 {
+        WINDOW_BYTES.min(self.limit.0 / 8)
+    }
+
+    /// What is kept for writing and deleting.
+    pub(in crate::raft) fn work(&self) -> u64 {
+        self.limit.reserve() / 4
+    }
+
+    /// The memory of the groups, and whatever else exceeds what is kept for it.
+    pub(crate) fn used(&self) -> u64 {
+        let Footprint { groups, window, largest_write, deletion, .. } = self.state;
+        let largest_write = largest_write / 12 * (9 + self.members);
+        groups
+            + window.saturating_sub(self.window())
+            + largest_write.max(deletion).saturating_sub(self.work())
+    }
+
+    /// How large [`Capacity::used`] may get.
+    pub(crate) fn total(&self) -> u64 {
+        let estimated = self.limit.for_state() - self.window() / 2;
+        let left = |measured: u64| measured.saturating_sub(self.state.groups + self.state.window);
+        self.measured.map_or(estimated, |it| estimated.min(self.used() + left(it))).max(1)
+    }
+
+    pub(in crate::raft) fn free(&self) -> u64 {
+        self.total().saturating_sub(self.used())
+    }
+
+    pub(crate) fn percent(&self) -> u64 {
+        self.used() * 100 / self.total()
+    }
+
+    /// Whether the operator should act before growth is rejected.
+    pub(in crate::raft) fn is_low(&self) -> bool {
+        self.percent() >= 80
+    }
+
+    /// Whether a second copy of the state fits, which rehashing needs.
+    pub(in crate::raft) fn can_rehash(&self) -> bool {
+        self.free() >= self.state.groups + self.state.window
+    }
+
+    /// `None` without a limit.
+    pub(in crate::raft) fn if_limited(self) -> Option<Capacity> {
+        Some(self).filter(|it| it.limit != Limit::NONE)
+    }
+}
+
+impl Core {
+    /// The capacity of the smallest voter, by its last report of any age.
+    pub(in crate::raft) fn capacity(&self) -> Capacity {
+        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let own = Capacity {
+            limit: memory::limit(),
+            measured: memory::measured_capacity(),
+            state: self.machine.footprint(),
+            members: members.membership().nodes().count() as u64,
+        };
+        let voters = members.membership().voter_ids();
+        let voters = voters.filter(|id| *id == self.me || !bug(Bug::LeaderMemoryOnly));
+        voters
+            .map(|id| if id == self.me { own } else { self.reported(id, own) })
+            .min_by_key(Capacity::total)
+            .unwrap_or(own)
+    }
+
+    /// The capacity of another member for the same state.
+    fn reported(&self, node: u64, other: Capacity) -> Capacity {
+        let entries = self.peer_table.lock();
+        let member = entries.members.get(&node);
+        let limit = member.and_then(|it| it.memory_limit).map_or(Limit::NONE, Limit);
+        Capacity { limit, measured: member.and_then(|it| it.recent()?.measured_capacity), ..other }
+    }
+
+    /// Why a learner has too little memory to vote. One that is no smaller than the voters always may.
+    pub(in crate::raft) fn too_small(&self, learner: u64) -> Option<String> {
+        /// Any replica has memory for a state of this size.
+        const SMALL_STATE_BYTES: u64 = 4 << 20;
+        let voters = self.capacity();
+        let is_known = learner == self.me || self.peer_table.batch_format_max(learner).is_some();
+        if !is_known && voters.used() > SMALL_STATE_BYTES {
+            return Some("it has not reported its memory limit".to_owned());
+        }
+        let limit =
+            if learner == self.me { memory::limit() } else { self.reported(learner, voters).limit };
+        let own = Capacity { limit, measured: None, ..voters };
+        (own.limit < voters.limit && own.free() == 0)
+            .then(|| format!("the stored groups need more memory than its limit of {}", own.limit))
+    }
+}

@@ -1,0 +1,205 @@
+//! Keeps changes out of the log for which a voter would have no memory.
+//!
+//! Only the leader decides, and the log does not record why: applying never depends on memory.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+
+use super::pending::PendingChange;
+use crate::group::{
+    BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
+};
+use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
+use crate::raft::error::Unavailable;
+use crate::raft::peers::capacity::Capacity;
+use crate::raft::peers::core::Core;
+use crate::raft::runtime::{blocking, random::random};
+
+/// The parts into which the memory for entries in flight is divided. A smaller entry never waits.
+const SHARES: u32 = 32;
+/// The reasons that a group shows for a withheld push. The deduplication window keeps them, so they are short.
+const FULL: &str = "no memory left (--limits.memory)";
+const INVALID: &str = "invalid; the log has the reason";
+
+/// Fails for a change that even an empty cluster could not store.
+pub(in crate::raft) fn check_size(core: &Core, change: &Change) -> Result<(), Unavailable> {
+    let Some(size) = change.size().filter(|it| it.work() > 1 << 20) else { return Ok(()) };
+    let state = Footprint {
+        groups: size.growth_alone(),
+        largest_write: size.work(),
+        ..Footprint::default()
+    };
+    let capacity = Capacity { measured: None, state, ..core.capacity() };
+    let fits = capacity.free() > 2 * margin(&capacity);
+    // The limit may have been lowered since the group was stored.
+    let is_stored = || {
+        let view = core.machine.view();
+        change
+            .key()
+            .and_then(|key| view.group(key))
+            .is_some_and(|it| it.series() >= size.series && 2 * it.bytes() >= size.unpacked)
+    };
+    if fits || is_stored() { Ok(()) } else { Err(Unavailable::TooLarge(capacity.limit)) }
+}
+
+/// A change that stays out of the log.
+pub(super) struct Withheld {
+    pub(super) outcome: Outcome,
+    /// What marks its group as failed instead.
+    pub(super) record: Option<Mutation>,
+}
+
+/// Counts admitted growth until it is dropped, by when the state must include it.
+pub(super) struct Reservation {
+    unapplied: Arc<AtomicU64>,
+    bytes: u64,
+}
+
+impl Reservation {
+    /// Keeps the reservation of an entry without a result, which may still be committed.
+    pub(super) fn hold_until_applied(self, core: &Core) {
+        let (mut applied, last) = (core.machine.applied(), core.last_log().map(|id| id.index));
+        tokio::spawn(async move {
+            drop(applied.wait_for(|applied| *applied >= last).await);
+            drop(self);
+        });
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.unapplied.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+pub(in crate::raft) struct Admission {
+    in_flight: Semaphore,
+    /// Held while a batch is judged.
+    turn: Mutex<()>,
+    unapplied: Arc<AtomicU64>,
+}
+
+impl Admission {
+    pub(in crate::raft) fn new() -> Admission {
+        Admission {
+            in_flight: Semaphore::new(SHARES as usize),
+            turn: Mutex::default(),
+            unapplied: Arc::default(),
+        }
+    }
+
+    /// Waits until the voters have memory for the copies of this batch, beside those of earlier ones.
+    pub(super) async fn enter(
+        &self,
+        core: &Core,
+        waiting: &[PendingChange],
+    ) -> Option<SemaphorePermit<'_>> {
+        let capacity = core.capacity();
+        let work: u64 =
+            waiting.iter().filter_map(|it| it.mutation.change.size()).map(Size::work).sum();
+        let shares = work * u64::from(SHARES) / (capacity.work() / 2 + capacity.free() / 8).max(1);
+        let shares = u32::try_from(shares).unwrap_or(SHARES).min(SHARES);
+        self.in_flight.acquire_many(Some(shares).filter(|it| *it > 0)?).await.ok()
+    }
+
+    /// Decides which mutations to withhold, and reserves the growth of the others. An empty list admits all.
+    pub(super) async fn judge(
+        &self,
+        core: &Core,
+        header: BatchHeader,
+        waiting: &[&PendingChange],
+    ) -> (Vec<Option<Withheld>>, Reservation) {
+        let _turn = self.turn.lock().await;
+        let mutations = || waiting.iter().map(|it| &it.mutation);
+        let reserve = |bytes| {
+            self.unapplied.fetch_add(bytes, Relaxed);
+            Reservation { unapplied: Arc::clone(&self.unapplied), bytes }
+        };
+        let (unapplied, capacity) = (self.unapplied.load(Relaxed), core.capacity());
+        let most = |it: &Mutation| {
+            it.change.growth_max(&capacity.state) + it.change.size().map_or(0, Size::work)
+        };
+        let most: u64 = mutations().map(most).sum();
+        let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
+        if most == 0 || is_plentiful && most <= capacity.work() && keeps_reasons(&capacity) {
+            return (Vec::new(), reserve(most));
+        }
+        // A new leader may not have applied the entries of its predecessor.
+        let (mut applied, term) = (core.machine.applied(), core.metrics().current_term);
+        while let (index, applied_term) = core.machine.last_applied().index_and_term()
+            && applied_term < term
+        {
+            drop(applied.wait_for(|applied| *applied > Some(index)).await);
+        }
+        if capacity.free() == 0 && capacity.state.requests > RECENT_REQUESTS_MIN {
+            tokio::time::sleep(pace(waiting.len())).await;
+        }
+        let header = BatchHeader { limits: StateLimits::default(), ..header };
+        let forecasts = blocking::in_place(|| core.machine.forecast(header, mutations()));
+        let (unapplied, mut capacity) = (self.unapplied.load(Relaxed), core.capacity());
+        capacity.state.groups += unapplied;
+        let before = capacity.used();
+        let verdicts =
+            mutations().zip(forecasts).map(|(it, forecast)| judge(&mut capacity, it, forecast?));
+        (verdicts.collect(), reserve(capacity.used() - before))
+    }
+}
+
+/// How long these many requests must take, so that the deduplication window stays at its minimum size.
+fn pace(requests: usize) -> Duration {
+    let count = |number| u32::try_from(number).unwrap_or(u32::MAX);
+    RECENT_SPAN / count(RECENT_REQUESTS_MIN) * count(requests)
+}
+
+/// What the largest jobs leave to smaller ones, and what updates may take beyond the capacity.
+fn margin(capacity: &Capacity) -> u64 {
+    capacity.limit.reserve() / 16
+}
+
+/// Whether the deduplication window has memory for the reasons of more rejections.
+fn keeps_reasons(capacity: &Capacity) -> bool {
+    capacity.state.window_results < capacity.limit.0 / 64
+}
+
+/// Decides on one mutation, and adds what it admits to `capacity`.
+fn judge(
+    capacity: &mut Capacity,
+    Mutation { id, change }: &Mutation,
+    forecast: Forecast,
+) -> Option<Withheld> {
+    let mut after = *capacity;
+    after.state.groups += forecast.growth;
+    let ceiling = if forecast.is_update {
+        // Counts get longer as they rise, which no client can avoid.
+        capacity.total() + margin(capacity) * if forecast.keeps_shapes { 3 } else { 1 }
+    } else {
+        after.state.largest_write = after.state.largest_write.max(forecast.work);
+        // A job leaves as much free as it takes, so the largest jobs stop growing first.
+        capacity.total().saturating_sub(margin(capacity).min(forecast.job_bytes + forecast.growth))
+    };
+    let fits = forecast.growth == 0 || after.used() <= ceiling;
+    if fits {
+        *capacity = after;
+    }
+    let (outcome, id, reason) = match forecast.rejection {
+        Some(why) if !fits || !keeps_reasons(capacity) => (Outcome::Rejected(why), *id, INVALID),
+        // With another id, because a retry must be judged again.
+        None if !fits => {
+            (Outcome::OverLimit(capacity.limit.describe_full()), RequestId(random()), FULL)
+        }
+        _ => return None,
+    };
+    let is_push = !matches!(change, Change::Import(_) | Change::SharedPush { delay: Some(_), .. });
+    let record = change.key().filter(|_| is_push && (fits || forecast.has_group)).map(|key| {
+        let schedule = change.schedule().copied().map(Box::new);
+        Mutation {
+            id,
+            change: Change::FailedPush { key: key.clone(), reason: reason.to_owned(), schedule },
+        }
+    });
+    Some(Withheld { outcome, record })
+}
