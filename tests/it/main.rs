@@ -46,6 +46,7 @@ mod lifecycle;
 mod limits;
 mod listeners;
 mod man;
+mod memory;
 mod migration;
 mod otlp;
 mod progress;

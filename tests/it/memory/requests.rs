@@ -1,0 +1,141 @@
+//! Requests that need far more memory than they store.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+
+use super::*;
+use crate::harness::body::gzip;
+use crate::harness::http;
+
+#[test]
+fn a_push_that_can_never_fit_gets_413() {
+    let server = Server::start(&[PROMISED]);
+    let names =
+        |count| (0..count).map(|n| format!("order_{n:08x}_amount {n}\n")).collect::<String>();
+    within(128, &[&server], || {
+        for body in [
+            names(130_000).into(),
+            names(500_000).into(),
+            vec![b'\n'; 60 << 20],
+            gzip(&vec![b'\n'; 1 << 20]).repeat(200),
+        ] {
+            assert_rejected(&http::send(server.addr(), "PUT", "/metrics/job/orders", &body), 413);
+        }
+        assert_eq!(server.send("PUT", "/metrics/job/orders", &names(50_000)).ok_text(), "");
+    });
+}
+
+#[test]
+fn a_full_replica_serves_all_reads_at_once() {
+    let server = Server::start(&[PROMISED, "--web.enable-admin-api"]);
+    let runs = fill(&server);
+    let protobuf = "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited";
+    let read = |target: &str, accept: &str, version: &str| {
+        let request = format!("GET {target} HTTP/{version}\r\nHost: a\r\nAccept: {accept}\r\n\r\n");
+        let response = http::exchange(server.addr(), request.as_bytes()).unwrap();
+        assert_eq!(response.status, 200, "{target}: {}", response.text());
+        assert_eq!(response.header("Content-Length").is_some(), version == "1.0", "{target}");
+        assert!(target.contains("snapshot") || response.body.len() > runs * 200_000, "{target}");
+    };
+    within(128, &[&server], || {
+        std::thread::scope(|scope| {
+            for (target, accept, version) in [
+                ("/metrics", "*/*", "1.1"),
+                ("/metrics", "*/*", "1.0"),
+                ("/metrics", protobuf, "1.1"),
+                ("/metrics?match[]=job='runaway'", "*/*", "1.1"),
+                ("/api/v1/metrics", "*/*", "1.1"),
+                ("/api/v1/admin/snapshot", "*/*", "1.1"),
+            ] {
+                scope.spawn(move || read(target, accept, version));
+            }
+        });
+    });
+}
+
+#[test]
+fn a_stalled_reader_cannot_keep_a_second_state() {
+    let server = Server::start(&[PROMISED]);
+    let runs = fill(&server);
+    let mut reader = TcpStream::connect(server.addr()).unwrap();
+    reader.write_all(&http::request("GET", "/api/v1/metrics", &[], b"")).unwrap();
+    assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+    within(128, &[&server], || {
+        for run in 0..runs {
+            server
+                .send("PUT", &format!("/metrics/job/runaway/run/{run}"), &body(runs + run))
+                .ok_text();
+        }
+    });
+    server.wait_for_log("closed a slow connection");
+}
+
+#[test]
+fn unfinished_requests_hold_up_no_other_client() {
+    let server = Server::start(&[PROMISED]);
+    let filler = "x".repeat(900_000);
+    within(128, &[&server], || {
+        for start in ["X-Long: ", "Content-Length: 1000000\r\n\r\n"] {
+            let open = |_| {
+                let mut stream = TcpStream::connect(server.addr()).unwrap();
+                stream.set_nonblocking(true).unwrap();
+                // The server may close the connection, or stop reading.
+                drop(stream.write_all(
+                    format!("PUT /metrics/job/a HTTP/1.1\r\n{start}{filler}").as_bytes(),
+                ));
+                stream
+            };
+            let _streams: Vec<_> = (0..300).map(open).collect();
+            server.send("PUT", "/metrics/job/small", "m 1\n").ok_text();
+            assert!(server.get("/metrics").contains("small"));
+        }
+    });
+}
+
+#[test]
+fn deleted_groups_with_long_keys_are_forgotten() {
+    let server = Server::start(&[PROMISED]);
+    within(128, &[&server], || {
+        for n in 0..1000 {
+            server.send("PUT", &format!("/metrics/job/j/n/{n:060000}"), "").ok_text();
+            if n % 50 == 0 {
+                server.send("DELETE", "/api/v1/groups?match[]=job='j'", "").ok_text();
+            }
+        }
+    });
+}
+
+#[test]
+fn rejected_pushes_keep_their_reasons_but_not_in_memory() {
+    let server = Server::start(&["--limits.memory=32MiB"]);
+    server.send("PUT", "/metrics/job/a", "# TYPE m gauge\nm 1\n").ok_text();
+    for n in 0..2000 {
+        let response = server.send(
+            "PUT",
+            "/metrics/job/b",
+            &format!("# TYPE m counter\nm{{n=\"{n:0300}\"}} 1\n"),
+        );
+        assert!(
+            response.status == 400 && response.text().contains("is not a"),
+            "{}",
+            response.text()
+        );
+    }
+    assert!(server.get("/").contains("invalid; the log has the reason"));
+}
+
+#[test]
+fn idle_connections_do_not_block_an_update() {
+    let server = Server::start(&[PROMISED]);
+    let medium: String = (0..30_000).map(|n| format!("m{{n=\"{n}\"}} 1\n")).collect();
+    server.send("PUT", "/metrics/job/medium", &medium).ok_text();
+    fill(&server);
+    let open = |_| {
+        let mut stream = TcpStream::connect(server.addr()).unwrap();
+        stream.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+        http::read_response(&mut stream, false).unwrap().ok_text();
+        stream
+    };
+    let _idle: Vec<_> = (0..500).map(open).collect();
+    server.send("PUT", "/metrics/job/medium", &medium).ok_text();
+}
