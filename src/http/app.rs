@@ -23,6 +23,7 @@ use super::routing::{self, RouteSpec};
 use super::state::AppState;
 use super::{layers, routes};
 use crate::limits::OTLP_TIMEOUT;
+use crate::memory::{self, Use};
 use crate::raft::Replica;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
@@ -133,7 +134,8 @@ impl App {
 
         let mut body = exchange.body.lock().await;
         // While the replica shuts down, this makes keep-alive clients reconnect before it drops them.
-        if !body.has_ended() || state.replica.is_draining() {
+        // While new connections wait for memory, it makes them take turns.
+        if !body.has_ended() || state.replica.is_draining() || memory::is_waiting(Use::Connection) {
             reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         body.finish(Arc::clone(&exchange));
