@@ -251,21 +251,20 @@ fn wait_until(used_for: Use, deadline: Instant, mut is_done: impl FnMut() -> boo
 /// only slowly while caches are dropped, and readers release their copies of the state.
 pub(crate) fn make_room(bytes: u64) -> Lease {
     /// The use at which waiting last failed to help, plus what may be added before the next try.
+    /// It follows the use down.
     static TOLERATED: AtomicU64 = AtomicU64::new(0);
     let mut lease = Lease::new(Use::Writing, 0);
     lease.set(bytes);
     let used = resident();
-    if used <= limit().for_requests() {
-        TOLERATED.store(0, Relaxed);
-    }
+    let tolerated = TOLERATED.fetch_min(used + limit().reserve() / 4, Relaxed);
     let has_room = || resident() + bytes <= limit().for_entries();
     // A process above its limit is evidently not held to it.
-    if used + bytes > TOLERATED.load(Relaxed)
+    if used > tolerated
         && used < limit().0
         && !has_room()
         && !wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
     {
-        TOLERATED.store(resident() + bytes + limit().reserve() / 32, Relaxed);
+        TOLERATED.store(resident() + limit().reserve() / 32, Relaxed);
     }
     lease
 }
