@@ -153,9 +153,9 @@ static TABLE: &[Family] = &[
     gauge("quorumgate_member_fault", member_faults)
         .help("1 for each member that does not count as up, with the cause."),
     gauge("quorumgate_memory_capacity_bytes", |s| int(s.state.memory_capacity))
-        .help("Memory that the smallest voter has for stored data; absent without a limit."),
+        .help("Bytes of memory that the smallest voter has for stored data, if it has a limit."),
     gauge("quorumgate_memory_used_bytes", |s| int(s.state.memory_used))
-        .help("Estimated memory of the stored data, without caches."),
+        .help("Estimated bytes of memory that the stored data takes, without caches."),
     gauge("quorumgate_oldest_remembered_request_age_seconds", |s| {
         seconds(s.state.oldest_request_age)
     })
