@@ -27,6 +27,14 @@ pub(crate) struct Forecast {
     pub(crate) rejection: Option<String>,
 }
 
+impl Forecast {
+    /// The most that a change can take if it succeeds, although it would fail in the current state.
+    pub(crate) fn worst(change: &Change, state: &Footprint) -> Forecast {
+        let work = change.size().map_or(0, Size::work);
+        Forecast { growth: change.growth_max(state), work, ..Forecast::default() }
+    }
+}
+
 impl Change {
     /// The size of what it stores; `None` if it stores nothing.
     pub(crate) fn size(&self) -> Option<Size> {
@@ -73,6 +81,11 @@ impl GroupStore {
         }
         let group = self.groups.get(key).map(|group| &**group);
         let mut forecast = self.rehearse(header, change, group)?.unwrap_or_else(|outcome| {
+            if matches!(outcome, Outcome::OverLimit(_))
+                || !self.overdue_conflicts(header.format, change).is_empty()
+            {
+                return Forecast::worst(change, &self.footprint());
+            }
             let rejection = if let Outcome::Rejected(why) = outcome { Some(why) } else { None };
             let memory = |reason: Option<&str>| {
                 reason.map_or(0, |it| footprint::shared(it.len().min(FAILURE_REASON_BYTES_MAX)))

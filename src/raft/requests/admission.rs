@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
+use super::attempt::{Applied, MutationResult};
 use super::pending::PendingChange;
 use crate::group::{
     BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
@@ -48,9 +49,29 @@ pub(in crate::raft) fn check_size(core: &Core, change: &Change) -> Result<(), Un
 
 /// A change that stays out of the log.
 pub(super) struct Withheld {
-    pub(super) outcome: Outcome,
+    outcome: Outcome,
     /// What marks its group as failed instead.
     pub(super) record: Option<Mutation>,
+}
+
+impl Withheld {
+    /// The result for the client. It takes that of its record, if it has one, from `recorded`.
+    pub(super) fn result(
+        self,
+        recorded: &mut impl Iterator<Item = MutationResult>,
+        (index, term): (u64, u64),
+    ) -> MutationResult {
+        let Withheld { outcome, record } = self;
+        let own =
+            record.map(|_| recorded.next().unwrap_or(MutationResult::Retry { proposed: false }));
+        let applied = match own.filter(|_| matches!(outcome, Outcome::Rejected(_))) {
+            None => Applied { outcome, index, term, repeat: false, remarks: Vec::new() },
+            Some(MutationResult::Decided(Ok(it))) if !it.repeat => Applied { outcome, ..it },
+            // This leader may be deposed, or an earlier attempt of the push has its own result.
+            Some(result) => return result,
+        };
+        MutationResult::Decided(Ok(applied))
+    }
 }
 
 /// Counts admitted growth until it is dropped, by when the state must include it.
@@ -125,7 +146,8 @@ impl Admission {
         };
         let most: u64 = mutations().map(most).sum();
         let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
-        if most == 0 || is_plentiful && most <= capacity.work() && keeps_reasons(&capacity) {
+        let is_small = most <= capacity.work().max(capacity.free() / 8);
+        if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
             return (Vec::new(), reserve(most));
         }
         // A new leader may not have applied the entries of its predecessor.
@@ -165,12 +187,8 @@ fn keeps_reasons(capacity: &Capacity) -> bool {
     capacity.state.window_results < capacity.limit.0 / 64
 }
 
-/// Decides on one mutation, and adds what it admits to `capacity`.
-fn judge(
-    capacity: &mut Capacity,
-    Mutation { id, change }: &Mutation,
-    forecast: Forecast,
-) -> Option<Withheld> {
+/// Adds a change to `capacity`, if it fits.
+fn admit(capacity: &mut Capacity, forecast: &Forecast) -> bool {
     let mut after = *capacity;
     after.state.groups += forecast.growth;
     let ceiling = if forecast.is_update {
@@ -185,16 +203,36 @@ fn judge(
     if fits {
         *capacity = after;
     }
+    fits
+}
+
+/// Decides on one mutation, and adds what it admits to `capacity`.
+fn judge(
+    capacity: &mut Capacity,
+    Mutation { id, change }: &Mutation,
+    forecast: Forecast,
+) -> Option<Withheld> {
+    let is_invalid = forecast.rejection.is_some();
+    // A change ahead of an invalid push may remove what the push conflicts with.
+    let worst = (is_invalid && !matches!(change, Change::FailedPush { .. })).then(|| Forecast {
+        job_bytes: forecast.job_bytes,
+        ..Forecast::worst(change, &capacity.state)
+    });
+    if (!is_invalid || keeps_reasons(capacity))
+        && admit(capacity, worst.as_ref().unwrap_or(&forecast))
+    {
+        return None;
+    }
+    let is_import = matches!(change, Change::Import(_));
+    let is_push = !is_import && !matches!(change, Change::SharedPush { delay: Some(_), .. });
+    let has_record = is_push && (is_invalid && admit(capacity, &forecast) || forecast.has_group);
     let (outcome, id, reason) = match forecast.rejection {
-        Some(why) if !fits || !keeps_reasons(capacity) => (Outcome::Rejected(why), *id, INVALID),
+        // The rejection of a push is final only if the log has its id.
+        Some(why) if has_record || is_import => (Outcome::Rejected(why), *id, INVALID),
         // With another id, because a retry must be judged again.
-        None if !fits => {
-            (Outcome::OverLimit(capacity.limit.describe_full()), RequestId(random()), FULL)
-        }
-        _ => return None,
+        _ => (Outcome::OverLimit(capacity.limit.describe_full()), RequestId(random()), FULL),
     };
-    let is_push = !matches!(change, Change::Import(_) | Change::SharedPush { delay: Some(_), .. });
-    let record = change.key().filter(|_| is_push && (fits || forecast.has_group)).map(|key| {
+    let record = change.key().filter(|_| has_record).map(|key| {
         let schedule = change.schedule().copied().map(Box::new);
         Mutation {
             id,
@@ -202,4 +240,27 @@ fn judge(
         }
     });
     Some(Withheld { outcome, record })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_withheld_retry_gets_the_result_of_its_first_attempt() {
+        let invalid = || Outcome::Rejected("conflict".to_owned());
+        for (repeat, expected) in [(true, Outcome::Applied), (false, invalid())] {
+            let record = Some(Mutation { id: RequestId([0; 16]), change: Change::Wipe });
+            let logged = Applied {
+                outcome: Outcome::Applied,
+                index: 2,
+                term: 1,
+                repeat,
+                remarks: Vec::new(),
+            };
+            let mut recorded = std::iter::once(MutationResult::Decided(Ok(logged)));
+            let result = Withheld { outcome: invalid(), record }.result(&mut recorded, (1, 1));
+            assert!(matches!(result, MutationResult::Decided(Ok(it)) if it.outcome == expected));
+        }
+    }
 }

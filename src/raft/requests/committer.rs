@@ -35,7 +35,7 @@ use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
 
-use super::admission::{Admission, Withheld};
+use super::admission::Admission;
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::job_limits::JobLimiter;
 use super::older_format::{downgrade, import_of};
@@ -262,19 +262,12 @@ impl Committer {
         if written.results.iter().any(|it| matches!(it, MutationResult::Retry { proposed: true })) {
             reservation.hold_until_applied(&self.core);
         }
-        // An entry proves that the state which a push was found invalid against is current.
-        let failure = written
-            .results
-            .iter()
-            .find(|it| !matches!(it, MutationResult::Decided(Ok(_))))
-            .cloned();
-        written.results.truncate(waiting.len());
+        let mut recorded =
+            written.results.split_off(waiting.len().min(written.results.len())).into_iter();
         for (at, verdict) in withheld.into_iter().enumerate() {
-            let Some(Withheld { outcome, .. }) = verdict else { continue };
-            let failure = failure.clone().filter(|_| matches!(outcome, Outcome::Rejected(_)));
-            let (index, term) = self.core.machine.last_applied().index_and_term();
-            let applied = Applied { outcome, index, term, repeat: false, remarks: Vec::new() };
-            written.results.insert(at, failure.unwrap_or(MutationResult::Decided(Ok(applied))));
+            let Some(withheld) = verdict else { continue };
+            let position = self.core.machine.last_applied().index_and_term();
+            written.results.insert(at, withheld.result(&mut recorded, position));
         }
         written
     }

@@ -139,3 +139,30 @@ fn idle_connections_do_not_block_an_update() {
     let _idle: Vec<_> = (0..500).map(open).collect();
     server.send("PUT", "/metrics/job/medium", &medium).ok_text();
 }
+
+#[test]
+fn a_push_that_removes_its_own_conflict_cannot_grow_a_full_store() {
+    let server = Server::start(&[SMALL]);
+    server.send("PUT", "/metrics/job/old", "push_overdue 0\n").ok_text();
+    let body = body(fill(&server));
+    let expect = [("X-Pushgateway-Expect-Every", "1h")];
+    let request = http::request("PUT", "/metrics/job/runaway", &expect, body.as_bytes());
+    assert_rejected(&http::exchange(server.addr(), &request).unwrap(), 507);
+}
+
+#[test]
+fn busy_connections_take_turns_with_new_ones() {
+    let server = Server::start(&["--limits.memory=16MiB"]);
+    let is_closed = |stream: &mut TcpStream| {
+        stream.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+        http::read_response(stream, false).unwrap().header("Connection") == Some("close")
+    };
+    let connect = || TcpStream::connect(server.addr()).unwrap();
+    let (mut busy, mut others) = (connect(), Vec::new());
+    while !is_closed(&mut busy) {
+        assert!(others.len() < 800, "the busy connection kept its memory");
+        let mut other = connect();
+        other.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+        others.push(other);
+    }
+}
