@@ -132,9 +132,7 @@ fn unwritable_output_causes_at_most_one_error_line_and_no_panic() {
     // The error must report the success, or the operator would rerun it and create another cluster.
     let mut node = Node::new("a");
     node.start(&[node.address()], 1);
-    eventually(WAIT_TIMEOUT, "a group", || {
-        (node.server().send("PUT", "/metrics/job/a", "m 1\n").status == 200).then_some(())
-    });
+    node.server().until_status("PUT", "/metrics/job/a", "m 1\n", 200);
     let data = node.data();
     node.stop();
     let recover = format!("$QG recover --force-new-cluster --storage.path {data}");

@@ -6,6 +6,7 @@ use crate::ctl::{ctl, ctl_json, ctl_ok, stdout_text};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command_in};
+use crate::support::wait_for_text;
 use crate::upgrade::in_window;
 
 const FILE_FLAG: &str = "--limits.config.file=limits.yml";
@@ -84,9 +85,7 @@ fn additions_are_limited_but_existing_series_keep_counting() {
     assert_eq!(status("/add/metrics/job/a/i/2", ""), 507);
     assert_eq!(status("/add/metrics/job/a", "m{n=\"new\",clearmode=\"family\"} 1\n"), 200);
     assert_eq!(usage(&server, "a")["jobs"][0]["series"], 3);
-    eventually(WAIT_TIMEOUT, "a warning about the empty file", || {
-        server.stderr().contains("is empty, so no rule applies").then_some(())
-    });
+    server.wait_for_log("is empty, so no rule applies");
 }
 
 #[test]
@@ -119,17 +118,12 @@ fn rules_take_precedence_are_reloaded_and_outlast_an_invalid_file() {
         "2 groups would be more than the limit of 1 for the job \"ci-big\", which has 1 (the rule \
          for \"ci-*\" in --limits.config.file)"
     );
-    eventually(WAIT_TIMEOUT, "a warning about the regular expression", || {
-        server.stderr().contains("rule 4 has a job pattern that looks like").then_some(())
-    });
+    server.wait_for_log("rule 4 has a job pattern that looks like");
 
     write("rules: [{job: ci-*, series: 8}]\n");
     eventually(WAIT_TIMEOUT, "the new rule", || (put(&server, "ci-a", 8) == 200).then_some(()));
     write("rules: [{job: ci-*, series: many}]\n");
-    eventually(WAIT_TIMEOUT, "the reload to fail", || {
-        let self_metrics = server.get("/-/metrics");
-        self_metrics.contains("reload_successful{config=\"limits\"} 0").then_some(())
-    });
+    wait_for_text("reload_successful{config=\"limits\"} 0", || server.get("/-/metrics"));
     assert_eq!([8, 9].map(|series| put(&server, "ci-b", series)), [200, 507]);
     write("rules:\n");
     eventually(WAIT_TIMEOUT, "the flag to apply again", || {

@@ -11,6 +11,7 @@ use crate::certs::Authority;
 use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT};
 use crate::harness::{eventually, http, installed};
 use crate::support::process::{Process, program, read_log};
+use crate::support::wait_for_text;
 
 const FLAG: &str = "--web.systemd-socket";
 const INTERNAL: &str = "--web.internal-listen-address=127.0.0.1:0";
@@ -32,7 +33,7 @@ impl Activated {
     }
 
     fn wait_for_log(&self, part: &str) {
-        eventually(WAIT_TIMEOUT, part, || read_log(&self.1).contains(part).then_some(()));
+        wait_for_text(part, || read_log(&self.1));
     }
 
     fn stop(mut self) {

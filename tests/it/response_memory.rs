@@ -101,7 +101,5 @@ fn a_budget_below_one_response_admits_one_at_a_time() {
     assert_eq!(head.status, 200);
     assert_rejected(&server.send("GET", "/api/v1/metrics", ""));
     drop(reader);
-    eventually(WAIT_TIMEOUT, "the budget to be freed", || {
-        (server.send("GET", "/api/v1/metrics", "").status == 200).then_some(())
-    });
+    server.until_status("GET", "/api/v1/metrics", "", 200);
 }

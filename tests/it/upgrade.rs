@@ -82,9 +82,7 @@ fn a_window_that_has_passed_stays_closed_without_any_push() {
             .then_some(())
     });
     // The log entry that closes the window follows shortly.
-    eventually(WAIT_TIMEOUT, "the first entry of the format", || {
-        server.stderr().contains("upgrade finished").then_some(())
-    });
+    server.wait_for_log("upgrade finished");
     server.kill();
     let server = Server::start_in(home.path(), &[]);
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crate::checkers::{HealthSample, StatusSample};
 use crate::replica::health;
 use crate::replica::status::{self, Status};
+use crate::support::workers::Workers;
 use crate::world::{Incarnation, World};
 
 const PERIOD: Duration = Duration::from_millis(100);
@@ -17,9 +17,8 @@ const PERIOD: Duration = Duration::from_millis(100);
 const HEALTH_PERIOD: Duration = Duration::from_millis(250);
 
 pub(crate) struct Watch {
-    stop: Arc<AtomicBool>,
     samples: Arc<Mutex<Samples>>,
-    threads: Vec<JoinHandle<()>>,
+    threads: Workers<()>,
 }
 
 /// All samples, in chronological order.
@@ -42,8 +41,8 @@ struct Watcher {
 
 impl Watch {
     pub(crate) fn start(world: &World) -> Watch {
-        let (stop, samples) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Samples>>::default());
-        let threads = (0..world.count()).flat_map(|number| {
+        let (samples, mut threads) = (Arc::<Mutex<Samples>>::default(), Workers::default());
+        for number in 0..world.count() {
             let watcher = Watcher {
                 number,
                 name: world.name(number).to_owned(),
@@ -52,34 +51,21 @@ impl Watch {
                 epoch: world.epoch,
                 operated: world.operated,
             };
-            let (stop, samples) = (Arc::clone(&stop), Arc::clone(&samples));
-            let (reader, until, read) = (watcher.clone(), Arc::clone(&stop), Arc::clone(&samples));
-            [
-                std::thread::spawn(move || watcher.watch(&stop, &samples)),
-                std::thread::spawn(move || reader.poll_health(&until, &read)),
-            ]
-        });
-        let threads = threads.collect();
-        Watch { stop, samples, threads }
+            for poll in [Watcher::watch, Watcher::poll_health] {
+                let (watcher, samples) = (watcher.clone(), Arc::clone(&samples));
+                threads.spawn(move |stop| poll(&watcher, stop, &samples));
+            }
+        }
+        Watch { samples, threads }
     }
 
     /// Stops polling and returns the samples.
-    pub(crate) fn stop(mut self) -> Samples {
-        self.stop.store(true, Ordering::Relaxed);
-        for thread in std::mem::take(&mut self.threads) {
-            thread.join().unwrap();
-        }
+    pub(crate) fn stop(self) -> Samples {
+        self.threads.finish();
         let mut samples = std::mem::take(&mut *self.samples.lock().unwrap());
         samples.status_samples.sort_by_key(|sample| sample.at);
         samples.health_samples.sort_by_key(|sample| sample.called);
         samples
-    }
-}
-
-impl Drop for Watch {
-    /// Stops the threads if the run panics.
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
     }
 }
 

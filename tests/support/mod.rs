@@ -1,5 +1,5 @@
 //! Code shared by `tests/it`, `tests/jepsen-like` and the benchmarks: starting servers, raw HTTP,
-//! disk faults, system tools and polling.
+//! disk faults, proxies, load threads, system tools and polling.
 //!
 //! Each of them includes this directory with `#[path]`. Only `tests/it` uses all of it.
 
@@ -7,19 +7,21 @@ pub(crate) mod disk;
 pub(crate) mod http;
 pub(crate) mod jwt;
 pub(crate) mod process;
+pub(crate) mod proxy;
 pub(crate) mod pushgateway;
 pub(crate) mod replica;
 pub(crate) mod server;
 pub(crate) mod sockets;
 pub(crate) mod sync;
 pub(crate) mod tools;
+pub(crate) mod workers;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// Polling interval of `eventually`.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// Polling interval of `eventually` and of the proxies.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -68,4 +70,9 @@ pub(crate) fn eventually<T>(limit: Duration, mut probe: impl FnMut() -> Option<T
 pub(crate) fn wait_for<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
     eventually(limit, probe)
         .unwrap_or_else(|| panic!("timed out after {limit:?} waiting for {what}"))
+}
+
+/// Polls until the text that `read` returns contains `part`, and returns that text.
+pub(crate) fn wait_for_text(part: &str, mut read: impl FnMut() -> String) -> String {
+    wait_for(process::WAIT_TIMEOUT, part, || Some(read()).filter(|text| text.contains(part)))
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use super::{eventually, tools, wait_for};
+use super::{eventually, tools, wait_for_text};
 
 /// How long a test waits for a process to start or stop, or for a condition to hold.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -88,7 +88,7 @@ impl LoggedProcess {
 
     /// Waits until stderr contains `part`, and returns all of stderr.
     pub(crate) fn wait_for_log(&self, part: &str) -> String {
-        wait_for(WAIT_TIMEOUT, part, || Some(self.stderr()).filter(|log| log.contains(part)))
+        wait_for_text(part, || self.stderr())
     }
 
     /// quorumgate's web address, once it has logged `msg="listening" ... address=127.0.0.1:PORT`.

@@ -10,6 +10,7 @@ use crate::harness::cluster::Cluster;
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
 use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, users};
+use crate::support::wait_for_text;
 
 const VERIFY: &str = "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.crt\n";
 const MEMBER: &str = "gate.example";
@@ -227,10 +228,6 @@ fn the_log_names_the_cause_of_a_rejected_client_certificate() {
     assert!(error.unwrap_err().contains("the common name does not count"));
 }
 
-fn wait_for_metric(read: impl Fn() -> String, line: &str) {
-    eventually(WAIT_TIMEOUT, line, || read().contains(line).then_some(()));
-}
-
 #[test]
 fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
     let site = WebConfigDir::new(&format!("{TLS}{}", users(&["a", "b", "c"])));
@@ -240,7 +237,7 @@ fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
     gate.wait_for_log("expired since 2001-01-01T00:00:00Z, so clients reject it");
     let get = |user: &str| site.curl(&gate, &format!("-u {user}:{PASSWORD}"), "/-/metrics");
     site.write_identity("gate", &site.ca.issue(&["127.0.0.1"]));
-    wait_for_metric(|| get("a").1, "successful{config=\"web\"} 1");
+    wait_for_text("successful{config=\"web\"} 1", || get("a").1);
 
     let future = site.ca.issue_between(&["127.0.0.1"], 2080, 2081);
     for (identity, why, kept, revoked) in [
@@ -251,7 +248,7 @@ fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
         expect_log_after(&gate, &error, || site.write_identity("gate", &identity));
         site.write("web.yml", &format!("{TLS}{}", users(kept)));
         eventually(WAIT_TIMEOUT, "the revocation", || (get(revoked).0 == 401).then_some(()));
-        wait_for_metric(|| get("a").1, "successful{config=\"web\"} 0");
+        wait_for_text("successful{config=\"web\"} 0", || get("a").1);
     }
 
     let key = rcgen::KeyPair::from_pem(&site.read("gate.key")).unwrap();
@@ -262,7 +259,7 @@ fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
     site.write("ca.crt", &params.self_signed(&key).unwrap().pem());
     site.write("gate.crt", &site.read("ca.crt"));
     // It takes effect at its start time, without another write.
-    wait_for_metric(|| get("a").1, "successful{config=\"web\"} 1");
+    wait_for_text("successful{config=\"web\"} 1", || get("a").1);
 }
 
 #[test]

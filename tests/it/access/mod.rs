@@ -17,9 +17,9 @@ mod startup;
 mod teams;
 mod tls;
 
-use crate::harness::eventually;
-use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::process::Server;
 use crate::harness::web_config::{WebConfigDir, basic};
+use crate::support::wait_for_text;
 
 const RELOADED: &str = "reloaded the configuration";
 
@@ -32,7 +32,7 @@ fn login(server: &Server, user: &str, password: &str) -> u16 {
 fn expect_log_after(gate: &Server, part: &str, action: impl FnOnce()) {
     let before = gate.stderr().len();
     action();
-    eventually(WAIT_TIMEOUT, part, || gate.stderr()[before..].contains(part).then_some(()));
+    wait_for_text(part, || gate.stderr().split_off(before));
 }
 
 /// The status of a probe over TLS with the client certificate `name` (none if empty).

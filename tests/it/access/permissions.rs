@@ -3,11 +3,11 @@
 use super::startup::assert_start_fails;
 use super::{RELOADED, client_cert_args, expect_log_after};
 use crate::certs::Authority;
-use crate::harness::eventually;
 use crate::harness::http::{self, Response};
-use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::process::Server;
 use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, sha256, users};
 use crate::support::root;
+use crate::support::wait_for_text;
 
 const VERBS: [&str; 4] = ["push", "delete", "read", "admin"];
 
@@ -274,9 +274,7 @@ fn neither_a_doubled_slash_nor_a_missed_delete_bypasses_the_rules() {
         let token = format!("Bearer {principal}-token");
         gate.send_with("DELETE", "/metrics/job/ci-1", &[("Authorization", &token)])
     };
-    eventually(WAIT_TIMEOUT, "the warning", || {
-        delete("read").text().contains("other groups").then_some(())
-    });
+    wait_for_text("other groups", || delete("read").text());
     let without_read = delete("delete");
     assert_eq!((without_read.status, &*without_read.text()), (202, ""));
 }

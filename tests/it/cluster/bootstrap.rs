@@ -6,6 +6,7 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http;
 use crate::harness::process::{Server, WAIT_TIMEOUT, free_port};
+use crate::support::wait_for_text;
 
 const ORDERS: [[&str; 3]; 6] = [
     ["g1", "g2", "g3"],
@@ -75,9 +76,7 @@ fn a_waiting_replica_reports_which_replicas_are_present() {
         cluster.start(name);
     }
     for name in ["g2", "g3"] {
-        eventually(WAIT_TIMEOUT, "a reason", || {
-            cluster.ready(name).text().contains("2 of 3 replicas are here: g2, g3").then_some(())
-        });
+        wait_for_text("2 of 3 replicas are here: g2, g3", || cluster.ready(name).text());
         let push = cluster.send(name, "PUT", "/metrics/job/j", "a 1\n");
         assert_eq!((push.status, push.header("Retry-After")), (503, Some("1")));
         assert!(push.text().contains("2 of 3 replicas"), "{}", push.text());

@@ -32,9 +32,7 @@ fn during(fault: &str, then: impl FnOnce(&mut Cluster)) {
     let others = cluster.running();
     for at in &others {
         cluster.push(at, "job/during", "a 1\n");
-        eventually(WAIT_TIMEOUT, "the cause", || {
-            (cluster.member(at, leader, "cause") == "dns").then_some(())
-        });
+        cluster.until_member(at, leader, "cause", "dns");
     }
     start(&mut cluster, leader);
     cluster.until_ready(THREE);

@@ -5,9 +5,7 @@ use std::time::Duration;
 use super::load::{Load, LoadBalancer};
 use super::readiness::ReadinessMonitor;
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::eventually;
 use crate::harness::http;
-use crate::harness::process::WAIT_TIMEOUT;
 
 /// Writes between two events.
 const SOME: usize = 40;
@@ -116,8 +114,6 @@ fn a_resumed_leader_serves_no_stale_scrape() {
     } else {
         assert_eq!(scrape.status, 503, "{}", scrape.text());
     }
-    eventually(WAIT_TIMEOUT, "the old leader to serve scrapes again", || {
-        (cluster.send(old, "GET", "/metrics", "").status == 200).then_some(())
-    });
+    cluster.server(old).until_status("GET", "/metrics", "", 200);
     cluster.assert_converged(THREE);
 }

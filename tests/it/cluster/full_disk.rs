@@ -46,9 +46,7 @@ fn leadership_moves_off_a_filling_disk() {
     balancer.drain(full);
     let last = disks[full].dir.join("last");
     fill(&last, 0).unwrap();
-    eventually(WAIT_TIMEOUT, "the full disk to be noticed", || {
-        (cluster.ready(full).status == 503).then_some(())
-    });
+    cluster.until_unready(full);
     load.wait_for_writes(SOME);
     cluster.push(full, "job/through_the_full_one", "c 1\n");
     assert!(cluster.scrape(successor).contains("through_the_full_one"));

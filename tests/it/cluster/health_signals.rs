@@ -8,6 +8,7 @@ use crate::ctl::{ctl, stdout_text};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
+use crate::support::wait_for_text;
 
 const FLAGS: &[&str] = &[
     "--web.enable-admin-api",
@@ -25,10 +26,7 @@ fn others(name: &str) -> Vec<&'static str> {
 /// Waits until a replica's self-metrics report this health issue.
 fn wait_for_issue(cluster: &Cluster, at: &str, reason: &str, severity: &str) {
     let series = format!("quorumgate_trouble{{reason=\"{reason}\",severity=\"{severity}\"}} 1\n");
-    eventually(WAIT_TIMEOUT, &format!("{at} to report {reason}"), || {
-        let output = cluster.server(at).get("/-/metrics");
-        output.contains(&series).then_some(())
-    });
+    wait_for_text(&series, || cluster.server(at).get("/-/metrics"));
 }
 
 fn metric(cluster: &Cluster, at: &str, name: &str) -> String {
@@ -86,10 +84,7 @@ fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
     assert!(remedy.contains("again, with their disks"), "{remedy}");
     let body = cluster.send(last, "PUT", "/metrics/job/c", "a 1\n").text();
     assert!(body.contains("1 of 3 voters reachable") && !body.contains("recover"), "{body}");
-    let not_ready = eventually(WAIT_TIMEOUT, "the replica not to be ready", || {
-        let ready = cluster.ready(last);
-        (ready.status == 503).then(|| ready.text())
-    });
+    let not_ready = cluster.until_unready(last);
     let (code, status) = ctl_status(&cluster, last, &[]);
     assert_eq!(code, Some(3), "{status}");
     cluster.server(last).wait_for_log("reason=no_quorum");
@@ -118,9 +113,7 @@ fn a_voter_with_a_full_disk_does_not_count() {
     wait_for_issue(&cluster, leader, "member_down", "warning");
     let status = cluster.status(leader);
     assert_eq!((&status["healthy"], &status["failure_tolerance"]), (&true.into(), &0.into()));
-    eventually(WAIT_TIMEOUT, "its disk to be full", || {
-        (cluster.member(leader, full, "detail") == "disk full").then_some(())
-    });
+    cluster.until_member(leader, full, "detail", "disk full");
     cluster.push(leader, "job/b", "a 1\n");
 
     let third = others(full).into_iter().find(|name| *name != leader).unwrap();
@@ -131,18 +124,14 @@ fn a_voter_with_a_full_disk_does_not_count() {
     wait_for_issue(&cluster, full, "no_quorum", "critical");
     cluster.server(leader).wait_for_log("reason=no_quorum");
     assert_eq!(ctl_status(&cluster, leader, &[]).0, Some(3));
-    eventually(WAIT_TIMEOUT, "a delete, for which the full disk uses its reserve", || {
-        (cluster.send(leader, "DELETE", "/metrics/job/b", "").status == 202).then_some(())
-    });
+    cluster.server(leader).until_status("DELETE", "/metrics/job/b", "", 202);
     // The leader stays ready: scrapes still work, and no other replica accepts pushes either.
     assert_eq!(cluster.send(leader, "GET", "/metrics", "").status, 200);
     assert_eq!(cluster.ready(leader).status, 200);
 
     cluster.kill(leader);
     cluster.start(leader);
-    eventually(WAIT_TIMEOUT, "a scrape in the next term", || {
-        (cluster.send(leader, "GET", "/metrics", "").status == 200).then_some(())
-    });
+    cluster.server(leader).until_status("GET", "/metrics", "", 200);
     wait_for_issue(&cluster, leader, "no_quorum", "critical");
 }
 
@@ -174,9 +163,7 @@ fn an_unreachable_leader_is_reported_with_its_address() {
     // A replica that misses a push cannot be elected, however slowly the other one starts.
     cluster.assert_converged(THREE);
     cluster.kill(follower);
-    eventually(WAIT_TIMEOUT, "a push to the other two", || {
-        (cluster.send(misconfigured, "PUT", "/metrics/job/a", "a 2\n").status == 200).then_some(())
-    });
+    cluster.server(misconfigured).until_status("PUT", "/metrics/job/a", "a 2\n", 200);
     cluster.kill(misconfigured);
     cluster.kill(third);
     cluster.start(follower);
@@ -185,10 +172,7 @@ fn an_unreachable_leader_is_reported_with_its_address() {
     wait_for_issue(&cluster, follower, "leader_unreachable", "critical");
     cluster.server(follower).wait_for_log("reason=leader_unreachable");
     cluster.push(misconfigured, "job/b", "a 1\n");
-    let not_ready = eventually(WAIT_TIMEOUT, "the replica not to be ready", || {
-        let ready = cluster.ready(follower);
-        (ready.status == 503).then(|| ready.text())
-    });
+    let not_ready = cluster.until_unready(follower);
     for part in [nowhere, "check the --cluster.advertise-address of g1"] {
         assert!(not_ready.contains(part), "{part}: {not_ready}");
     }
@@ -200,8 +184,8 @@ fn an_unreachable_leader_is_reported_with_its_address() {
 /// Waits until a replica's log, readiness probe and `ctl status` all contain `part`.
 fn wait_for_all_signals(cluster: &Cluster, at: &str, part: &str) {
     cluster.server(at).wait_for_log(part);
-    eventually(WAIT_TIMEOUT, part, || cluster.ready(at).text().contains(part).then_some(()));
-    eventually(WAIT_TIMEOUT, part, || ctl_status(cluster, at, &[]).1.contains(part).then_some(()));
+    wait_for_text(part, || cluster.ready(at).text());
+    wait_for_text(part, || ctl_status(cluster, at, &[]).1);
 }
 
 #[test]

@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crate::harness::cluster::Cluster;
 use crate::harness::http::{self, Response};
 use crate::harness::process::WAIT_TIMEOUT;
 use crate::harness::{eventually, print_uncaptured};
+use crate::support::workers::Workers;
 
 const CLIENTS: usize = 5;
 /// Groups per client.
@@ -167,32 +167,29 @@ impl Failures {
 }
 
 /// Running clients.
+#[derive(Default)]
 pub(crate) struct Load {
-    stop: Arc<AtomicBool>,
     changes: Arc<AtomicUsize>,
     failures: Arc<Failures>,
-    clients: Vec<JoinHandle<LoadReport>>,
+    clients: Workers<LoadReport>,
 }
 
 impl Load {
     pub(crate) fn start(front: &Arc<LoadBalancer>) -> Load {
-        let (stop, changes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
-        let failures = Arc::new(Failures::default());
-        let clients = (0..CLIENTS)
-            .map(|number| {
-                let client = Client {
-                    number,
-                    turn: number,
-                    balancer: Arc::clone(front),
-                    report: LoadReport::default(),
-                    failures: Arc::clone(&failures),
-                    max_index: 0,
-                };
-                let (stop, changes) = (Arc::clone(&stop), Arc::clone(&changes));
-                std::thread::spawn(move || client.run(&stop, &changes))
-            })
-            .collect();
-        Load { stop, changes, failures, clients }
+        let mut load = Load::default();
+        for number in 0..CLIENTS {
+            let client = Client {
+                number,
+                turn: number,
+                balancer: Arc::clone(front),
+                report: LoadReport::default(),
+                failures: Arc::clone(&load.failures),
+                max_index: 0,
+            };
+            let changes = Arc::clone(&load.changes);
+            load.clients.spawn(move |stop| client.run(stop, &changes));
+        }
+        load
     }
 
     /// Waits until `count` more writes have succeeded.
@@ -200,17 +197,15 @@ impl Load {
         let goal = self.changes.load(Ordering::Relaxed) + count;
         eventually(WAIT_TIMEOUT, "more writes", || {
             self.failures.assert_empty();
-            let has_exited = self.clients.iter().any(JoinHandle::is_finished);
+            let has_exited = self.clients.has_any_exited();
             (has_exited || self.changes.load(Ordering::Relaxed) >= goal).then_some(())
         });
     }
 
     /// Stops the clients, asserts that no request failed, and merges their reports.
     pub(crate) fn finish(self) -> LoadReport {
-        self.stop.store(true, Ordering::Relaxed);
         let mut all = LoadReport::default();
-        for client in self.clients {
-            let report = client.join().unwrap();
+        for report in self.clients.finish() {
             all.samples.extend(report.samples);
             all.slowest = all.slowest.max(report.slowest);
             all.changes += report.changes;

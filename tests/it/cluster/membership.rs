@@ -9,6 +9,7 @@ use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
 use crate::support::tools::copy_dir;
 
 use super::load::{Load, LoadBalancer};
+use crate::support::wait_for_text;
 
 const ADMIN: &str = "--web.enable-admin-api";
 /// Writes between two events.
@@ -23,12 +24,6 @@ fn admin(cluster: &Cluster, at: &str, what: &str) -> Response {
 fn admin_ok(cluster: &Cluster, at: &str, what: &str) {
     let response = admin(cluster, at, what);
     assert_eq!(response.status, 200, "{what}: {}", response.text());
-}
-
-fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
-    eventually(WAIT_TIMEOUT, &format!("{name} to be unreachable"), || {
-        (cluster.member(at, name, "reachable") == false).then_some(())
-    });
 }
 
 #[test]
@@ -84,9 +79,7 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
         let scale_down = quorumgate_command().args(keep).stdout(Stdio::piped()).spawn().unwrap();
         // Drain them as a load balancer with readiness probes would.
         for name in &FIVE[3..] {
-            eventually(WAIT_TIMEOUT, "the departing members to report not ready", || {
-                cluster.ready(name).text().contains("about to be removed").then_some(())
-            });
+            wait_for_text("about to be removed", || cluster.ready(name).text());
             balancer.drain(name);
         }
         let admin_ok = scale_down.wait_with_output().unwrap();
@@ -124,9 +117,7 @@ fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     cluster.kill("g1");
     let left = &THREE[1..];
-    eventually(WAIT_TIMEOUT, "g1 to be unreachable", || {
-        (cluster.member("g2", "g1", "reachable") == false).then_some(())
-    });
+    cluster.until_member("g2", "g1", "reachable", false);
     let endpoint = format!("http://{}", cluster.server("g2").addr());
     let keep = ["ctl", "member", "keep", "g1", "--endpoint", &endpoint];
     let rejected = quorumgate_command().args(keep).output().unwrap();
@@ -175,7 +166,7 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
     let left = cluster.running();
     let leader = cluster.leader();
     for name in &left {
-        until_unreachable(&cluster, name, dead);
+        cluster.until_member(name, dead, "reachable", false);
     }
     for name in &left {
         for at in &left {
@@ -192,9 +183,7 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
     cluster.push(left[1], "job/j", "a 2\n");
     // The removed replica neither rejoins by itself nor disturbs the cluster.
     cluster.start(dead);
-    eventually(WAIT_TIMEOUT, "the removed replica not to be ready", || {
-        (cluster.ready(dead).status == 503).then_some(())
-    });
+    cluster.until_unready(dead);
     // It may still know the leader and forward a push, but it cannot serve scrapes.
     let push = cluster.send(dead, "PUT", "/metrics/job/late", "c 1\n");
     assert!([200, 503].contains(&push.status), "{}: {}", push.status, push.text());
@@ -214,7 +203,7 @@ fn a_removal_without_a_quorum_fails_and_is_logged_only_when_committed() {
     let dead: Vec<&str> = four.iter().copied().filter(|name| *name != leader).take(2).collect();
     for name in &dead {
         cluster.kill(name);
-        until_unreachable(&cluster, leader, name);
+        cluster.until_member(leader, name, "reachable", false);
     }
     // The two survivors would be a quorum after the removal, but they cannot commit it.
     let remove = format!("member/remove?member={}", dead[0]);

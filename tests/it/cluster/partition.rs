@@ -4,6 +4,7 @@ use super::load::{Load, LoadBalancer};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
+use crate::support::wait_for_text;
 
 /// Writes between two events.
 const SOME: usize = 40;
@@ -91,10 +92,7 @@ fn a_partition_between_followers_does_not_affect_clients() {
     cluster.links().cut(followers[1], followers[0]);
     load.wait_for_writes(SOME);
     for (at, name) in [(0, 1), (1, 0)] {
-        eventually(WAIT_TIMEOUT, "the partition to be detected", || {
-            let reachable = cluster.member(followers[at], followers[name], "reachable");
-            (reachable == false).then_some(())
-        });
+        cluster.until_member(followers[at], followers[name], "reachable", false);
     }
     load.wait_for_writes(SOME);
     assert_eq!((cluster.leader(), &cluster.status(leader)["term"]), (leader, &term));
@@ -113,9 +111,7 @@ fn a_returning_follower_causes_no_election() {
     let term = cluster.status(leader)["term"].clone();
     let isolated = others(leader)[0];
     cluster.isolate(isolated);
-    eventually(WAIT_TIMEOUT, "the follower to lose its leader", || {
-        cluster.ready(isolated).text().contains("leader: failed").then_some(())
-    });
+    wait_for_text("leader: failed", || cluster.ready(isolated).text());
     wait_for_no_quorum(&cluster, isolated);
     cluster.links().heal();
     cluster.until_ready(&[isolated]);

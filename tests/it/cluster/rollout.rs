@@ -21,9 +21,7 @@ fn start(wait: &str) -> Cluster {
 fn kill_first(cluster: &mut Cluster) {
     cluster.kill("g1");
     for at in ["g2", "g3"] {
-        eventually(WAIT_TIMEOUT, "g1 to be unreachable", || {
-            (cluster.member(at, "g1", "reachable") == false).then_some(())
-        });
+        cluster.until_member(at, "g1", "reachable", false);
     }
     cluster.leader();
 }
@@ -82,13 +80,9 @@ fn a_stopping_voter_serves_until_the_quorum_can_spare_it() {
     assert_eq!(cluster.ready("g3").status, 503);
     // A pause of the only other voter does not end the wait.
     cluster.server("g2").signal("STOP");
-    eventually(WAIT_TIMEOUT, "g2 to be unreachable", || {
-        (cluster.member("g3", "g2", "reachable") == false).then_some(())
-    });
+    cluster.until_member("g3", "g2", "reachable", false);
     cluster.server("g2").signal("CONT");
-    eventually(WAIT_TIMEOUT, "a push that needs the vote of g3", || {
-        (cluster.send("g2", "PUT", "/metrics/job/held", "held 1\n").status == 200).then_some(())
-    });
+    cluster.server("g2").until_status("PUT", "/metrics/job/held", "held 1\n", 200);
 
     cluster.start("g1");
     assert!(cluster.until_stopped("g3").0.success());

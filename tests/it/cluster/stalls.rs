@@ -38,9 +38,7 @@ fn assert_down(cluster: &Cluster, name: &str, cause: &str) {
     });
     cluster.leader_among(&others(name));
     for at in others(name) {
-        eventually(WAIT_TIMEOUT, &format!("{at} to name the cause"), || {
-            (cluster.member(at, name, "cause") == cause).then_some(())
-        });
+        cluster.until_member(at, name, "cause", cause);
         assert_eq!(cluster.status(at)["failure_tolerance"], 0);
         cluster.push(at, "job/during", &format!("a{{large=\"{}\"}} 1\n", "x".repeat(8000)));
     }
@@ -150,7 +148,5 @@ fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
         assert!(scrape.contains("\"kept\"") && !scrape.contains("\"deleted\""), "{scrape}");
     }
     disk(&cluster, follower).on("hang");
-    eventually(WAIT_TIMEOUT, "a full disk to report that it also hangs", || {
-        (cluster.member(others(follower)[0], follower, "cause") == "disk").then_some(())
-    });
+    cluster.until_member(others(follower)[0], follower, "cause", "disk");
 }

@@ -17,12 +17,6 @@ fn push_at_all(cluster: &Cluster, round: &str) {
     }
 }
 
-fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
-    eventually(WAIT_TIMEOUT, &format!("{name} to be unreachable"), || {
-        (cluster.member(at, name, "reachable") == false).then_some(())
-    });
-}
-
 #[test]
 fn five_voters_tolerate_two_failures_but_not_three() {
     let flags = ["--limits.request-timeout=10s", "--read.timeout=3s"];
@@ -112,7 +106,7 @@ fn dead_members_are_removed_down_to_the_minimum_voter_count() {
     cluster.kill(victim);
     let left = cluster.running();
     for name in &left {
-        until_unreachable(&cluster, name, victim);
+        cluster.until_member(name, victim, "reachable", false);
     }
     // Wait to show that no removal happens. A slow machine weakens this check but cannot fail it.
     std::thread::sleep(TIMEOUT * 2);
@@ -141,12 +135,8 @@ fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
         cluster.start(moved);
         cluster.until_ready(&[moved]);
         for name in THREE {
-            eventually(WAIT_TIMEOUT, &format!("{name} to know the new address of {moved}"), || {
-                (cluster.member(name, moved, "address") == new.as_str()).then_some(())
-            });
-            eventually(WAIT_TIMEOUT, &format!("{name} to reach {moved}"), || {
-                (cluster.member(name, moved, "reachable") == true).then_some(())
-            });
+            cluster.until_member(name, moved, "address", new.as_str());
+            cluster.until_member(name, moved, "reachable", true);
         }
         assert_eq!(cluster.member(at, moved, "id"), id, "the node id must not change");
         cluster.until_voters(THREE, THREE);

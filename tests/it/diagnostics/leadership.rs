@@ -11,6 +11,7 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
 use crate::support::disk::fill;
+use crate::support::wait_for_text;
 
 /// Prevents spurious elections on a busy machine.
 const RELAXED_TIMEOUTS: &[&str] = &[
@@ -83,9 +84,7 @@ fn a_replica_with_a_full_disk_is_denied_leadership_and_logs_the_stall_once() {
     ctl_ok(&["leader", "transfer", "g1", "--endpoint", &at]);
     let filler = disk.dir.join("filler");
     fill(&filler, 16 * MIB).unwrap();
-    eventually(WAIT_TIMEOUT, "the leader to see the full disk", || {
-        cluster.status("g1").to_string().contains("disk full").then_some(())
-    });
+    wait_for_text("disk full", || cluster.status("g1").to_string());
     let rejection = ctl_fails(1, &["leader", "transfer", "g3", "--endpoint", &at]);
     assert_contains(&rejection, &["the disk of g3 is nearly full"]);
     cluster.push("g1", "job/j", "a 1\n");

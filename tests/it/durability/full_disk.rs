@@ -38,9 +38,7 @@ fn a_full_disk_rejects_pushes_until_space_is_freed() {
     assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
 
     std::fs::remove_file(&filler).unwrap();
-    eventually(WAIT_TIMEOUT, "pushes to be accepted again", || {
-        (server.send("PUT", "/metrics/job/again", "x 1\n").status == 200).then_some(())
-    });
+    server.until_status("PUT", "/metrics/job/again", "x 1\n", 200);
     let ledger = push_some(&server, ledger, 20).finish();
     check(&server, &ledger);
 }

@@ -5,9 +5,9 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 
 use crate::harness::http::read_response;
+use crate::support::workers::Workers;
 
 pub(crate) const CLIENTS: u64 = 8;
 /// One in this many pushes creates a new group that is never overwritten.
@@ -71,22 +71,19 @@ impl Ledger {
 
 /// Clients that push back to back until they are stopped or the server exits.
 pub(crate) struct Load {
-    stop: Arc<AtomicBool>,
     ledger: Arc<Mutex<Ledger>>,
-    clients: Vec<JoinHandle<()>>,
+    clients: Workers<()>,
 }
 
 impl Load {
     /// Starts the clients, which continue from `ledger`.
     pub(crate) fn start(server: SocketAddr, ledger: Ledger) -> Load {
-        let stop = Arc::new(AtomicBool::new(false));
-        let ledger = Arc::new(Mutex::new(ledger));
-        let clients = (0..CLIENTS).map(|client| {
-            let (stop, ledger) = (Arc::clone(&stop), Arc::clone(&ledger));
-            std::thread::spawn(move || push_until_stopped(server, client, &stop, &ledger))
-        });
-        let clients = clients.collect();
-        Load { stop, ledger, clients }
+        let (ledger, mut clients) = (Arc::new(Mutex::new(ledger)), Workers::default());
+        for client in 0..CLIENTS {
+            let ledger = Arc::clone(&ledger);
+            clients.spawn(move |stop| push_until_stopped(server, client, stop, &ledger));
+        }
+        Load { ledger, clients }
     }
 
     pub(crate) fn acknowledged(&self) -> usize {
@@ -104,10 +101,7 @@ impl Load {
 
     /// Stops the clients and returns their ledger.
     pub(crate) fn finish(self) -> Ledger {
-        self.stop.store(true, Ordering::Relaxed);
-        for client in self.clients {
-            client.join().unwrap();
-        }
+        self.clients.finish();
         Arc::try_unwrap(self.ledger).unwrap().into_inner().unwrap()
     }
 }

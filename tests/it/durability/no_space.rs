@@ -20,9 +20,7 @@ fn free(disk: &ImageDir) {
 }
 
 fn until_status(server: &Server, method: &str, job: &str, status: u16) {
-    eventually(WAIT_TIMEOUT, &format!("status {status} for {method} {job}"), || {
-        (server.send(method, &format!("/metrics/job/{job}"), "").status == status).then_some(())
-    });
+    server.until_status(method, &format!("/metrics/job/{job}"), "", status);
 }
 
 fn until_waiting(server: &Server) {

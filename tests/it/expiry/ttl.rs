@@ -8,6 +8,7 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command_in};
 use crate::released::unpacked;
+use crate::support::wait_for_text;
 
 /// Seconds from a job's last push to the time in the field `deadline` of `/api/v1/metrics`.
 fn seconds_to(server: &Server, job: &str, deadline: &str) -> Option<i64> {
@@ -28,9 +29,7 @@ fn groups_expire_after_a_failover_and_expiry_times_survive_a_restart() {
     cluster.kill(leader);
     for name in cluster.running() {
         let counted = "quorumgate_groups_expired_total{pushed_job=\"short\"} 1\n";
-        eventually(WAIT_TIMEOUT, "the group to expire", || {
-            cluster.server(name).get("/-/metrics").contains(counted).then_some(())
-        });
+        wait_for_text(counted, || cluster.server(name).get("/-/metrics"));
     }
     let before = cluster.server(follower).get("/api/v1/groups");
     assert!(before.contains("expires_at") && before.contains("expected_by"), "{before}");
@@ -78,10 +77,7 @@ fn ttl_rules_are_reloaded_and_a_header_takes_precedence() {
         (ttl_after_push("ci-b", &[]) == Some(7200)).then_some(())
     });
     write("rules: [{job: ci-*, tll: 3h}]");
-    eventually(WAIT_TIMEOUT, "the reload to fail", || {
-        let self_metrics = server.get("/-/metrics");
-        self_metrics.contains("reload_successful{config=\"ttl\"} 0").then_some(())
-    });
+    wait_for_text("reload_successful{config=\"ttl\"} 0", || server.get("/-/metrics"));
     assert_eq!(ttl_after_push("ci-b", &[]), Some(7200));
 }
 

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -285,25 +284,31 @@ impl Cluster {
     }
 
     pub(crate) fn ready(&self, name: &str) -> http::Response {
-        self.send(name, "GET", &format!("{}/-/ready?verbose", self.prefix), "")
+        self.send(name, "GET", &self.ready_path(), "")
+    }
+
+    fn ready_path(&self) -> String {
+        format!("{}/-/ready?verbose", self.prefix)
     }
 
     /// Waits until `/-/ready` returns 200 on all these replicas.
     pub(crate) fn until_ready(&self, names: &[&str]) {
         for name in names {
-            let mut body = String::new();
-            let deadline = std::time::Instant::now() + WAIT_TIMEOUT;
-            while std::time::Instant::now() < deadline {
-                let ready = self.ready(name);
-                if ready.status == 200 {
-                    body.clear();
-                    break;
-                }
-                body = format!("{} {}", ready.status, ready.text());
-                std::thread::sleep(Duration::from_millis(10));
-            }
-            assert!(body.is_empty(), "{name} did not become ready:\n{body}");
+            self.server(name).until_status("GET", &self.ready_path(), "", 200);
         }
+    }
+
+    /// Waits until `/-/ready` returns 503, and returns the body.
+    pub(crate) fn until_unready(&self, name: &str) -> String {
+        self.server(name).until_status("GET", &self.ready_path(), "", 503)
+    }
+
+    /// Waits until replica `at` reports this value for a field of member `name`.
+    pub(crate) fn until_member(&self, at: &str, name: &str, field: &str, value: impl Into<Value>) {
+        let value = value.into();
+        eventually(WAIT_TIMEOUT, &format!("{at} to report {field}={value} for {name}"), || {
+            (self.member(at, name, field) == value).then_some(())
+        });
     }
 
     /// Waits until these replicas agree on a leader among them, and returns it.

@@ -75,9 +75,18 @@ impl Server {
 
     /// Waits until `/-/ready` returns 200.
     pub(crate) fn until_ready(&self) {
-        eventually(WAIT_TIMEOUT, "a replica to be ready", || {
-            (self.send("GET", "/-/ready", "").status == 200).then_some(())
+        self.until_status("GET", "/-/ready", "", 200);
+    }
+
+    /// Repeats a request until it returns `status`, and returns the body of that response.
+    pub(crate) fn until_status(&self, method: &str, path: &str, body: &str, status: u16) -> String {
+        let mut last = String::new();
+        let found = crate::support::eventually(WAIT_TIMEOUT, || {
+            let response = self.send(method, path, body);
+            last = format!("{} {}", response.status, response.text());
+            (response.status == status).then(|| response.text())
         });
+        found.unwrap_or_else(|| panic!("no {status} for {method} {}{path}: {last}", self.addr()))
     }
 
     /// Sends a request, and panics if there is no response.

@@ -5,8 +5,8 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::eventually;
 use crate::support::process::{Process, WAIT_TIMEOUT, program, read_log};
+use crate::support::wait_for_text;
 
 const ERASE_TO_END: &str = "\x1b[K";
 
@@ -33,7 +33,7 @@ impl Terminal {
     }
 
     pub(crate) fn until_shown(&self, part: &str) {
-        eventually(WAIT_TIMEOUT, part, || self.raw().contains(part).then_some(()));
+        wait_for_text(part, || self.raw());
     }
 
     pub(crate) fn press_ctrl_c(&mut self) {

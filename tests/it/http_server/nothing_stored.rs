@@ -6,6 +6,7 @@ use super::{GZIP, assert_response, connect_and_send, push, stored};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::harness::{eventually, http, installed};
+use crate::support::wait_for_text;
 
 #[test]
 fn an_escaped_label_name_in_the_path_names_the_flag() {
@@ -31,9 +32,7 @@ fn a_delete_that_misses_the_groups_of_its_job_warns_at_every_replica() {
     let job = "/metrics/job/j";
     succeed(THREE[0], "PUT", "/metrics/job/j/instance/a");
     for (n, name) in THREE.iter().enumerate() {
-        eventually(WAIT_TIMEOUT, "the warning", || {
-            succeed(name, "DELETE", job).contains("/api/v1/groups").then_some(())
-        });
+        wait_for_text("/api/v1/groups", || succeed(name, "DELETE", job));
         assert_eq!(succeed(name, "DELETE", "/metrics/job/other"), "");
         let other = THREE[(n + 1) % THREE.len()];
         // This replica may not have applied the push when the delete arrives.

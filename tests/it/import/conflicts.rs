@@ -1,6 +1,6 @@
 //! Imports that conflict with existing groups or meet temporary errors.
 
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Once};
@@ -12,6 +12,7 @@ use super::{counts, import, results, url};
 use crate::ctl::{ctl, ctl_json, json};
 use crate::harness::http;
 use crate::harness::process::Server;
+use crate::support::proxy::relay;
 use crate::upgrade::in_window;
 
 const TTL: &str = "X-Pushgateway-TTL";
@@ -54,21 +55,14 @@ fn proxy(
     let (url, before_put) =
         (format!("http://{}", listener.local_addr().unwrap()), Arc::new(before_put));
     std::thread::spawn(move || {
-        for mut client in listener.incoming().flatten() {
-            let (mut server, before_put) =
-                (TcpStream::connect(to).unwrap(), Arc::clone(&before_put));
-            let (mut from, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
-            std::thread::spawn(move || std::io::copy(&mut from, &mut back));
+        for client in listener.incoming().flatten() {
+            let before_put = Arc::clone(&before_put);
             std::thread::spawn(move || {
-                let mut bytes = vec![0; 1 << 16];
-                while let Ok(len @ 1..) = client.read(&mut bytes) {
-                    if let Some(response) = bytes.starts_with(b"PUT ").then(&*before_put).flatten()
-                    {
-                        return client.write_all(response.as_bytes());
-                    }
-                    server.write_all(&bytes[..len])?;
-                }
-                Ok(())
+                let passes = |chunk: &[u8]| {
+                    let response = chunk.starts_with(b"PUT ").then(&*before_put).flatten();
+                    response.map(|text| (&client).write_all(text.as_bytes())).is_none()
+                };
+                relay(&client, &TcpStream::connect(to).unwrap(), passes, |_| true);
             });
         }
     });

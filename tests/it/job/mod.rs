@@ -13,9 +13,9 @@ use std::fs::File;
 use std::io::{Seek as _, Write as _};
 use std::process::{Command, ExitStatus, Stdio};
 
-use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
 use crate::support::process::{Process, read_log};
+use crate::support::wait_for_text;
 
 /// An address at which nothing listens.
 fn down() -> String {
@@ -67,7 +67,7 @@ impl Running {
     }
 
     fn until_output(&self, part: &str) {
-        eventually(WAIT_TIMEOUT, part, || read_log(&self.out).contains(part).then_some(()));
+        wait_for_text(part, || read_log(&self.out));
     }
 
     fn write(&mut self, input: &str) {

@@ -1,6 +1,5 @@
 //! The order of results when one run still retries its push while the next one ends.
 
-use std::io::copy;
 use std::net::{TcpListener, TcpStream};
 use std::process::Stdio;
 
@@ -8,6 +7,7 @@ use quorumgate::time::clock::Clock;
 
 use super::{Running, finish, script, tool, url, value};
 use crate::harness::process::Server;
+use crate::support::proxy::relay;
 use crate::upgrade::in_window;
 
 const CODE: &str = "batch_job_exit_code";
@@ -16,14 +16,10 @@ const SECOND: i64 = 1_000_000_000;
 
 /// Forwards all further connections to the server.
 fn forward(listener: TcpListener, server: &Server) {
-    let address = server.addr().to_string();
+    let address = server.addr();
     std::thread::spawn(move || {
         for client in listener.incoming().flatten() {
-            let server = TcpStream::connect(&address).unwrap();
-            std::thread::scope(|scope| {
-                scope.spawn(|| copy(&mut &client, &mut &server));
-                drop(copy(&mut &server, &mut &client));
-            });
+            relay(&client, &TcpStream::connect(address).unwrap(), |_| true, |_| true);
         }
     });
 }

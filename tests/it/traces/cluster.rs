@@ -220,9 +220,7 @@ fn a_push_without_a_quorum_records_the_error_in_few_spans() {
     let [left, second, third] = roles(&cluster);
     cluster.kill(second);
     cluster.kill(third);
-    eventually(WAIT_TIMEOUT, "the replica not to be ready", || {
-        (cluster.ready(left).status == 503).then_some(())
-    });
+    cluster.until_unready(left);
     let response =
         send(cluster.server(left).addr(), "PUT /metrics/job/j", "a 1\n", &trace(1), true);
     let request = collector.wait_for_span(PUSH, |span| span.trace == trace(1));

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::repeat::Repeater;
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
+use crate::support::workers::Workers;
 use crate::world::World;
 
 const RESET_INTERVAL: Duration = Duration::from_millis(100);
@@ -19,27 +19,27 @@ fn start_resets(
     leader: usize,
     peer: Option<usize>,
     interval: Duration,
-) -> Result<Repeater, InjectError> {
+) -> Result<Workers<usize>, InjectError> {
     let reset =
         world.network.connection_resetter(leader, peer).map_err(InjectError::Unsupported)?;
     // A leader always has connections, so only missing support explains this.
     if reset() == 0 {
         return Err(InjectError::Unsupported("ss --kill (CONFIG_INET_DIAG_DESTROY)".to_owned()));
     }
-    let mut resets = Repeater::default();
-    resets.spawn(interval, reset);
+    let mut resets = Workers::default();
+    resets.repeat(interval, reset);
     Ok(resets)
 }
 
 /// Resets all established peer connections of the target. New connections succeed.
 pub(super) struct ResetConnections {
     hit: Targets,
-    resets: Repeater,
+    resets: Workers<usize>,
 }
 
 impl ResetConnections {
     pub(super) fn new(hit: Targets) -> ResetConnections {
-        ResetConnections { hit, resets: Repeater::default() }
+        ResetConnections { hit, resets: Workers::default() }
     }
 }
 
@@ -51,7 +51,7 @@ impl Nemesis for ResetConnections {
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
-        match self.resets.stop() {
+        match self.resets.stop().iter().flatten().sum::<usize>() {
             0 => Err("no new connection was reset".to_owned()),
             count => Ok(format!("{count} connections were reset")),
         }
@@ -67,13 +67,13 @@ pub(super) struct RefuseFollower {
     hit: Targets,
     /// The leader, once it refuses the follower.
     refusing: Option<usize>,
-    resets: Repeater,
+    resets: Workers<usize>,
     detections_before: usize,
 }
 
 impl RefuseFollower {
     pub(super) fn new(hit: Targets) -> RefuseFollower {
-        RefuseFollower { hit, refusing: None, resets: Repeater::default(), detections_before: 0 }
+        RefuseFollower { hit, refusing: None, resets: Workers::default(), detections_before: 0 }
     }
 
     fn detections(&self, world: &World) -> usize {
@@ -98,7 +98,8 @@ impl Nemesis for RefuseFollower {
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        let (resets, detections) = (self.resets.stop(), self.detections(world));
+        let (resets, detections) =
+            (self.resets.stop().iter().flatten().sum::<usize>(), self.detections(world));
         let detections = detections - self.detections_before;
         let refused = self.refusing.map_or(0, |leader| world.network.resets(leader));
         let text = format!(

@@ -19,7 +19,6 @@ mod pause;
 pub(crate) mod power;
 mod proxy;
 mod read;
-mod repeat;
 mod rolling;
 mod rotate;
 pub(crate) mod runaway;

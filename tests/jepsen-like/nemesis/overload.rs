@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::repeat::Repeater;
 use super::{Affected, InjectError, Nemesis};
 use crate::support::http;
+use crate::support::workers::Workers;
 use crate::world::World;
 
 const CLIENTS: usize = 600;
@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub(super) struct Overload {
-    clients: Repeater,
+    clients: Workers<usize>,
 }
 
 impl Nemesis for Overload {
@@ -30,7 +30,7 @@ impl Nemesis for Overload {
         let request = Arc::new(http::request("PUT", PATH, &[], body.as_bytes()));
         for client in 0..CLIENTS {
             let (web, request) = (world.network.web(client % world.founders), Arc::clone(&request));
-            self.clients.spawn(PAUSE, move || {
+            self.clients.repeat(PAUSE, move || {
                 let response = http::exchange(web, &request, TIMEOUT);
                 usize::from(response.is_ok_and(|response| response.status == 503))
             });
@@ -39,7 +39,7 @@ impl Nemesis for Overload {
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
-        match self.clients.stop() {
+        match self.clients.stop().iter().flatten().sum::<usize>() {
             0 => Err("no push got 503".to_owned()),
             count => Ok(format!("{count} pushes got 503")),
         }

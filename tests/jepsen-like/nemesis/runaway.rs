@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::repeat::Repeater;
 use crate::checkers::{MemoryPeak, RunawayReport};
 use crate::print_line;
+use crate::support::workers::Workers;
 use crate::support::{eventually, http};
 use crate::world::World;
 
@@ -23,8 +23,8 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Runaway {
     jobs: Arc<Jobs>,
-    clients: Repeater,
-    samplers: Repeater,
+    clients: Workers<usize>,
+    samplers: Workers<usize>,
 }
 
 impl Runaway {
@@ -37,19 +37,19 @@ impl Runaway {
         if eventually(LIMIT, || jobs.update(world.network.web(0)).then_some(())).is_none() {
             world.report_violation("the steady job cannot create its group".to_owned());
         }
-        let (mut clients, mut samplers) = (Repeater::default(), Repeater::default());
+        let (mut clients, mut samplers) = (Workers::default(), Workers::default());
         for (number, limit) in world.memory_limits.iter().copied().enumerate() {
             let peak = MemoryPeak { replica: world.name(number).to_owned(), bytes: 0, limit };
             jobs.report.lock().unwrap().peaks.push(peak);
             let (shared, incarnations) = (Arc::clone(&jobs), Arc::clone(&world.incarnations));
-            samplers.spawn(SAMPLE_PAUSE, move || {
+            samplers.repeat(SAMPLE_PAUSE, move || {
                 let bytes = anonymous_bytes(incarnations[number].pid()).unwrap_or(0);
                 let peak = &mut shared.report.lock().unwrap().peaks[number];
                 peak.bytes = peak.bytes.max(bytes);
                 0
             });
             let (shared, web) = (Arc::clone(&jobs), world.network.web(number));
-            clients.spawn(PUSH_PAUSE, move || {
+            clients.repeat(PUSH_PAUSE, move || {
                 shared.grow(web);
                 usize::from(shared.update(web))
             });

@@ -2,26 +2,23 @@
 //! without closing the connection, like a real partition.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind::{Interrupted, WouldBlock};
-use std::io::{Read as _, Write as _};
-use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::Cut;
+use crate::support::proxy::{Proxy, relay};
 use crate::support::server::allocate_ports;
-use crate::support::sockets;
-
-/// How often blocked data is retried and shutdown is checked.
-const TICK: Duration = Duration::from_millis(10);
+use crate::support::{POLL_INTERVAL, sockets};
 
 pub(crate) struct Loopback {
     /// The peer port is the next one.
     web_port: u16,
     state: Arc<State>,
     /// Indexed by replica.
-    peer_proxies: Vec<Arc<Proxy>>,
+    peer_proxies: Vec<Proxy>,
+    _client_proxies: Vec<Proxy>,
 }
 
 #[derive(Default)]
@@ -40,23 +37,15 @@ impl Loopback {
     pub(super) fn new(replicas: usize, can_cut: bool) -> Loopback {
         let state = Arc::new(State { can_cut, ..State::default() });
         state.pids.lock().unwrap().resize(replicas, None);
-        let mut network = Loopback { web_port: allocate_ports(2), state, peer_proxies: Vec::new() };
-        for replica in 0..replicas {
-            for (front, back, for_peers) in [
-                (network.peer(replica), network.peer_listen(replica), true),
-                (network.web(replica), network.web_listen(replica), false),
-            ] {
-                let listener = Some(listen(front).unwrap());
-                let sockets = Mutex::new(Sockets { listener, accepted: Vec::new() });
-                let state = Arc::clone(&network.state);
-                let proxy = Arc::new(Proxy { to: replica, back, for_peers, state, sockets });
-                if for_peers {
-                    network.peer_proxies.push(Arc::clone(&proxy));
-                }
-                std::thread::spawn(move || proxy.accept());
-            }
-        }
-        network
+        let web_port = allocate_ports(2);
+        let start = |to, port| {
+            let [front, back] = [false, true].map(|behind| Loopback::address(to, behind, port));
+            let route = Route { to, back, for_peers: port != web_port, state: Arc::clone(&state) };
+            Proxy::start(front, move |client, from| route.connect(client, from))
+        };
+        let start_all = |port| (0..replicas).map(|replica| start(replica, port)).collect();
+        let (peer_proxies, clients) = (start_all(web_port + 1), start_all(web_port));
+        Loopback { web_port, state, peer_proxies, _client_proxies: clients }
     }
 
     /// Each replica has one IP address for its proxies and one (`behind`) for itself.
@@ -98,21 +87,12 @@ impl Loopback {
     /// Closes the ports of these replicas' peer proxies, and then their connections, whose number it
     /// returns.
     pub(crate) fn stop_peer_proxies(&self, replicas: &[usize]) -> usize {
-        let mut accepted = Vec::new();
-        for replica in replicas {
-            let mut sockets = self.peer_proxies[*replica].sockets.lock().unwrap();
-            accepted.extend(std::mem::take(&mut *sockets).accepted);
-        }
-        let open = accepted.iter().filter_map(Weak::upgrade);
-        open.filter(|front| front.shutdown(Shutdown::Both).is_ok()).count()
+        Proxy::stop_all(replicas.iter().map(|replica| &self.peer_proxies[*replica]))
     }
 
     pub(crate) fn start_peer_proxies(&self, replicas: &[usize]) -> Result<(), String> {
-        for replica in replicas {
-            let listener = listen(self.peer(*replica)).map_err(|err| err.to_string())?;
-            self.peer_proxies[*replica].sockets.lock().unwrap().listener = Some(listener);
-        }
-        Ok(())
+        let listen = |replica: &usize| self.peer_proxies[*replica].listen(self.peer(*replica));
+        replicas.iter().try_for_each(listen).map_err(|err| err.to_string())
     }
 
     /// The number of peer connections that the proxies accepted while their replica did not listen.
@@ -121,17 +101,9 @@ impl Loopback {
     }
 }
 
-fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
-    let listener = TcpListener::bind(address)?;
-    listener.set_nonblocking(true)?;
-    Ok(listener)
-}
-
 impl Drop for Loopback {
     fn drop(&mut self) {
         self.state.closed.store(true, Ordering::Relaxed);
-        // Let the listeners close before another run binds the same addresses.
-        std::thread::sleep(TICK * 5);
     }
 }
 
@@ -150,7 +122,7 @@ impl State {
             if self.closed() {
                 return false;
             }
-            std::thread::sleep(TICK);
+            std::thread::sleep(POLL_INTERVAL);
         }
         !self.closed()
     }
@@ -163,46 +135,16 @@ impl State {
     }
 }
 
-struct Proxy {
+/// The destination of one proxy.
+#[derive(Clone)]
+struct Route {
     to: usize,
     back: SocketAddr,
     for_peers: bool,
     state: Arc<State>,
-    sockets: Mutex<Sockets>,
 }
 
-/// A proxy's client-side sockets; empty while it is stopped.
-#[derive(Default)]
-struct Sockets {
-    listener: Option<TcpListener>,
-    accepted: Vec<Weak<TcpStream>>,
-}
-
-impl Sockets {
-    fn accept(&mut self) -> Option<(Arc<TcpStream>, SocketAddr)> {
-        let (front, from) = self.listener.as_ref()?.accept().ok()?;
-        let front = Arc::new(front);
-        self.accepted.retain(|other| other.strong_count() > 0);
-        self.accepted.push(Arc::downgrade(&front));
-        Some((front, from))
-    }
-}
-
-impl Proxy {
-    fn accept(self: Arc<Self>) {
-        while !self.state.closed() {
-            let accepted = self.sockets.lock().unwrap().accept();
-            match accepted {
-                Some((front, from)) => {
-                    let proxy = Arc::clone(&self);
-                    std::thread::spawn(move || proxy.connect(&front, from));
-                }
-                None => std::thread::sleep(TICK),
-            }
-        }
-        self.sockets.lock().unwrap().listener = None;
-    }
-
+impl Route {
     fn connect(&self, front: &TcpStream, from: SocketAddr) {
         let (there, back) = if !self.for_peers {
             (Some(Cut::Clients { to: self.to }), None)
@@ -212,43 +154,14 @@ impl Proxy {
         } else {
             (None, None)
         };
-        if there.is_some_and(|cut| !self.state.wait_for(cut)) {
+        let passes = |cut: Option<Cut>| cut.is_none_or(|cut| self.state.wait_for(cut));
+        if !passes(there) {
             return;
         }
         let Ok(target) = TcpStream::connect_timeout(&self.back, Duration::from_secs(1)) else {
             self.state.accepted_without_backend.fetch_add(self.for_peers.into(), Ordering::Relaxed);
             return;
         };
-        let (Ok(responses), Ok(client)) = (target.try_clone(), front.try_clone()) else { return };
-        let state = Arc::clone(&self.state);
-        std::thread::spawn(move || pump(&responses, &client, back, &state));
-        pump(front, &target, there, &self.state);
+        relay(front, &target, |_| passes(there), |_| passes(back));
     }
-}
-
-/// Copies data until either end closes.
-fn pump(mut from: &TcpStream, mut to: &TcpStream, cut: Option<Cut>, state: &State) {
-    let configure = |stream: &TcpStream| {
-        stream.set_nonblocking(false).is_ok()
-            && stream.set_nodelay(true).is_ok()
-            && stream.set_read_timeout(Some(Duration::from_millis(200))).is_ok()
-    };
-    if !configure(from) || !configure(to) {
-        return;
-    }
-    let mut buffer = vec![0; 64 * 1024];
-    while !state.closed() {
-        let got = match from.read(&mut buffer) {
-            Ok(0) => break,
-            Ok(got) => got,
-            Err(err) if matches!(err.kind(), WouldBlock | Interrupted) => continue,
-            Err(_broken) => break,
-        };
-        if cut.is_some_and(|cut| !state.wait_for(cut)) || to.write_all(&buffer[..got]).is_err() {
-            break;
-        }
-    }
-    // The other direction may have shut them down already.
-    drop(from.shutdown(Shutdown::Both));
-    drop(to.shutdown(Shutdown::Both));
 }

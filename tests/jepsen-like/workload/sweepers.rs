@@ -1,8 +1,6 @@
 //! Additional clients with their own job, whose groups expire or are deleted by selector.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -10,6 +8,7 @@ use serde_json::Value;
 use super::{Target, nanos};
 use crate::history::sweeps::{SweepAction, SweepOp};
 use crate::support::http;
+use crate::support::workers::Workers;
 
 const CLIENT_TIMEOUT: Duration = Duration::from_millis(1500);
 const CLIENTS: u64 = 3;
@@ -21,31 +20,21 @@ const EXPIRING: u64 = 2;
 const EXPIRY_LIMIT: Duration = Duration::from_secs(20);
 
 /// The expiry clients, which run until they are stopped or dropped.
-pub(crate) struct ExpiryClients {
-    stop: Arc<AtomicBool>,
-    clients: Vec<JoinHandle<Vec<SweepOp>>>,
-}
+pub(crate) struct ExpiryClients(Workers<Vec<SweepOp>>);
 
 impl ExpiryClients {
     pub(crate) fn start(targets: &[Target], epoch: Instant) -> ExpiryClients {
-        let stop = Arc::<AtomicBool>::default();
-        let start = |number| {
-            let (targets, stop) = (targets.to_vec(), Arc::clone(&stop));
-            std::thread::spawn(move || run(number, &targets, epoch, &stop))
-        };
-        ExpiryClients { clients: (0..CLIENTS).map(start).collect(), stop }
+        let mut clients = Workers::default();
+        for number in 0..CLIENTS {
+            let targets = targets.to_vec();
+            clients.spawn(move |stop| run(number, &targets, epoch, stop));
+        }
+        ExpiryClients(clients)
     }
 
     /// Stops the clients, waits until all groups with a TTL have expired, and returns the operations.
-    pub(crate) fn stop(mut self) -> Vec<SweepOp> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.clients.drain(..).flat_map(|client| client.join().unwrap()).collect()
-    }
-}
-
-impl Drop for ExpiryClients {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
+    pub(crate) fn stop(self) -> Vec<SweepOp> {
+        self.0.finish().into_iter().flatten().collect()
     }
 }
 

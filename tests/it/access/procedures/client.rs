@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustls::pki_types::pem::PemObject as _;
@@ -14,6 +14,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use crate::certs::Identity;
 use crate::harness::process::WAIT_TIMEOUT;
 use crate::harness::{eventually, http};
+use crate::support::workers::Workers;
 
 /// The name in the certificates of the web port.
 pub(super) const SERVER_NAME: &str = "gate.example";
@@ -115,18 +116,17 @@ impl State {
 /// A thread that pushes until this is dropped.
 pub(super) struct Load {
     state: Arc<Mutex<State>>,
-    thread: JoinHandle<()>,
+    thread: Workers<()>,
 }
 
 impl Load {
     pub(super) fn start(client: Client, addresses: BTreeSet<String>) -> Load {
         let state = Arc::new(Mutex::new(State { client, addresses, ..State::default() }));
-        let weak = Arc::downgrade(&state);
-        let thread = std::thread::spawn(move || {
-            for turn in 0.. {
-                std::thread::sleep(PAUSE);
-                let Some(state) = weak.upgrade() else { return };
-                state.lock().unwrap().push(turn);
+        let (shared, mut thread) = (Arc::clone(&state), Workers::default());
+        thread.spawn(move |stop| {
+            let turns = (0..).inspect(|_| std::thread::sleep(PAUSE));
+            for turn in turns.take_while(|_| !stop.load(Ordering::Relaxed)) {
+                shared.lock().unwrap().push(turn);
             }
         });
         Load { state, thread }
@@ -155,8 +155,7 @@ impl Load {
             state.addresses.clear();
             acknowledged = state.acknowledged;
         });
-        drop(self.state);
-        self.thread.join().unwrap();
+        self.thread.finish();
         acknowledged
     }
 }
