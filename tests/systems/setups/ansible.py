@@ -59,6 +59,7 @@ def follow(gateway: Gateway) -> Iterator[str]:
     yield f"{len(alerts)} alerts fire, {len(queries)} queries run, a group is deleted"
 
     yield from other_variables(gateway)
+    yield from single_replica(gateway)
 
     with gateway.rollback():
         has(play("-e addon_pushgateway=false"), "changed=0")
@@ -90,3 +91,23 @@ def other_variables(gateway: Gateway) -> Iterator[str]:
     gateway.await_healthy()
     assert "push_time_seconds" not in gateway.scrape()
     yield "without volumes, the gateway starts empty after all pods are deleted at once"
+
+
+def single_replica(gateway: Gateway) -> Iterator[str]:
+    """A single replica cannot get its data from a peer, so the order of the changes matters."""
+    gateway.run_jobs()
+    stored = gateway.scrape()
+
+    def change(replicas: int, *, volumes: bool) -> None:
+        if volumes:
+            # Old claims must not be the source of the data.
+            gateway.kubectl("delete pvc --all")
+        variables = {"pushgateway_replicas": replicas, "pushgateway_values": {"persistence": {"enabled": volumes}}}
+        same("not safe for production" in play(f"-e '{json.dumps(variables)}'"), not volumes)
+        gateway.await_healthy(replicas)
+        same("persistentVolumeClaim" in json.dumps(gateway.get(f"pod {gateway.name}-0")["spec"]), volumes)
+        same(gateway.scrape(), stored)
+
+    for replicas, volumes in (1, True), (3, False), (1, False), (3, True), (1, False):
+        change(replicas, volumes=volumes)
+        yield f"one run scales to {replicas} {'with' if volumes else 'without'} volumes, and keeps the data"

@@ -19,63 +19,42 @@
       Install or upgrade the Prometheus stack first, or set addon_prometheus_stack to false.
   when: addon_prometheus_stack | bool and pushgateway_prometheus.spec.scrapeConfigSelector is not defined
 
-# Helm creates a revision for every upgrade, even if nothing changes.
-- name: Compare the release with the desired state
+- name: Read the pods
+  ansible.builtin.command: >-
+    {{ pushgateway_kubectl }} get pods --output json
+    --selector app.kubernetes.io/component=gateway,app.kubernetes.io/instance={{ pushgateway_release | quote }}
+  register: pushgateway_pod_list
+  changed_when: false
+  check_mode: false
+
+- name: Validate the desired state before scaling
   ansible.builtin.command:
     cmd: "{{ pushgateway_upgrade }} --dry-run=server --output json"
     stdin: "{{ pushgateway_wanted | to_json }}"
-  register: pushgateway_plan
-  changed_when: >-
-    pushgateway_plan.rc == 0 and (pushgateway_found.status | default('') != 'deployed'
-    or (pushgateway_plan.stdout | from_json).manifest | trim != pushgateway_installed.stdout | trim)
+  register: pushgateway_preview
+  when: pushgateway_scales | bool
+  changed_when: false
   check_mode: false
 
-- name: Delete the StatefulSet without its pods, since Kubernetes cannot change its volumes
-  ansible.builtin.command: >-
-    {{ pushgateway_kubectl }} delete statefulset {{ pushgateway_release | quote }} --cascade=orphan --ignore-not-found
+# Kubernetes does not scale a StatefulSet while a pod lacks its claim, so the volumes change first.
+# A single replica scales up first instead, because it needs peers to hold its data.
+- name: Change volumes and replicas in separate upgrades
+  ansible.builtin.import_tasks: upgrade.yml
   vars:
-    claims: (?m)^  volumeClaimTemplates:(?:\n    .*)*
+    # In the chart, `persistence` takes precedence over `persistentVolume`.
+    pushgateway_override: >-
+      --set {{ 'persistence.enabled=false' if pushgateway_running | int == 1 else 'replicaCount=' ~ pushgateway_running }}
+    pushgateway_final: "{{ (pushgateway_preview.stdout | from_json).manifest }}"
+    pushgateway_adds: "{{ pushgateway_final is search(pushgateway_claims) and pushgateway_ephemeral | bool }}"
+    pushgateway_removes: "{{ pushgateway_final is search(pushgateway_empty_dir) and not pushgateway_ephemeral | bool }}"
   when:
-    - pushgateway_is_ours | bool
-    - (pushgateway_plan.stdout | from_json).manifest | regex_findall(claims)
-      != pushgateway_installed.stdout | regex_findall(claims)
-  changed_when: true
+    - pushgateway_scales | bool and not ansible_check_mode
+    - pushgateway_adds | bool or (pushgateway_removes | bool and pushgateway_replicas | int == 1)
+    # A restore replaces the data, and the chart allows it for one replica only.
+    - pushgateway_final is not search(pushgateway_restore)
 
-- name: Install or upgrade the release
-  ansible.builtin.command:
-    cmd: "{{ pushgateway_upgrade }}"
-    stdin: "{{ pushgateway_wanted | to_json }}"
-  when: pushgateway_plan is changed
-  changed_when: true
-
-# The StatefulSet keeps these pods. Replace one at a time, so that each replica gets its data from the others.
-- name: Replace the pods that have no volume yet
-  ansible.builtin.shell: |
-    set -e
-    for n in {{ range(pushgateway_replicas | int) | join(' ') }}; do
-      pod=pod/{{ pushgateway_release | quote }}-$n
-      {{ pushgateway_kubectl }} get "$pod" --output 'jsonpath={.spec.volumes[?(@.emptyDir)].name}' |
-        grep -qw storage-volume || continue
-      # With another replica down, deleting this one could lose the quorum.
-      for m in {{ range(pushgateway_replicas | int) | join(' ') }}; do
-        [ "$m" != "$n" ] || continue
-        other=pod/{{ pushgateway_release | quote }}-$m
-        {{ pushgateway_kubectl }} wait "$other" --for create --timeout {{ pushgateway_timeout | quote }}
-        {{ pushgateway_kubectl }} wait "$other" --for condition=Ready --timeout {{ pushgateway_timeout | quote }}
-      done
-      {{ pushgateway_kubectl }} delete "$pod"
-      {{ pushgateway_kubectl }} wait "$pod" --for create --timeout {{ pushgateway_timeout | quote }}
-      {{ pushgateway_kubectl }} wait "$pod" --for condition=Ready --timeout {{ pushgateway_timeout | quote }}
-    done
-  when: pushgateway_wanted.persistentVolume.enabled | bool
-  register: pushgateway_replaced
-  changed_when: pushgateway_replaced.stdout != ''
-
-- name: Wait for all replicas
-  ansible.builtin.command: >-
-    {{ pushgateway_kubectl }} rollout status statefulset {{ pushgateway_release | quote }}
-    --timeout {{ pushgateway_timeout | quote }}
-  changed_when: false
+- name: Apply the desired state
+  ansible.builtin.import_tasks: upgrade.yml
 
 - name: Warn that the replicas have no volumes
   ansible.builtin.debug:
@@ -83,4 +62,4 @@
       WARNING: not safe for production. If most pods are deleted at once, the gateway stays down until you run
       `{{ pushgateway_kubectl }} exec SURVIVOR -- quorumgate ctl recover --force-new-cluster`.
       Deleting all pods loses every metric. Set pushgateway_persistence_enabled to true.
-  when: not pushgateway_wanted.persistentVolume.enabled | bool
+  when: pushgateway_planned is search(pushgateway_empty_dir)
