@@ -79,7 +79,7 @@ jobs:
       - uses: actions/upload-artifact@v6
         with:
           name: dist
-          path: target/dist
+          path: target/artifacts
           if-no-files-found: error
           overwrite: true
 

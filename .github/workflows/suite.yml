@@ -10,6 +10,9 @@ on:
       command:
         type: string
         required: true
+      minutes:
+        type: number
+        default: 120
 
 permissions:
   contents: read
@@ -17,7 +20,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ inputs.minutes }}
     container:
       image: rust:1.95.0-bookworm
       # The tests create namespaces, cgroups and loop devices, and kill processes that init must reap.
@@ -45,5 +48,6 @@ jobs:
             /tmp/drill.*/*.log
             /tmp/drill.*/pods/*/*/*.log
             target/tmp/jepsen-like
+            target/bench/memory
             target/fuzz/*-artifacts
           if-no-files-found: ignore

@@ -1,4 +1,4 @@
-"""Runs the shell examples of the manual, and checks its index and links. Run by `make docs-test`.
+"""Runs the shell examples of the manual, and checks its index, links and list of suites. Run by `make docs-test`.
 
 Arguments select pages, such as docs/backup.md.
 """
@@ -10,6 +10,7 @@ from functools import partial
 
 import examples
 import links
+import suites
 from plan import NOT_RUN, RUN
 from replicas import conda_tool
 
@@ -34,7 +35,7 @@ if "docs/backup.md" in pages:
 checks: dict[str, Callable[[], None]] = {
     f"the examples of {page}": partial(examples.follow, examples.steps_of(page)) for page in pages
 }
-checks |= {str(check.__doc__): check for check in (*examples.CHECKS, *links.CHECKS)}
+checks |= {str(check.__doc__): check for check in (*examples.CHECKS, *links.CHECKS, *suites.CHECKS)}
 with ThreadPoolExecutor(PARALLEL) as pool:
     results = list(pool.map(passes, checks.keys(), checks.values()))
 skipped = {(page, why) for page, plan in RUN.items() for why in plan.skip.values()}

@@ -117,6 +117,7 @@ RUN = {
 NOT_RUN = {
     "docs/containers.md": (5, DOCKER),
     "docs/performance.md": (1, CARGO),
+    "docs/releasing.md": (1, CARGO),
     "docs/setups/README.md": (1, DOCKER),
     "docs/setups/ansible.md": (4, SYSTEMS_TEST),
     "docs/setups/headless.md": (3, SYSTEMS_TEST),
