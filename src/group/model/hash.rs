@@ -43,17 +43,16 @@ enum Domain {
 
 /// The hash of a family name and a label set. Series with equal fingerprints count as identical.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Fingerprint([u8; 16]);
+pub(crate) struct Fingerprint(pub(crate) [u8; 16]);
 
 impl Fingerprint {
     /// Maps the fingerprint uniformly to one of 256 shards.
     pub(crate) fn shard(self) -> usize {
-        self.0[15].into()
+        self.0[0].into()
     }
 
-    /// The hash within a shard: other bits of the fingerprint, which is a good hash already.
-    pub(crate) fn table_hash(self) -> u64 {
-        self.0.first_chunk().copied().map_or(0, u64::from_le_bytes)
+    pub(crate) fn bits(self) -> u128 {
+        u128::from_le_bytes(self.0)
     }
 }
 

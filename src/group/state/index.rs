@@ -1,16 +1,103 @@
 //! Maps each series to its group, to detect duplicates across groups.
-
-use hashbrown::HashTable;
+//!
+//! A shard is a hash table with linear probing whose entries stay sorted. It grows in small steps: tables
+//! that double would all do so at once, which the memory budget could not foresee.
 
 use crate::group::model::{Fingerprint, Slot};
 
-/// Number of shards. Resizing a map moves all its entries; small maps keep that pause short.
+/// Number of shards. Resizing a table moves all its entries; small tables keep that pause short.
 const SHARDS: usize = 256;
 
-type Shard = HashTable<(Fingerprint, Slot)>;
+/// The upper 96 bits of a fingerprint, followed by a slot. The fingerprint's lowest 8 select the shard.
+type Entry = u128;
+const SLOT_MASK: Entry = Slot::MAX as Entry;
+/// Sorts after every entry. No group has the last slot.
+const EMPTY: Entry = Entry::MAX;
+
+#[derive(Debug, Clone, Default)]
+struct Shard {
+    /// Each entry is at its home position or after it, with no gap in between.
+    entries: Vec<Entry>,
+    /// The number of home positions. The last entries may lie beyond them.
+    homes: usize,
+    len: usize,
+}
+
+#[expect(clippy::indexing_slicing, reason = "each position comes from a search of `entries`")]
+impl Shard {
+    /// A table that these sorted entries fill to three quarters.
+    fn new(sorted: impl Iterator<Item = Entry>, len: usize) -> Shard {
+        let homes = len + len.div_ceil(3);
+        let (mut shard, mut next) = (Shard { entries: vec![EMPTY; homes], homes, len }, 0);
+        for entry in sorted {
+            let at = shard.free_from(shard.home(entry).max(next));
+            (shard.entries[at], next) = (entry, at + 1);
+        }
+        shard
+    }
+
+    fn iter(&self) -> impl Iterator<Item = Entry> + Clone {
+        self.entries.iter().copied().filter(|it| *it != EMPTY)
+    }
+
+    fn home(&self, entry: Entry) -> usize {
+        usize::try_from(((entry >> 64) * self.homes as u128) >> 64).unwrap_or(0)
+    }
+
+    /// Where the series is, or else where it belongs.
+    fn search(&self, series: Fingerprint) -> Result<usize, usize> {
+        let (key, home) = (series.bits() & !SLOT_MASK, self.home(series.bits()));
+        let at = home + self.entries[home..].iter().take_while(|it| **it < key).count();
+        let is_same = |it: &Entry| *it != EMPTY && it & !SLOT_MASK == key;
+        if self.entries.get(at).is_some_and(is_same) { Ok(at) } else { Err(at) }
+    }
+
+    /// The first empty position from `start` on. It extends the table if there is none.
+    fn free_from(&mut self, start: usize) -> usize {
+        let at = start + self.entries[start..].iter().take_while(|it| **it != EMPTY).count();
+        if at == self.entries.len() {
+            let more = 1 + self.homes.isqrt() / 2;
+            self.entries.reserve_exact(more);
+            self.entries.resize(at + more, EMPTY);
+        }
+        at
+    }
+
+    fn insert(&mut self, series: Fingerprint, slot: Slot) {
+        let at = self.search(series).unwrap_or_else(|at| {
+            let free = self.free_from(at);
+            self.entries.copy_within(at..free, at + 1);
+            self.len += 1;
+            at
+        });
+        self.entries[at] = series.bits() & !SLOT_MASK | Entry::from(slot);
+        if 8 * self.len > 7 * self.homes {
+            *self = Shard::new(self.iter(), self.len);
+        }
+    }
+
+    fn remove(&mut self, series: Fingerprint) {
+        let Ok(mut at) = self.search(series) else { return };
+        while let Some(&next) = self.entries.get(at + 1)
+            && next != EMPTY
+            && self.home(next) <= at
+        {
+            self.entries[at] = next;
+            at += 1;
+        }
+        self.entries[at] = EMPTY;
+        self.len -= 1;
+        if 8 * (self.len + 4) < 5 * self.homes {
+            *self = Shard::new(self.iter(), self.len);
+        }
+    }
+}
+
+fn slot_of(entry: Entry) -> Slot {
+    Slot::try_from(entry & SLOT_MASK).unwrap_or(Slot::MAX)
+}
 
 /// Maps the fingerprint of each stored series to the slot of its group.
-/// Nothing depends on the iteration order.
 #[derive(Debug, Clone)]
 pub(crate) struct SeriesIndex {
     shards: Vec<Shard>,
@@ -26,38 +113,83 @@ impl SeriesIndex {
     /// The slot of the group that has this series.
     pub(crate) fn owner(&self, series: Fingerprint) -> Option<Slot> {
         let shard = self.shards.get(series.shard())?;
-        shard.find(series.table_hash(), |(other, _)| *other == series).map(|(_, slot)| *slot)
+        shard.entries.get(shard.search(series).ok()?).copied().map(slot_of)
     }
 
     /// Sets the owner of a series.
     pub(crate) fn insert(&mut self, series: Fingerprint, slot: Slot) {
-        let Some(shard) = self.shards.get_mut(series.shard()) else { return };
-        let entry = shard.entry(series.table_hash(), |it| it.0 == series, |it| it.0.table_hash());
-        entry.insert((series, slot));
+        if let Some(shard) = self.shards.get_mut(series.shard()) {
+            shard.insert(series, slot);
+        }
     }
 
     /// Removes a series.
     pub(crate) fn remove(&mut self, series: Fingerprint) {
-        let Some(shard) = self.shards.get_mut(series.shard()) else { return };
-        if let Ok(entry) = shard.find_entry(series.table_hash(), |(other, _)| *other == series) {
-            entry.remove();
-        }
-        if shard.len() < shard.capacity() / 4 {
-            shard.shrink_to(shard.len() + shard.len() / 2, |(series, _)| series.table_hash());
+        if let Some(shard) = self.shards.get_mut(series.shard()) {
+            shard.remove(series);
         }
     }
 
     /// Keeps only the series of these slots, and frees the memory of the others.
     pub(crate) fn retain(&mut self, keep: impl Fn(Slot) -> bool) {
         for shard in &mut self.shards {
-            shard.retain(|(_, slot)| keep(*slot));
-            shard.shrink_to_fit(|(series, _)| series.table_hash());
+            let kept = shard.iter().filter(|it| keep(slot_of(*it)));
+            let len = kept.clone().count();
+            *shard = Shard::new(kept, len);
         }
     }
 
     /// Number of indexed series.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
-        self.shards.iter().map(Shard::len).sum()
+        self.shards.iter().map(|it| it.len).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// A series of the last shard. `high` decides its home position.
+    fn series(high: u64, low: u32) -> Fingerprint {
+        Fingerprint((u128::from(high) << 64 | u128::from(low) << 32 | SLOT_MASK).to_le_bytes())
+    }
+
+    #[test]
+    fn the_memory_per_series_is_the_same_at_every_size() {
+        let mut shard = Shard::default();
+        for n in 1..20_000_usize {
+            shard.insert(series((n as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15), 0), 0);
+            assert!(shard.entries.capacity() * size_of::<Entry>() <= 22 * n + 200, "{n}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn it_behaves_like_a_map(steps in prop::collection::vec((0..40_u8, 0..16_u64, 0..4_u32, 0..3_u32), 0..300)) {
+            let (mut index, mut map) = (SeriesIndex::default(), BTreeMap::new());
+            // Four series share each home position, from the first to the last.
+            let series = |high, low| series(u64::MAX / 15 * high, u32::MAX / 3 * low);
+            for (step, (action, high, low, slot)) in steps.into_iter().enumerate() {
+                if action == 0 {
+                    index.retain(|it| it != slot);
+                    map.retain(|_, it| *it != slot);
+                } else if action < if step < 150 { 8 } else { 36 } {
+                    index.remove(series(high, low));
+                    map.remove(&series(high, low));
+                } else {
+                    index.insert(series(high, low), slot);
+                    map.insert(series(high, low), slot);
+                }
+                prop_assert_eq!(index.len(), map.len());
+                for it in (0..16).flat_map(|high| (0..4).map(move |low| series(high, low))) {
+                    prop_assert_eq!(index.owner(it), map.get(&it).copied());
+                }
+            }
+        }
     }
 }
