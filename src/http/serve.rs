@@ -10,7 +10,6 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::task::JoinSet;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
@@ -20,6 +19,7 @@ use super::connection::buffers::Buffers;
 use super::connection::client_log::{self, warn_about_client};
 use super::connection::listener::{Listener, Peer, Socket};
 use super::connection::quotes::QuoteEscaper;
+use super::connection::tasks::Tasks;
 use super::connection::timeouts::TimeoutIo;
 use crate::limits::Limits;
 use crate::telemetry::RejectReason;
@@ -36,13 +36,13 @@ const HTTP_2: &str = "the client speaks HTTP/2, as for OTLP over gRPC; for an Op
 pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationToken) {
     let limits = &app.state().settings().limits;
     let graceful = GracefulShutdown::new();
-    // Dropping the set aborts the connections that outlast the shutdown timeout.
-    let mut tasks = JoinSet::new();
+    // Dropping it aborts the connections that outlast the shutdown timeout.
+    let mut tasks = Tasks::default();
     loop {
         let (socket, peer) = tokio::select! {
             biased;
             () = shutdown.cancelled() => break,
-            accepted = listener.next() => accepted,
+            accepted = tasks.supervise(listener.next()) => accepted,
         };
         let Some((slot, counted)) = app.connection_slot(peer) else {
             app.state().metrics.observe_rejection(RejectReason::Connections);
@@ -50,29 +50,24 @@ pub(crate) async fn serve(listener: Listener, app: App, shutdown: CancellationTo
             continue;
         };
         let buffers = Buffers::new(app.state().options.tls().is_some());
-        let Some(buffers) = shutdown.run_until_cancelled(buffers).await else { break };
+        let Some(buffers) = shutdown.run_until_cancelled(tasks.supervise(buffers)).await else {
+            break;
+        };
         let app = app.clone();
         let watcher = graceful.watcher();
         let shutdown = shutdown.clone();
-        while tasks.try_join_next().is_some() {}
-        // Boxed, so that a finished task holds little memory until it is joined.
-        tasks.spawn(Box::pin(async move {
+        let activity = Arc::new(Activity::default());
+        tasks.spawn(peer, Arc::clone(&activity), async move {
             let _counted = counted;
-            let activity = Arc::new(Activity::default());
-            let served = serve_connection(app, (socket, peer), (slot, buffers), Arc::clone(&activity), watcher, &shutdown);
-            tokio::select! {
-                biased;
-                () = served => {}
-                () = activity.holds_up_others() => {
-                    warn_about_client!(peer, "", "closed a slow connection: memory is short", source = %peer);
-                }
-            }
-        }));
+            serve_connection(app, (socket, peer), (slot, buffers), activity, watcher, &shutdown)
+                .await;
+        });
     }
     // Release the port now, so that a new process can bind it.
     drop(listener);
     let connections = graceful.count();
-    if tokio::time::timeout(limits.shutdown_timeout, graceful.shutdown()).await.is_err() {
+    let finished = tasks.supervise(graceful.shutdown());
+    if tokio::time::timeout(limits.shutdown_timeout, finished).await.is_err() {
         tracing::warn!(
             connections,
             "some requests were not finished before the shutdown timeout; stopping anyway (--limits.shutdown-timeout)"

@@ -5,4 +5,5 @@ pub(super) mod buffers;
 pub(super) mod client_log;
 pub(super) mod listener;
 pub(super) mod quotes;
+pub(super) mod tasks;
 pub(super) mod timeouts;

@@ -135,6 +135,9 @@ impl<S> TimeoutIo<S> {
             self.awaited = head;
             self.read_timer.arm(self.header_timeout);
         }
+        if bytes >= 1000 {
+            self.activity.has_progressed.store(true, Ordering::Relaxed);
+        }
         self.buffers.on_read(bytes, continues_head)
     }
 
@@ -190,6 +193,7 @@ impl<S> TimeoutIo<S> {
     ) -> Poll<io::Result<usize>> {
         self.activity.awaits_reader.store(result.is_pending(), Ordering::Relaxed);
         if let Poll::Ready(result) = result {
+            self.activity.has_progressed.store(true, Ordering::Relaxed);
             self.write_timer.disarm();
             let requests_started = self.activity.requests_started.load(Ordering::Relaxed);
             if requests_started != self.write_rate.requests_started {

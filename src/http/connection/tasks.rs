@@ -1,0 +1,131 @@
+//! The tasks that serve a listener's connections. While memory is short, those of slow clients are aborted.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use tokio::task::{AbortHandle, Id, JoinSet};
+
+use super::activity::Activity;
+use super::client_log::warn_about_client;
+use super::listener::Peer;
+use crate::memory::{self, Limit, Use};
+
+/// During how many shortages, of about 0.1 s, a client may keep others waiting: before its first request,
+/// in a row, and for one request. The last leaves them time within the default timeouts of 10 s.
+const SHORTAGES_UNUSED: u32 = 5;
+const SHORTAGES_STALLED: u32 = 25;
+const SHORTAGES_PER_REQUEST: u32 = 75;
+
+/// Dropping this aborts all connections.
+#[derive(Default)]
+pub(in crate::http) struct Tasks {
+    running: JoinSet<()>,
+    clients: BTreeMap<Id, Client>,
+}
+
+struct Client {
+    task: AbortHandle,
+    peer: Peer,
+    activity: Arc<Activity>,
+    delay: Delay,
+}
+
+impl Tasks {
+    pub(in crate::http) fn spawn(
+        &mut self,
+        peer: Peer,
+        activity: Arc<Activity>,
+        serve: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.join_finished();
+        // Boxed, so that a finished task holds little memory until it is joined.
+        let task = self.running.spawn(Box::pin(serve));
+        self.clients.insert(task.id(), Client { task, peer, activity, delay: Delay::default() });
+    }
+
+    fn join_finished(&mut self) {
+        while let Some(result) = self.running.try_join_next_with_id() {
+            self.clients.remove(&result.map_or_else(|error| error.id(), |(id, ())| id));
+        }
+    }
+
+    /// Awaits `future`, and meanwhile closes the connections that hold memory for which others wait.
+    pub(in crate::http) async fn supervise<T>(&mut self, future: impl Future<Output = T>) -> T {
+        tokio::select! {
+            biased;
+            never = self.close_slow() => match never {},
+            output = future => output,
+        }
+    }
+
+    async fn close_slow(&mut self) -> Infallible {
+        loop {
+            memory::next_shortage().await;
+            self.join_finished();
+            let is_urgent =
+                !memory::fits(0, Limit::for_entries) && memory::is_waiting(Use::Writing);
+            for Client { task, peer, activity, delay } in self.clients.values_mut() {
+                let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting);
+                if holds_up && delay.is_too_long(activity, is_urgent) {
+                    task.abort();
+                    warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer);
+                }
+            }
+        }
+    }
+}
+
+/// The uses that could have the connection's memory, if it is waiting for its client.
+fn held_up_by(activity: &Activity) -> &'static [Use] {
+    match [&activity.awaits_reader, &activity.awaits_input].map(|it| it.load(Relaxed)) {
+        [true, _] => &[Use::Connection, Use::Reading, Use::Writing],
+        [_, true] if activity.is_idle() => &[Use::Connection],
+        [_, true] => &[Use::Connection, Use::SmallPush, Use::LargePush, Use::Writing],
+        _ => &[],
+    }
+}
+
+/// For how many shortages a client has kept others waiting.
+#[derive(Default)]
+struct Delay {
+    request: u64,
+    total: u32,
+    stalled: u32,
+}
+
+impl Delay {
+    /// Counts a shortage. A client that makes progress gets more time, unless memory is about to run out.
+    fn is_too_long(&mut self, activity: &Activity, is_urgent: bool) -> bool {
+        let request = activity.requests_started.load(Relaxed);
+        if request != self.request {
+            *self = Delay { request, ..Delay::default() };
+        }
+        let is_active = activity.has_progressed.swap(false, Relaxed) && !is_urgent;
+        self.stalled = if is_active { 0 } else { self.stalled + 1 };
+        self.total += 1;
+        self.stalled >= SHORTAGES_STALLED
+            || self.total >= if request == 0 { SHORTAGES_UNUSED } else { SHORTAGES_PER_REQUEST }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_that_makes_progress_gets_more_time_unless_memory_is_running_out() {
+        for (reads, is_urgent, expected) in
+            [(false, false, 25), (true, false, 75), (true, true, 25)]
+        {
+            let (activity, mut delay) = (Arc::new(Activity::default()), Delay::default());
+            let _request = activity.begin();
+            let closed = (1..100).find(|n| {
+                activity.has_progressed.store(reads && n % 10 == 0, Relaxed);
+                delay.is_too_long(&activity, is_urgent)
+            });
+            assert_eq!(closed, Some(expected));
+        }
+    }
+}
