@@ -77,7 +77,8 @@ pub(super) async fn admit(
     }
 }
 
-/// Waits for a slot, and for memory if the route reads the state. Also returns the time waited.
+/// Waits for a slot, and for memory if the route reads the state. Also returns the time waited for the
+/// slot. That for memory may exceed the read timeout, and would leave no time to reach a healthy quorum.
 async fn acquire(
     route: &RouteContext,
     query: Option<&str>,
@@ -90,10 +91,9 @@ async fn acquire(
         return Ok((permit, None, waited));
     }
     let mut lease = Lease::new(Use::Reading, 0);
-    let more = lease
-        .grow(memory_to_read(route, query.unwrap_or_default()), timeout.saturating_sub(waited))
-        .await;
-    Ok((permit, Some(lease), waited + more.map_err(ApiError::Memory)?))
+    let bytes = memory_to_read(route, query.unwrap_or_default());
+    lease.grow(bytes, timeout.saturating_sub(waited)).await.map_err(ApiError::Memory)?;
+    Ok((permit, Some(lease), waited))
 }
 
 /// The working memory of a read. Its response is buffered only in spare memory.

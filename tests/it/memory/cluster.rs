@@ -1,9 +1,12 @@
 //! The smallest voter decides what a cluster stores.
 
+use std::io::Write as _;
+use std::net::TcpStream;
+
 use super::*;
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::eventually;
 use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
+use crate::harness::{eventually, http};
 
 const DELETE: &str = "/api/v1/groups?match[]=job='runaway'";
 
@@ -138,4 +141,19 @@ fn the_largest_push_can_be_repeated_at_all_replicas_of_a_full_cluster() {
             }
         });
     });
+}
+
+#[test]
+fn a_scrape_that_has_waited_for_memory_still_reaches_the_quorum() {
+    let cluster = Cluster::start_all(THREE, &["--limits.memory=40MiB"]);
+    let server = cluster.server("g1");
+    fill(server);
+    // A replica of this size has memory for only one regular expression at a time.
+    let timeout = [("X-Prometheus-Scrape-Timeout-Seconds", "2")];
+    let scrape = http::request("GET", "/metrics?match[]=job=~'run.*'", &timeout, b"");
+    let mut stalled = TcpStream::connect(server.addr()).unwrap();
+    stalled.write_all(&scrape).unwrap();
+    assert_eq!(http::read_head(&mut stalled).unwrap().status, 200);
+    http::exchange(server.addr(), &scrape).unwrap().ok_text();
+    server.wait_for_log("closed a slow connection");
 }
