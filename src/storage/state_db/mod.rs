@@ -63,7 +63,7 @@ const GARBAGE_ROUNDS_MIN: usize = 32;
 const CHANGES_PER_GARBAGE_ROUND: usize = 32;
 
 /// Number of attempts to take sled's lock, and the pause between them.
-const LOCK_TRIES: u32 = 100;
+const LOCK_TRIES: u32 = 1000;
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Timeout of one sled operation.
@@ -377,7 +377,7 @@ fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
         .segment_size(SEGMENT_BYTES)
         .use_compression(false)
         .flush_every_ms(None);
-    // A handle that this process just dropped holds the lock until sled's threads have finished.
+    // A handle that this process just dropped holds the lock until sled's threads have finished an fsync.
     for _ in 0..LOCK_TRIES {
         match config.open() {
             Ok(db) => return Ok(db),
