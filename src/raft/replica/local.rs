@@ -15,6 +15,9 @@ use crate::raft::node::state::{NodeState, Phase};
 use crate::raft::runtime::blocking;
 use crate::raft::served::is_client_change;
 
+/// For `ctl recover`, a peer is down only if it misses this many rounds of probes.
+const RECOVERY_ROUNDS: usize = 3;
+
 /// A `ctl recover` that waits for the supervisor.
 pub(in crate::raft) struct RecoveryRequest {
     pub(in crate::raft) dry_run: bool,
@@ -108,9 +111,17 @@ impl LocalState {
         if self.state().options.address.is_empty() {
             return Err(Permanent("a standalone replica has no quorum to lose".to_owned()));
         }
-        let (reply, outcome) = oneshot::channel();
-        self.recoveries.lock().push_back(RecoveryRequest { dry_run, reply });
-        outcome.await.map_err(|_| Permanent("the replica has stopped; see its log".to_owned()))?
+        let mut rejection = String::new();
+        for _ in 0..RECOVERY_ROUNDS {
+            let (reply, outcome) = oneshot::channel();
+            self.recoveries.lock().push_back(RecoveryRequest { dry_run, reply });
+            match outcome.await {
+                Ok(Err(Retryable(why))) => rejection = why,
+                Ok(result) => return result,
+                Err(_) => return Err(Permanent("the replica has stopped; see its log".to_owned())),
+            }
+        }
+        Err(Permanent(rejection))
     }
 
     /// The oldest request for a recovery whose client still waits.

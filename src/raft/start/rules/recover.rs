@@ -3,7 +3,7 @@
 //! Silence proves nothing: a voter's disk counts as lost only if a replica with its name responds
 //! with another node id.
 
-use crate::raft::members::error::MembershipError::{self, Permanent};
+use crate::raft::members::error::MembershipError::{self, Permanent, Retryable};
 use crate::raft::node::reason::Reason;
 use crate::raft::node::state::NodeState;
 use crate::raft::peers::info::{Contact, PeerInfo};
@@ -14,6 +14,7 @@ use super::disk::recovery_candidate;
 use super::{Action, Input};
 
 /// Returns why the recovery is unsafe, if it is. `action` is the decision for the same round.
+/// The error is retryable if a late response may have caused it.
 pub(in crate::raft::start) fn check_recovery(
     state: &NodeState,
     round: &ProbeRound,
@@ -29,7 +30,8 @@ pub(in crate::raft::start) fn check_recovery(
         _ => false,
     };
     if !is_usable {
-        return Err(Permanent(
+        let error = if me.initialized && !round.silent.is_empty() { Retryable } else { Permanent };
+        return Err(error(
             "this replica has no usable log; `quorumgate ctl status` shows why".to_owned(),
         ));
     }
@@ -66,7 +68,7 @@ fn check_peers(round: &ProbeRound) -> Result<(), MembershipError> {
     let listed = round.silent.iter().filter(|it| it.is_listed).map(|it| &it.name);
     let loading = round.peers.values().filter(|it| it.is_loading).map(|it| &it.member.name);
     if let Some(name) = voters.chain(listed).chain(loading).next() {
-        return Err(Permanent(format!(
+        return Err(Retryable(format!(
             "{name} is not up, and may still have its disk; start it, with an empty data \
              directory if its disk is lost"
         )));
