@@ -36,7 +36,7 @@ mod state;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub(crate) use apply::forecast::Forecast;
+pub(crate) use apply::forecast::{Forecast, Update};
 pub use apply::rekey::Rekeyed;
 pub use change::JobLimits;
 pub use change::{

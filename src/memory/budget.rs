@@ -14,7 +14,7 @@ use crate::os::{self, allocator};
 /// Nothing signals that the allocator has returned memory, so a waiter looks this often.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long it takes until caches are dropped and their memory is returned.
-const RELIEF_TIME: Duration = Duration::from_secs(2);
+pub(super) const RELIEF_TIME: Duration = Duration::from_secs(2);
 
 pub(super) static LIMIT: AtomicU64 = AtomicU64::new(Limit::NONE.0);
 /// The estimated memory of the state.
@@ -22,6 +22,8 @@ pub(super) static STATE: AtomicU64 = AtomicU64::new(0);
 /// Whether a cache has grown since the caches were last dropped.
 pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
+/// The last measurement, plus all that [`is_plentiful`] has been asked for since.
+static ASSUMED: AtomicU64 = AtomicU64::new(0);
 /// By [`Use`]: the leased bytes, and the number of waiters.
 static LEASED: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
 static WAITERS: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
@@ -39,6 +41,7 @@ pub(crate) fn set_state(bytes: u64) {
 pub(super) fn resident() -> u64 {
     static IS_EAGER: Mutex<bool> = Mutex::new(false);
     let used = os::memory::resident();
+    ASSUMED.store(used, Relaxed);
     if let Some(mut is_eager) = IS_EAGER.try_lock() {
         let is_near = used + leased() + limit().reserve() / if *is_eager { 2 } else { 3 }
             > limit().for_state();
@@ -62,7 +65,9 @@ pub(crate) fn fits(bytes: u64, level: fn(Limit) -> u64) -> bool {
 
 /// Whether `bytes` more fit without dropping caches. If not, the monitor checks the memory.
 pub(crate) fn is_plentiful(bytes: u64) -> bool {
-    let is_plentiful = fits(bytes, Limit::for_caches);
+    // A measurement is a system call, which every log entry would pay for.
+    let assumed = ASSUMED.fetch_add(bytes, Relaxed).saturating_add(bytes + leased());
+    let is_plentiful = assumed < limit().for_state() / 2 || fits(bytes, Limit::for_caches);
     if !is_plentiful {
         WAKE_MONITOR.notify_one();
     }
@@ -89,6 +94,10 @@ pub(crate) enum Use {
 }
 
 impl Use {
+    pub(super) fn leased(self) -> u64 {
+        self.of(&LEASED).load(Relaxed)
+    }
+
     #[expect(clippy::indexing_slicing, reason = "there is a counter for each use")]
     fn of(self, counters: &[AtomicU64; 6]) -> &AtomicU64 {
         &counters[self as usize]
@@ -158,27 +167,30 @@ impl Lease {
         }
         // First, so that two leases cannot both get the last bytes.
         self.set(bytes);
-        let others = self.used_for.of(&LEASED).load(Relaxed) - bytes;
-        // Whatever is stored can be read and deleted, by one request at a time.
-        let is_only_reader = self.used_for == Use::Reading && others == 0;
-        let is_guaranteed =
-            is_only_reader && !HAS_CACHED.load(Relaxed) || others + bytes <= limit.guaranteed();
+        let others = self.used_for.leased() - bytes;
+        // Whatever is stored can be read, deleted and pushed again, by one request at a time.
+        let is_alone = others == 0 && !HAS_CACHED.load(Relaxed);
+        let level = match self.used_for {
+            Use::Reading if is_alone => u64::MAX,
+            Use::LargePush | Use::Parsing if is_alone => limit.for_entries(),
+            _ => limit.for_requests(),
+        };
         let more = match self.used_for {
             Use::Connection => others + bytes,
             // Bodies must leave room to parse them.
             Use::LargePush => 4 * others,
             _ => 0,
         };
-        if is_guaranteed || resident() + leased() + more - before <= limit.for_requests() {
+        if others + bytes <= limit.guaranteed() || resident() + leased() + more - before <= level {
             return Ok(());
         }
         self.set(before);
-        Err(match limit.for_caches().checked_sub(bytes) {
-            None => Shortage::TooLarge,
-            Some(rest) if bytes > limit.guaranteed() && rest < STATE.load(Relaxed) => {
-                Shortage::Full(bytes)
-            }
-            Some(_) => Shortage::Busy,
+        Err(if bytes > limit.for_caches() {
+            Shortage::TooLarge
+        } else if bytes > limit.guaranteed() && STATE.load(Relaxed) + bytes > limit.for_requests() {
+            Shortage::Full(bytes)
+        } else {
+            Shortage::Busy
         })
     }
 
@@ -230,13 +242,11 @@ impl Drop for Lease {
     }
 }
 
-/// Waits for the caches to make room for all writes, but no longer. Returns whether there is room.
-pub(crate) fn wait_for_room(level: fn(Limit) -> u64) -> bool {
-    let has_room = || resident() + Use::Writing.of(&LEASED).load(Relaxed) <= level(limit());
-    has_room() || wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
-}
-
-fn wait_until(used_for: Use, deadline: Instant, mut is_done: impl FnMut() -> bool) -> bool {
+pub(super) fn wait_until(
+    used_for: Use,
+    deadline: Instant,
+    mut is_done: impl FnMut() -> bool,
+) -> bool {
     let _waiter = Waiter::new(used_for);
     while Instant::now() < deadline {
         if is_done() {
@@ -245,28 +255,6 @@ fn wait_until(used_for: Use, deadline: Instant, mut is_done: impl FnMut() -> boo
         std::thread::sleep(POLL_INTERVAL);
     }
     false
-}
-
-/// Leases memory for work that must be done. Near the limit it first blocks, so that the process grows
-/// only slowly while caches are dropped, and readers release their copies of the state.
-pub(crate) fn make_room(bytes: u64) -> Lease {
-    /// The use at which waiting last failed to help, plus what may be added before the next try.
-    /// It follows the use down.
-    static TOLERATED: AtomicU64 = AtomicU64::new(0);
-    let mut lease = Lease::new(Use::Writing, 0);
-    lease.set(bytes);
-    let used = resident();
-    let tolerated = TOLERATED.fetch_min(used + limit().reserve() / 4, Relaxed);
-    let has_room = || resident() + bytes <= limit().for_entries();
-    // A process above its limit is evidently not held to it.
-    if used > tolerated
-        && used < limit().0
-        && !has_room()
-        && !wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
-    {
-        TOLERATED.store(resident() + limit().reserve() / 32, Relaxed);
-    }
-    lease
 }
 
 /// Grants a cache the memory that nothing else needs.

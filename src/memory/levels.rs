@@ -14,7 +14,7 @@ impl Limit {
 
     /// What the state leaves to the process itself, requests, log entries and the kernel.
     pub(crate) fn reserve(self) -> u64 {
-        (36 * MIB + self.0 / 16).min(self.0 / 2)
+        (32 * MIB + self.0 / 16).min(self.0 / 2)
     }
 
     /// The state and the caches may grow up to this.

@@ -9,10 +9,11 @@
 mod budget;
 mod levels;
 mod monitor;
+mod writes;
 
 pub(crate) use budget::{
-    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit, make_room,
-    set_state, wait_for_room,
+    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit, set_state,
 };
 pub(crate) use levels::Limit;
 pub(crate) use monitor::{Monitor, measured_capacity, next_shortage};
+pub(crate) use writes::{make_room, wait_for_room};

@@ -16,22 +16,33 @@ pub(crate) struct Forecast {
     pub(crate) growth: u64,
     /// The memory for writing the families that it leaves.
     pub(crate) work: u64,
-    /// Whether it adds no series or writer, and lengthens values or labels by a quarter at most.
-    pub(crate) is_update: bool,
-    /// Whether it changes only values.
-    pub(crate) keeps_shapes: bool,
+    /// `None` if it adds a series or a writer, or lengthens values or labels by more than a quarter.
+    pub(crate) update: Option<Update>,
     pub(crate) has_group: bool,
+    /// Whether it gives its group the first TTL or expected interval.
+    pub(crate) adds_deadlines: bool,
     /// The accounted size of its job so far.
     pub(crate) job_bytes: u64,
     /// Why it is invalid, if it is.
     pub(crate) rejection: Option<String>,
 }
 
+/// What a push changes in series that exist.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Update {
+    Values,
+    Labels,
+}
+
 impl Forecast {
-    /// The most that a change can take if it succeeds, although it would fail in the current state.
+    /// The most that a change can take in any state with this footprint. It costs next to nothing.
     pub(crate) fn worst(change: &Change, state: &Footprint) -> Forecast {
-        let work = change.size().map_or(0, Size::work);
-        Forecast { growth: change.growth_max(state), work, ..Forecast::default() }
+        let Some(size) = change.size() else { return Forecast::default() };
+        // An addition may give its group a copy of shared shapes, and each series a writer.
+        let copied = state.largest_write / 4 + size.series * 256;
+        let growth = 2 * size.growth_alone()
+            + if matches!(change, Change::Addition(_)) { copied } else { 0 };
+        Forecast { growth, work: size.work(), ..Forecast::default() }
     }
 }
 
@@ -57,14 +68,6 @@ impl Change {
             _ => return None,
         };
         Some(Size { packed: size.packed + key.memory(), ..size })
-    }
-
-    /// An upper bound on [`Forecast::growth`] in a state with this footprint. It costs next to nothing.
-    pub(crate) fn growth_max(&self, state: &Footprint) -> u64 {
-        let Some(size) = self.size() else { return 0 };
-        // An addition may give its group a copy of shared shapes, and each series a writer.
-        let copied = state.largest_write / 4 + size.series * 256;
-        2 * size.growth_alone() + if matches!(self, Change::Addition(_)) { copied } else { 0 }
     }
 }
 
@@ -96,6 +99,11 @@ impl GroupStore {
         });
         if group.is_none() {
             forecast.growth += footprint::GROUP_BYTES + key.memory() + 2 * footprint::family(1, 0);
+        }
+        forecast.adds_deadlines =
+            change.schedule().is_some() && group.is_none_or(|it| it.deadlines.is_none());
+        if forecast.adds_deadlines {
+            forecast.growth += footprint::DEADLINES_BYTES;
         }
         let job_bytes = self.jobs.get(key.job()).map_or(0, |job| job.bytes);
         Some(Forecast { has_group: group.is_some(), job_bytes, ..forecast })
@@ -180,12 +188,12 @@ impl GroupStore {
         let is_update = counts.series.added <= counts.series.removed
             && is_slight(counts.bytes)
             && is_slight(plan.writer_bytes);
+        let keeps_shapes = plan.pushed.iter().all(|it| it.new_shape.is_none());
         let growth = added.saturating_sub(removed);
         Forecast {
             growth,
             work: plan.size().work(),
-            is_update,
-            keeps_shapes: plan.pushed.iter().all(|it| it.new_shape.is_none()),
+            update: is_update.then_some(if keeps_shapes { Update::Values } else { Update::Labels }),
             ..Forecast::default()
         }
     }

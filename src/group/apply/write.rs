@@ -19,7 +19,7 @@ impl GroupStore {
         now: UnixNanos,
         change: impl FnOnce(&mut Group),
     ) {
-        let work = plan.size().work();
+        let work = u32::try_from(plan.size().work().div_ceil(1024)).unwrap_or(u32::MAX);
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));
@@ -39,7 +39,8 @@ impl GroupStore {
         self.write_families(group, pushed, &removed);
         self.write_times(group, &hasher, times_before);
         let is_replaced = written == group.families.len();
-        group.largest_write = if is_replaced { work } else { work.max(group.largest_write) };
+        group.largest_write_kib =
+            if is_replaced { work } else { work.max(group.largest_write_kib) };
         self.group_memory.add(group);
         let digest = hasher.group(group.times, group.deadlines.as_deref(), group.is_aggregated);
         let before = std::mem::replace(&mut group.digest, digest);
@@ -63,7 +64,7 @@ impl GroupStore {
             mark: hasher.mark,
             digest: Digest::default(),
             stamp: 0,
-            largest_write: 0,
+            largest_write_kib: 0,
         };
         self.totals.groups += 1;
         self.groups.list(&group);

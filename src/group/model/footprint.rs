@@ -3,17 +3,19 @@
 //! They follow the layout of the state, and `tests/footprint.rs` compares them with real allocations.
 //! The leader uses them before it proposes a change. No outcome of applying depends on them.
 
-/// For a group: its two allocations, and its entries in the lists, the queue and the state database.
-pub(crate) const GROUP_BYTES: u64 = 520;
+/// For a group: its two allocations, and its entries in the lists and the state database.
+pub(crate) const GROUP_BYTES: u64 = 360;
+/// For the deadlines of a group: their allocation, and their entry in the queue.
+pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.
 const NAME_BYTES: u64 = 84;
 pub(crate) const LIST_BYTES: u64 = 290;
 /// For a shape: its allocation, and its entry in the table.
 pub(crate) const SHAPE_BYTES: u64 = 120;
 /// For a family of a group: its entries in the group and among the members of its name.
-const FAMILY_BYTES: u64 = 112;
-/// For a series: its entry in a hash table that is just over half full.
-const SERIES_BYTES: u64 = 36;
+const FAMILY_BYTES: u64 = 108;
+/// For a series: its entry in a hash table that is three quarters full.
+const SERIES_BYTES: u64 = 22;
 
 /// The memory of a state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -47,7 +49,7 @@ impl Size {
     /// The memory for parsing, replicating, applying and saving them, each of which makes copies. It
     /// was measured with three replicas.
     pub(crate) fn work(self) -> u64 {
-        self.families * 150 + self.packed * 12 + self.unpacked
+        self.families * 250 + self.packed * 12 + self.unpacked
     }
 
     /// About what they add to an empty state.

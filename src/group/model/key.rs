@@ -22,7 +22,7 @@ pub struct GroupingKey {
     /// All names and values, concatenated.
     text: Box<str>,
     /// Where in `text` each label starts, its value starts, and it ends.
-    bounds: Box<[[usize; 3]]>,
+    bounds: Box<[[u32; 3]]>,
     /// The sort key, then the implied labels. Both are needed far more often than keys are created.
     derived: Box<[u8]>,
     /// The length of the sort key.
@@ -56,7 +56,7 @@ impl GroupingKey {
         let bounds = labels.clone().map(|(name, value)| {
             let start = text.len();
             text.extend([name, value]);
-            [start, start + name.len(), text.len()]
+            [len_u32(start), len_u32(start + name.len()), len_u32(text.len())]
         });
         let bounds = bounds.collect();
         let find = |wanted| labels.clone().find(|(name, _)| *name == wanted);
@@ -93,9 +93,10 @@ impl GroupingKey {
         self.bounds.iter().map(|bounds| self.label(bounds))
     }
 
-    fn label(&self, &[name, value, end]: &[usize; 3]) -> (&str, &str) {
-        let part = |range| self.text.get(range).unwrap_or_default();
-        (part(name..value), part(value..end))
+    fn label(&self, &[name, value, end]: &[u32; 3]) -> (&str, &str) {
+        let part =
+            |from: u32, to: u32| self.text.get(from as usize..to as usize).unwrap_or_default();
+        (part(name, value), part(value, end))
     }
 
     /// The value of one label.
@@ -149,10 +150,9 @@ impl GroupingKey {
 
     /// The memory of its allocations.
     pub(crate) fn memory(&self) -> u64 {
-        [self.text.len(), size_of_val(&*self.bounds), self.derived.len()]
-            .map(allocation)
-            .iter()
-            .sum()
+        allocation(self.text.len())
+            + allocation(size_of_val(&*self.bounds))
+            + allocation(self.derived.len())
     }
 
     /// The total length of all label names and values.

@@ -195,7 +195,7 @@ pub struct Group {
     /// A short hash of the entire group: of its times and deadlines, and of all its families.
     pub(crate) stamp: u64,
     /// The memory that its largest write since it was last replaced or loaded has taken.
-    pub(crate) largest_write: u64,
+    pub(crate) largest_write_kib: u32,
 }
 
 impl Group {
@@ -267,7 +267,8 @@ impl Group {
     /// Its memory, without its families and writers.
     pub(crate) fn memory(&self) -> u64 {
         let failure = self.failure.as_ref().map_or(0, |reason| footprint::shared(reason.len()));
-        footprint::GROUP_BYTES + self.key.memory() + failure
+        let deadlines = self.deadlines.as_ref().map_or(0, |_| footprint::DEADLINES_BYTES);
+        footprint::GROUP_BYTES + self.key.memory() + failure + deadlines
     }
 
     pub(crate) fn family_bytes(&self) -> u64 {

@@ -120,26 +120,26 @@ impl Groups {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupMemory {
     pub(super) bytes: u64,
-    large_writes: BTreeSet<(u64, Slot)>,
+    large_writes: BTreeSet<(u32, Slot)>,
 }
 
 impl GroupMemory {
     /// Smaller writes count as this.
-    const LARGE_WRITE_MIN: u64 = 256 << 10;
+    const LARGE_WRITE_KIB_MIN: u32 = 256;
 
     pub(crate) fn add(&mut self, group: &Group) {
         self.bytes += group.memory();
-        if group.largest_write > Self::LARGE_WRITE_MIN {
-            self.large_writes.insert((group.largest_write, group.slot));
+        if group.largest_write_kib > Self::LARGE_WRITE_KIB_MIN {
+            self.large_writes.insert((group.largest_write_kib, group.slot));
         }
     }
 
     pub(crate) fn subtract(&mut self, group: &Group) {
         self.bytes -= group.memory();
-        self.large_writes.remove(&(group.largest_write, group.slot));
+        self.large_writes.remove(&(group.largest_write_kib, group.slot));
     }
 
     pub(super) fn largest_write(&self) -> u64 {
-        self.large_writes.last().map_or(Self::LARGE_WRITE_MIN, |(bytes, _)| *bytes)
+        u64::from(self.large_writes.last().map_or(Self::LARGE_WRITE_KIB_MIN, |(kib, _)| *kib)) << 10
     }
 }

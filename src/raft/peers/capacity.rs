@@ -37,7 +37,9 @@ impl Capacity {
     /// The memory of the groups, and whatever else exceeds what is kept for it.
     pub(crate) fn used(&self) -> u64 {
         let Footprint { groups, window, largest_write, deletion, .. } = self.state;
-        let largest_write = largest_write / 12 * (9 + self.members);
+        // It was measured with three members. A single one sends and receives no copies.
+        let largest_write =
+            largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
         groups
             + window.saturating_sub(self.window())
             + largest_write.max(deletion).saturating_sub(self.work())
@@ -84,7 +86,8 @@ impl Core {
             state: self.machine.footprint(),
             members: members.membership().nodes().count() as u64,
         };
-        let voters = members.membership().voter_ids();
+        // Unlike `voter_ids`, this does not allocate.
+        let voters = members.membership().get_joint_config().iter().flatten().copied();
         let voters = voters.filter(|id| *id == self.me || !bug(Bug::LeaderMemoryOnly));
         voters
             .map(|id| if id == self.me { own } else { self.reported(id, own) })

@@ -13,6 +13,7 @@ use super::attempt::{Applied, MutationResult};
 use super::pending::PendingChange;
 use crate::group::{
     BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
+    Update,
 };
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::raft::error::Unavailable;
@@ -22,6 +23,7 @@ use crate::raft::runtime::{blocking, random::random};
 
 /// The parts into which the memory for entries in flight is divided. A smaller entry never waits.
 const SHARES: u32 = 32;
+const SHARE_BYTES_MIN: u64 = 64 << 10;
 /// The reasons that a group shows for a withheld push. The deduplication window keeps them, so they are short.
 const FULL: &str = "no memory left (--limits.memory)";
 const INVALID: &str = "invalid; the log has the reason";
@@ -119,9 +121,9 @@ impl Admission {
         core: &Core,
         waiting: &[PendingChange],
     ) -> Option<SemaphorePermit<'_>> {
-        let capacity = core.capacity();
         let work: u64 =
             waiting.iter().filter_map(|it| it.mutation.change.size()).map(Size::work).sum();
+        let capacity = (work > SHARE_BYTES_MIN).then(|| core.capacity())?;
         let shares = work * u64::from(SHARES) / (capacity.work() / 2 + capacity.free() / 8).max(1);
         let shares = u32::try_from(shares).unwrap_or(SHARES).min(SHARES);
         self.in_flight.acquire_many(Some(shares).filter(|it| *it > 0)?).await.ok()
@@ -141,10 +143,8 @@ impl Admission {
             Reservation { unapplied: Arc::clone(&self.unapplied), bytes }
         };
         let (unapplied, capacity) = (self.unapplied.load(Relaxed), core.capacity());
-        let most = |it: &Mutation| {
-            it.change.growth_max(&capacity.state) + it.change.size().map_or(0, Size::work)
-        };
-        let most: u64 = mutations().map(most).sum();
+        let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
+        let most: u64 = worst.map(|it| it.growth + it.work).sum();
         let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
         let is_small = most <= capacity.work().max(capacity.free() / 8);
         if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
@@ -191,9 +191,10 @@ fn keeps_reasons(capacity: &Capacity) -> bool {
 fn admit(capacity: &mut Capacity, forecast: &Forecast) -> bool {
     let mut after = *capacity;
     after.state.groups += forecast.growth;
-    let ceiling = if forecast.is_update {
+    let ceiling = if let Some(update) = forecast.update {
         // Counts get longer as they rise, which no client can avoid.
-        capacity.total() + margin(capacity) * if forecast.keeps_shapes { 3 } else { 1 }
+        let is_unavoidable = update == Update::Values && !forecast.adds_deadlines;
+        capacity.total() + margin(capacity) * if is_unavoidable { 2 } else { 1 }
     } else {
         after.state.largest_write = after.state.largest_write.max(forecast.work);
         // A job leaves as much free as it takes, so the largest jobs stop growing first.
@@ -225,7 +226,8 @@ fn judge(
     }
     let is_import = matches!(change, Change::Import(_));
     let is_push = !is_import && !matches!(change, Change::SharedPush { delay: Some(_), .. });
-    let has_record = is_push && (is_invalid && admit(capacity, &forecast) || forecast.has_group);
+    let record_fits = is_push && is_invalid && admit(capacity, &forecast);
+    let has_record = record_fits || is_push && forecast.has_group;
     let (outcome, id, reason) = match forecast.rejection {
         // The rejection of a push is final only if the log has its id.
         Some(why) if has_record || is_import => (Outcome::Rejected(why), *id, INVALID),
@@ -233,7 +235,8 @@ fn judge(
         _ => (Outcome::OverLimit(capacity.limit.describe_full()), RequestId(random()), FULL),
     };
     let record = change.key().filter(|_| has_record).map(|key| {
-        let schedule = change.schedule().copied().map(Box::new);
+        let schedule = change.schedule().filter(|_| record_fits || !forecast.adds_deadlines);
+        let schedule = schedule.copied().map(Box::new);
         Mutation {
             id,
             change: Change::FailedPush { key: key.clone(), reason: reason.to_owned(), schedule },

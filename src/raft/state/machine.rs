@@ -13,7 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::group::{
     Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, Footprint, Forecast, GroupStore,
-    HashKey, Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, Size, View,
+    HashKey, Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
@@ -187,14 +187,13 @@ impl Machine {
     /// Leases the memory for applying a batch, unless that is plentiful.
     fn make_room(&self, batch: &Batch) -> Option<Lease> {
         let state = self.footprint();
-        let changes = || batch.mutations.iter().map(|mutation| &mutation.change);
-        // The copies for replication exist already.
-        let work = |change: &Change| {
-            change.size().map_or(0, Size::work) / 2
-                + if change.is_bulk() { state.deletion } else { 0 }
-        };
-        let work = changes().map(work).max().unwrap_or(0);
-        let mut growth: u64 = changes().map(|change| change.growth_max(&state)).sum();
+        let (mut work, mut growth) = (0, 0);
+        for Mutation { change, .. } in &batch.mutations {
+            let worst = Forecast::worst(change, &state);
+            // The copies for replication exist already.
+            work = (worst.work / 2 + if change.is_bulk() { state.deletion } else { 0 }).max(work);
+            growth += worst.growth;
+        }
         let is_large = growth > memory::limit().reserve() / 8;
         if memory::is_plentiful(work + growth) {
             return is_large.then(|| memory::make_room(work + growth));

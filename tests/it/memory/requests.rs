@@ -166,3 +166,44 @@ fn busy_connections_take_turns_with_new_ones() {
         others.push(other);
     }
 }
+
+#[test]
+fn a_single_replica_takes_the_largest_push_of_0_4_0() {
+    let server = Server::start(&[PROMISED, "--limits.request-timeout=1m"]);
+    let body: String = (0..9000).map(|n| format!("m{{id=\"{n:01000}\"}} 1\n")).collect();
+    within(128, &[&server], || {
+        [(); 2].map(|()| server.send("PUT", "/metrics/job/a", &body).ok_text())
+    });
+}
+
+#[test]
+fn a_ttl_counts_as_growth_even_if_its_push_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start_in(dir.path(), &["--limits.memory=0"]);
+    for run in 0..100 {
+        push_run(&server, run).ok_text();
+    }
+    drop(server);
+    let server = Server::start_in(dir.path(), &["--limits.memory=32MiB", "--ttl.default=1h"]);
+    assert_rejected(&push_run(&server, 7), 507);
+    let group = server.get("/api/v1/groups?match[]=run='7'");
+    assert!(
+        group.contains(r#""last_push_successful":false"#) && !group.contains(r#""expires_at":""#),
+        "{group}"
+    );
+}
+
+#[test]
+fn an_overfull_store_takes_a_stored_push_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let medium: String = (0..40_000).map(|n| format!("m{{n=\"{n}\"}} 1\n")).collect();
+    let server = Server::start_in(dir.path(), &["--limits.memory=0"]);
+    server.send("PUT", "/metrics/job/medium", &medium).ok_text();
+    // The last 50 stand in for a full deduplication window, which takes 65,536 pushes.
+    for run in 0..450 {
+        push_run(&server, run).ok_text();
+    }
+    drop(server);
+    let server = Server::start_in(dir.path(), &[PROMISED]);
+    within(128, &[&server], || server.send("PUT", "/metrics/job/medium", &medium).ok_text());
+}

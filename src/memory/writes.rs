@@ -1,0 +1,36 @@
+//! Makes room for log entries and writes to the state database, which can be delayed but not rejected.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+use tokio::time::Instant;
+
+use super::budget::{Lease, RELIEF_TIME, Use, limit, resident, wait_until};
+use super::levels::Limit;
+
+/// Waits for the caches to make room for all writes, but no longer. Returns whether there is room.
+pub(crate) fn wait_for_room(level: fn(Limit) -> u64) -> bool {
+    let has_room = || resident() + Use::Writing.leased() <= level(limit());
+    has_room() || wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
+}
+
+/// Leases memory for work that must be done. Near the limit it first blocks, so that the process grows
+/// only slowly while caches are dropped, and readers release their copies of the state.
+pub(crate) fn make_room(bytes: u64) -> Lease {
+    /// The use at which waiting last failed to help, plus what may be added before the next try.
+    /// It follows the use down.
+    static TOLERATED: AtomicU64 = AtomicU64::new(0);
+    let lease = Lease::new(Use::Writing, usize::try_from(bytes).unwrap_or(usize::MAX));
+    let used = resident();
+    let tolerated = TOLERATED.fetch_min(used + limit().reserve() / 4, Relaxed);
+    let has_room = || resident() + bytes <= limit().for_entries();
+    // A process above its limit is evidently not held to it.
+    if used > tolerated
+        && used < limit().0
+        && !has_room()
+        && !wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
+    {
+        TOLERATED.store(resident() + limit().reserve() / 32, Relaxed);
+    }
+    lease
+}
