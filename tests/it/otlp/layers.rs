@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    JSON, PATH, assert_error, assert_partial, assert_stored, counter, export, has_failed,
-    post_once, request, resource, resource_with,
+    JSON, PATH, assert_error, assert_partial, assert_stored, counter, export, has_failed, post,
+    request, resource, resource_with,
 };
 use crate::adding::{groups, samples};
 use crate::audit;
@@ -69,8 +69,8 @@ fn every_job_needs_the_permission_and_is_audited() {
 fn the_rate_limit_applies() {
     let site = WebConfigDir::new("rate_limit: {burst: 1, interval: 1h}");
     let gate = site.start_server(&["--otlp.enable"]);
-    post_once(&gate, PATH, &[JSON], b"{}");
-    assert_error(&post_once(&gate, PATH, &[JSON], b"{}"), 429, "Too Many Requests");
+    post(&gate, PATH, &[JSON], b"{}");
+    assert_error(&post(&gate, PATH, &[JSON], b"{}"), 429, "Too Many Requests");
 }
 
 #[test]

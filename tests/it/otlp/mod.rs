@@ -11,9 +11,8 @@ mod retries;
 use serde_json::{Value, json};
 
 use crate::adding::groups;
-use crate::harness::eventually;
 use crate::harness::http::{self, Response};
-use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::process::Server;
 
 type Headers<'a> = &'a [(&'a str, &'a str)];
 
@@ -50,19 +49,8 @@ pub(crate) fn request(resources: &[Value]) -> Vec<u8> {
     json!({"resourceMetrics": resources}).to_string().into_bytes()
 }
 
-fn post_once(server: &Server, path: &str, headers: Headers<'_>, body: &[u8]) -> Response {
-    http::exchange(server.addr(), &http::request("POST", path, headers, body)).unwrap()
-}
-
-/// Retries after a 503, as an SDK does: a busy machine can miss the deadline of an export.
-fn retrying(send: impl Fn() -> Response) -> Response {
-    eventually(WAIT_TIMEOUT, "a status other than 503", || {
-        Some(send()).filter(|response| response.status != 503)
-    })
-}
-
 fn post(server: &Server, path: &str, headers: Headers<'_>, body: &[u8]) -> Response {
-    retrying(|| post_once(server, path, headers, body))
+    http::exchange(server.addr(), &http::request("POST", path, headers, body)).unwrap()
 }
 
 /// Sends a JSON body to the default path.

@@ -2,7 +2,7 @@
 
 use super::{
     JSON, PATH, PROTOBUF, assert_error, assert_partial, assert_stored, counter, export, gauge,
-    has_failed, points, post, request, resource, resource_with, retrying,
+    has_failed, points, post, request, resource, resource_with,
 };
 use crate::adding::{assert_response, groups, samples};
 use crate::harness::body::gzip;
@@ -78,7 +78,7 @@ fn both_encodings_are_accepted_plain_compressed_and_chunked() {
         "POST {PATH} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n\
          Transfer-Encoding: chunked\r\n\r\n{chunks}"
     );
-    assert_stored(&retrying(|| http::exchange(gate.addr(), chunked.as_bytes()).unwrap()));
+    assert_stored(&http::exchange(gate.addr(), chunked.as_bytes()).unwrap());
     assert_eq!((&*samples(&gate, "j"), groups(&gate, "empty").len()), ("runs_total 63", 0));
     let counted = r#"pushgateway_http_requests_total{code="200",handler="push",method="post"}"#;
     assert_eq!(gate.metric(counted), Some(9.0));

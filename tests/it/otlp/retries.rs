@@ -4,8 +4,8 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use super::{
-    JSON, PATH, assert_error, assert_partial, assert_stored, counter, export, gauge, points,
-    post_once, request, resource,
+    JSON, PATH, assert_error, assert_partial, assert_stored, counter, export, gauge, points, post,
+    request, resource,
 };
 use crate::adding::{groups, samples};
 use crate::ctl::ctl_ok;
@@ -47,7 +47,7 @@ fn an_export_keeps_its_order_and_counts_once_at_every_replica_and_through_an_out
         cluster.kill(name);
     }
     let body = request(&["j", "k"].map(|job| resource(job, &[counter("runs", 1.0)])));
-    let response = post_once(cluster.server(follower), PATH, &[JSON], &body);
+    let response = post(cluster.server(follower), PATH, &[JSON], &body);
     assert_error(&response, 503, "");
     assert_eq!(response.header("Retry-After"), Some("1"));
     cluster.start(others[0]);
@@ -77,7 +77,7 @@ fn the_wait_for_a_slot_ends_with_the_deadline_of_an_export() {
     upload.write_all(&[head.as_bytes(), &vec![b'\n'; 100_000]].concat()).unwrap();
     let large = [&b"{}"[..], &vec![b' '; 70_000]].concat();
     let response = eventually(WAIT_TIMEOUT, "the upload to hold the slot", || {
-        Some(post_once(&gate, PATH, &[JSON], &large)).filter(|it| it.text().contains("concurrent"))
+        Some(post(&gate, PATH, &[JSON], &large)).filter(|it| it.text().contains("concurrent"))
     });
     assert_error(&response, 503, "--limits.concurrent-requests");
 }
