@@ -116,6 +116,7 @@ impl Recovered {
             snapshots: Arc::clone(&self.snapshots),
             writer: self.writer.clone(),
             hash_key: self.identity.cluster,
+            builders: Arc::default(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 
 use crate::group::View;
 use crate::instrument::fault_injection::{self, FailPoint};
@@ -30,6 +31,8 @@ pub(in crate::raft) struct StateStore {
     pub(in crate::raft) writer: StateWriter,
     /// The initial key of the state's hashes, the same on all replicas of a cluster.
     pub(in crate::raft) hash_key: [u8; 16],
+    /// Held by each [`Builder`]. An installation waits for them, because they keep the old state in memory.
+    pub(in crate::raft) builders: Arc<RwLock<()>>,
 }
 
 impl RaftStateMachine<TypeConfig> for StateStore {
@@ -64,7 +67,8 @@ impl RaftStateMachine<TypeConfig> for StateStore {
     async fn get_snapshot_builder(&mut self) -> Builder {
         let (view, last_applied) =
             self.machine.view_at().expect("this task also installs snapshots");
-        Builder { state_store: self.clone(), view, last_applied, needed: true }
+        let guard = Arc::clone(&self.builders).read_owned().await;
+        Builder { state_store: self.clone(), view, last_applied, needed: true, _guard: guard }
     }
 
     async fn install_snapshot(
@@ -77,18 +81,17 @@ impl RaftStateMachine<TypeConfig> for StateStore {
             LastApplied { log_id: meta.last_log_id, membership: meta.last_membership.clone() };
         let hash_key = self.hash_key;
         let snapshots = Arc::clone(&self.snapshots);
-        let installed = blocking::spawn_blocking(move || {
+        let install = move || {
             machine.replace(last_applied, || {
                 let store = snapshots::restore(&data, hash_key)?;
                 fault_injection::at(FailPoint::SnapshotInstallBefore).map(|()| store)
             })?;
             snapshots.adopt(data);
-            fault_injection::at(FailPoint::SnapshotInstallAfter)?;
-            Ok::<_, io::Error>(())
-        });
-        installed.await??;
-        self.writer.rebuild();
-        Ok(())
+            fault_injection::at(FailPoint::SnapshotInstallAfter)
+        };
+        drop(self.builders.write().await);
+        let writer = self.writer.clone();
+        blocking::spawn_blocking(move || writer.rebuild_after(install)).await?
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
@@ -103,6 +106,7 @@ pub(in crate::raft) struct Builder {
     last_applied: LastApplied,
     /// Whether openraft requires this snapshot, so that a failure is fatal.
     needed: bool,
+    _guard: OwnedRwLockReadGuard<()>,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {

@@ -43,8 +43,8 @@ const COMMANDS_MAX: usize = 16;
 enum WriterCommand {
     /// Write everything and make it durable.
     Checkpoint(oneshot::Sender<()>),
-    /// Rebuild the database, because the entire state was replaced.
-    Rebuild,
+    /// Close the database, and rebuild it once the entire state is replaced.
+    Rebuild { closed: SyncSender<()>, replaced: Receiver<()> },
     /// Write everything, make it durable and exit.
     Stop,
 }
@@ -114,10 +114,20 @@ impl StateWriter {
         }
     }
 
-    /// Rebuilds the database after the state was replaced.
-    pub(super) fn rebuild(&self) {
-        // The channel is only full if the thread is about to write, and closed if it has exited.
-        let _full = self.commands.try_send(WriterCommand::Rebuild);
+    /// Closes the database, calls `replace`, and then has the database rebuilt from the new state. Blocks.
+    ///
+    /// A write holds the old state, and the database's checksums keep its pages from being released.
+    pub(super) fn rebuild_after(
+        &self,
+        replace: impl FnOnce() -> std::io::Result<()>,
+    ) -> std::io::Result<()> {
+        let ((closed, is_closed), (resume, replaced)) = (sync_channel(1), sync_channel(1));
+        // The errors mean that the thread has ended.
+        drop(self.commands.send(WriterCommand::Rebuild { closed, replaced }));
+        let _ended = is_closed.recv();
+        replace()?;
+        let _ended = resume.send(());
+        Ok(())
     }
 
     /// Writes the remaining changes, makes them durable and joins the thread.
@@ -158,8 +168,12 @@ impl Thread {
         let mut interval = INTERVAL_MIN;
         loop {
             let command = self.wait(commands, interval);
-            if matches!(command, Ok(WriterCommand::Rebuild)) {
+            if let Ok(WriterCommand::Rebuild { closed, replaced }) = &command {
                 self.db = None;
+                // After a failure the replica exits, and its next start needs the old files.
+                if closed.send(()).is_err() || replaced.recv().is_err() {
+                    return;
+                }
                 self.retry_at = Instant::now();
             }
             let start = Instant::now();
@@ -178,7 +192,7 @@ impl Thread {
                 Ok(WriterCommand::Stop) | Err(RecvTimeoutError::Disconnected) => {
                     return self.flush();
                 }
-                Ok(WriterCommand::Rebuild) | Err(RecvTimeoutError::Timeout) => {}
+                Ok(WriterCommand::Rebuild { .. }) | Err(RecvTimeoutError::Timeout) => {}
             }
         }
     }
