@@ -12,9 +12,9 @@ impl Limit {
     /// No limit: far above any machine, and far below an overflow.
     pub(crate) const NONE: Limit = Limit(1 << 56);
 
-    /// What the state leaves to the process itself, requests, log entries and the kernel.
+    /// What the state leaves to the process itself, requests, log entries, fragmentation and the kernel.
     pub(crate) fn reserve(self) -> u64 {
-        (32 * MIB + self.0 / 16).min(self.0 / 2)
+        (32 * MIB + self.0 / 16).clamp(self.0 / 8, self.0 / 2)
     }
 
     /// The state and the caches may grow up to this.

@@ -41,7 +41,7 @@ enum Domain {
     Retention = 10,
 }
 
-/// The hash of a family name and a label set. Series with equal fingerprints count as identical.
+/// The hash of a family name and a label set. Series count as identical if the index finds no difference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fingerprint(pub(crate) [u8; 16]);
 

@@ -33,6 +33,7 @@ use super::fsutil;
 use super::panics::{self, Scope};
 use super::slots::SlotFile;
 use crate::instrument::fault_injection::{self, Bug};
+use crate::memory;
 use crate::os::memory::resident;
 use crate::os::private;
 
@@ -332,11 +333,14 @@ fn read(files: &Files, visit: &mut dyn FnMut(Item)) -> Result<StateDb, Unusable>
     }
     let mut checksums = Checksums::default();
     let mut next = Vec::new();
-    // sled caches what it reads, so it is opened again whenever that is a good part of the process.
+    // sled caches what it reads, so it is opened again whenever that is a good part of the process,
+    // or of the free memory.
     let db = loop {
         // Not dropped on failure: that would flush, and may panic or block forever.
         let db = std::mem::ManuallyDrop::new(open_sled(files)?);
-        let mut cacheable = (resident() / 8).max(2 * CACHE_BYTES);
+        let used = resident();
+        let free = memory::limit().for_requests().saturating_sub(used);
+        let mut cacheable = (free / 4).clamp(used / 128, used / 8).max(2 * CACHE_BYTES);
         for item in db.range(next.clone()..) {
             let (key, stored) = item.map_err(|e| Unusable::of(files, &e))?;
             checksums.load(&key, &stored)?.into_iter().for_each(&mut *visit);

@@ -21,7 +21,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("otlp", &["limits", "pb", "time", "exposition", "group"], &["prost"]),
     ("persistence", &["pb", "time", "exposition", "group"], &["prost"]),
     ("memory", &["os"], &["tokio", "tracing"]),
-    ("storage", &["limits", "time", "instrument", "os"], &["sled", "raft_engine"]),
+    ("storage", &["limits", "time", "instrument", "memory", "os"], &["sled", "raft_engine"]),
     (
         "telemetry",
         &["limits", "pb", "time", "exposition", "os"],
