@@ -94,6 +94,12 @@ impl Selection {
         steps.fold(0, usize::saturating_add)
     }
 
+    /// Whether it only compares a few labels of each group, so that no other selection is much faster.
+    pub(crate) fn is_simple(&self) -> bool {
+        let mut matchers = self.selectors.iter().flat_map(|selector| &selector.0);
+        matchers.clone().count() <= 4 && matchers.all(|it| it.expression().is_none())
+    }
+
     /// The most bytes of this key that the regular expressions read.
     pub(super) fn bytes_read(&self, key: &GroupingKey) -> usize {
         self.expressions_for(key).map(|(_, text)| text.len()).sum()

@@ -143,7 +143,9 @@ pub(crate) fn find<'a, G: Iterator<Item = &'a Group>>(
     selection: &Selection,
 ) -> ApiResult<Vec<&'a Group>> {
     let start = Instant::now();
-    let has_time = || start.elapsed() <= SELECTION_TIME_MAX;
+    // A job can always be read and deleted, however many groups there are.
+    let is_simple = selection.is_simple();
+    let has_time = || is_simple || start.elapsed() <= SELECTION_TIME_MAX;
     let is_cheap = |group: &Group| selection.steps(group.key()) <= SELECTION_STEPS_MAX;
     let is_affordable = groups().all(|group| is_cheap(group) && has_time());
     is_affordable.then(|| selection.find(groups(), has_time)).flatten().ok_or_else(|| {
