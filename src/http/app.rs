@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::extract::Request;
-use http::header::{CONNECTION, HeaderValue};
+use http::header::{CONNECTION, CONTENT_ENCODING, HeaderValue};
 use http_body::Body as _;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
@@ -127,10 +127,11 @@ impl App {
             timeout,
             body: Mutex::new(BodyReader::new(body, request.headers(), bodies).waiting(timeout)),
             admission_start: OnceLock::new(),
-            _in_progress: guard,
+            in_progress: guard,
         });
         request.extensions_mut().insert(Arc::clone(&exchange));
         let Ok(mut reply) = router.clone().oneshot(request).await;
+        exchange.in_progress.set_compressed(reply.headers().contains_key(CONTENT_ENCODING));
 
         let mut body = exchange.body.lock().await;
         // While the replica shuts down, this makes keep-alive clients reconnect before it drops them.

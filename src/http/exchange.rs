@@ -28,7 +28,7 @@ pub(super) struct Exchange {
     /// When admission began. Unset if the request was rejected before it could wait for a slot.
     pub(super) admission_start: OnceLock<Instant>,
     /// Keeps the connection from counting as idle.
-    pub(super) _in_progress: InProgress,
+    pub(super) in_progress: InProgress,
 }
 
 impl Exchange {

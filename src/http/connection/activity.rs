@@ -18,8 +18,10 @@ pub(in crate::http) struct Activity {
     /// Whether the last read, and the last write, had to wait for the client.
     pub(super) awaits_input: AtomicBool,
     pub(super) awaits_reader: AtomicBool,
-    /// Set by each write, and by each read of a kilobyte or more.
-    pub(super) has_progressed: AtomicBool,
+    /// The bytes read and written since this was last reset.
+    pub(super) transferred: AtomicU64,
+    /// Whether the last response is compressed.
+    pub(super) is_compressed: AtomicBool,
 }
 
 /// Marks a request as in progress on its connection until dropped.
@@ -42,6 +44,12 @@ impl Activity {
     /// Whether the connection was closed by the header timeout.
     pub(in crate::http) fn header_was_too_slow(&self) -> bool {
         self.header_too_slow.load(Ordering::Relaxed)
+    }
+}
+
+impl InProgress {
+    pub(in crate::http) fn set_compressed(&self, is_compressed: bool) {
+        self.0.is_compressed.store(is_compressed, Ordering::Relaxed);
     }
 }
 

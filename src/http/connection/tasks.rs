@@ -13,10 +13,13 @@ use super::listener::Peer;
 use crate::memory::{self, Limit, Use};
 
 /// During how many shortages, of about 0.1 s, a client may keep others waiting: before its first request,
-/// in a row, and for one request. The last leaves them time within the default timeouts of 10 s.
-const SHORTAGES_UNUSED: u32 = 5;
-const SHORTAGES_STALLED: u32 = 25;
-const SHORTAGES_PER_REQUEST: u32 = 75;
+/// and for each request.
+const SHORTAGES_UNUSED: u64 = 5;
+const SHORTAGES_PER_REQUEST: u64 = 25;
+/// Transferring this much makes up for one shortage.
+const BYTES_PER_SHORTAGE: u64 = 256 << 10;
+/// How many bytes a compressed byte counts as: a client reads no faster than it parses.
+const COMPRESSION_RATIO: u64 = 16;
 
 /// Dropping this aborts all connections.
 #[derive(Default)]
@@ -87,26 +90,26 @@ fn held_up_by(activity: &Activity) -> &'static [Use] {
     }
 }
 
-/// For how many shortages a client has kept others waiting.
+/// How far a client has lagged behind the minimum rate while others were waiting.
 #[derive(Default)]
 struct Delay {
     request: u64,
-    total: u32,
-    stalled: u32,
+    bytes: u64,
 }
 
 impl Delay {
-    /// Counts a shortage. A client that makes progress gets more time, unless memory is about to run out.
+    /// Counts a shortage. If memory is about to run out, no client is fast enough.
     fn is_too_long(&mut self, activity: &Activity, is_urgent: bool) -> bool {
         let request = activity.requests_started.load(Relaxed);
         if request != self.request {
-            *self = Delay { request, ..Delay::default() };
+            *self = Delay { request, bytes: 0 };
         }
-        let is_active = activity.has_progressed.swap(false, Relaxed) && !is_urgent;
-        self.stalled = if is_active { 0 } else { self.stalled + 1 };
-        self.total += 1;
-        self.stalled >= SHORTAGES_STALLED
-            || self.total >= if request == 0 { SHORTAGES_UNUSED } else { SHORTAGES_PER_REQUEST }
+        let weight = if activity.is_compressed.load(Relaxed) { COMPRESSION_RATIO } else { 1 };
+        let transferred = weight * activity.transferred.swap(0, Relaxed);
+        self.bytes =
+            self.bytes.saturating_sub(if is_urgent { 0 } else { transferred }) + BYTES_PER_SHORTAGE;
+        self.bytes / BYTES_PER_SHORTAGE
+            >= if request == 0 { SHORTAGES_UNUSED } else { SHORTAGES_PER_REQUEST }
     }
 }
 
@@ -115,17 +118,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_that_makes_progress_gets_more_time_unless_memory_is_running_out() {
-        for (reads, is_urgent, expected) in
-            [(false, false, 25), (true, false, 75), (true, true, 25)]
-        {
+    fn a_fast_client_stays_connected_unless_memory_is_running_out() {
+        for (mib_per_second, gzip, is_urgent, expected) in [
+            (0, true, false, Some(25)),
+            (1, false, false, Some(37)),
+            (1, true, false, None),
+            (3, false, false, None),
+            (3, true, true, Some(25)),
+        ] {
             let (activity, mut delay) = (Arc::new(Activity::default()), Delay::default());
-            let _request = activity.begin();
-            let closed = (1..100).find(|n| {
-                activity.has_progressed.store(reads && n % 10 == 0, Relaxed);
+            activity.begin().set_compressed(gzip);
+            let closed = (1..1000).find(|n| {
+                activity
+                    .transferred
+                    .store(if n % 10 == 0 { mib_per_second << 20 } else { 0 }, Relaxed);
                 delay.is_too_long(&activity, is_urgent)
             });
-            assert_eq!(closed, Some(expected));
+            assert_eq!(closed, expected);
         }
     }
 }

@@ -135,9 +135,7 @@ impl<S> TimeoutIo<S> {
             self.awaited = head;
             self.read_timer.arm(self.header_timeout);
         }
-        if bytes >= 1000 {
-            self.activity.has_progressed.store(true, Ordering::Relaxed);
-        }
+        self.activity.transferred.fetch_add(bytes as u64, Ordering::Relaxed);
         self.buffers.on_read(bytes, continues_head)
     }
 
@@ -193,13 +191,13 @@ impl<S> TimeoutIo<S> {
     ) -> Poll<io::Result<usize>> {
         self.activity.awaits_reader.store(result.is_pending(), Ordering::Relaxed);
         if let Poll::Ready(result) = result {
-            self.activity.has_progressed.store(true, Ordering::Relaxed);
             self.write_timer.disarm();
             let requests_started = self.activity.requests_started.load(Ordering::Relaxed);
             if requests_started != self.write_rate.requests_started {
                 self.write_rate = WriteRate { requests_started, ..WriteRate::default() };
             }
             let bytes = result.as_ref().map_or(0, |bytes| *bytes as u64);
+            self.activity.transferred.fetch_add(bytes, Ordering::Relaxed);
             let too_slow = self.write_rate.is_too_slow(bytes, self.write_timeout);
             return if too_slow { timed_out("write") } else { Poll::Ready(result) };
         }
