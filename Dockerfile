@@ -38,7 +38,7 @@ RUN command -v cargo-zigbuild || { apt-get update \
 RUN . /target.env; ! command -v rustup || rustup target add "$CPU-unknown-linux-musl"
 COPY --from=auditable /auditable/bin /usr/local/bin
 # With whole-program optimisation, the binary takes longer to compile and is smaller.
-ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
+ENV CARGO_PROFILE_DIST_LTO=fat CARGO_PROFILE_DIST_CODEGEN_UNITS=1 CARGO_PROFILE_DIST_DEBUG=false
 COPY Cargo.toml Cargo.lock ./
 COPY scripts/build-release scripts/notices scripts/
 COPY licenses licenses

@@ -2,10 +2,10 @@
 
 CARGO ?= cargo
 export CARGO_TERM_COLOR ?= auto
-# For releases and benchmarks.
-RELEASE := --release --features jemalloc
-# The same for the long failure tests, compiled in half the time.
-UNDER_FAULTS := $(RELEASE) --config profile.release.package.quorumgate.codegen-units=4
+# For benchmarks: as a published binary.
+PUBLISHED := --profile dist --features jemalloc
+# For the long failure tests: as an installed binary.
+UNDER_FAULTS := --release --features jemalloc
 # Less optimised and faster to compile, for local use.
 QUICK := --profile quick
 # The same for tests under load, with the allocator that is shipped.
@@ -203,34 +203,34 @@ FIND_BASE = base=$(or $(BASE),$$(scripts/build-other f562ca8))
 
 .PHONY: bench
 bench: bench-deps ## compare one replica with other products (BENCH_ARGS=--only=targets, or --quick for a short run)
-	$(FIND_BASE) && $(CARGO) bench --features jemalloc --bench isolated --bench log --bench versus -- \
+	$(FIND_BASE) && $(CARGO) bench $(PUBLISHED) --bench isolated --bench log --bench versus -- \
 		--base="$$base" $(BENCH_ARGS)
 
 .PHONY: bench-cluster
 bench-cluster: bench-deps ## compare three replicas with etcd (BENCH_ARGS as for bench, or --only=sizing)
-	$(FIND_BASE) && $(CARGO) bench --features jemalloc --bench cluster -- --base="$$base" $(BENCH_ARGS)
+	$(FIND_BASE) && $(CARGO) bench $(PUBLISHED) --bench cluster -- --base="$$base" $(BENCH_ARGS)
 
 .PHONY: bench-page
 bench-page: test-deps ## measure the web UI with 100,000 groups
-	$(if $(QUORUMGATE_BIN),,$(CARGO) build $(RELEASE))
-	QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),target/release/quorumgate) tests/page/run first-view
+	$(if $(QUORUMGATE_BIN),,$(CARGO) build $(PUBLISHED))
+	QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),target/dist/quorumgate) tests/page/run first-view
 
 .PHONY: bench-traces
 bench-traces: ## measure the tracing overhead of a push with valgrind, relative to the binary BASE
 	$(if $(BASE),,$(error name the binary to compare with: BASE=path))
-	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
-	PYTHONPATH=tests/support python3 -B tests/cost/run $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
+	$(if $(PROGRAM),,$(CARGO) build $(PUBLISHED))
+	PYTHONPATH=tests/support python3 -B tests/cost/run $(or $(PROGRAM),target/dist/quorumgate) $(BASE) $(BENCH_ARGS)
 
 .PHONY: bench-entries
 bench-entries: test-deps ## apply the most expensive log entries to 100,000 groups under a memory limit
-	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
-	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
+	$(if $(PROGRAM),,$(CARGO) build $(PUBLISHED))
+	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/dist/quorumgate) $(BASE) $(BENCH_ARGS)
 
 .PHONY: bench-memory
 bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM; BASE names builds of 0.4.0
 ifndef PROGRAM
 	$(CARGO) build --release && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/glibc
-	$(CARGO) build $(RELEASE) && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/jemalloc
+	$(CARGO) build $(UNDER_FAULTS) && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/jemalloc
 endif
 	$(PYTHON) tests/cost/memory $(or $(PROGRAM),target/bench/jemalloc target/bench/glibc) \
 		$(addprefix --base=,$(BASE)) $(BENCH_ARGS)
@@ -259,7 +259,7 @@ screenshots: test-deps ## regenerate the web UI screenshots in target/screenshot
 ##@ Releases
 
 .PHONY: release
-release: ## build the archives, SBOMs, chart and checksums of a release, in target/dist or DIST
+release: ## build the archives, SBOMs, chart and checksums of a release, in target/artifacts or DIST
 	scripts/release
 
 .PHONY: release-test

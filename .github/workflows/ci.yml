@@ -49,4 +49,4 @@ jobs:
         with:
           persist-credentials: false
       - uses: docker/setup-buildx-action@v4
-      - run: docker buildx build --platform linux/amd64,linux/arm64 --build-arg PROFILE=dist --output type=cacheonly .
+      - run: docker buildx build --platform linux/amd64,linux/arm64 --output type=cacheonly .

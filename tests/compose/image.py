@@ -75,7 +75,8 @@ def without_libraries(files: dict[str, tuple[int, int, int]]) -> dict[str, tuple
 def builds_without_buildkit() -> None:
     """the legacy builder makes an image with the same files, owners and modes"""
     # Only to save time, this build of the source is not optimised.
-    base = f"FROM rust:{os.environ['RUST_VERSION']}-bookworm\nENV CARGO_PROFILE_RELEASE_OPT_LEVEL=0"
+    config = "profile.dist = { opt-level = 0, package.quorumgate.opt-level = 0 }"
+    base = f"FROM rust:{os.environ['RUST_VERSION']}-bookworm\nRUN mkdir /.cargo && echo {config} > /.cargo/config.toml"
     command = ["docker", "build", "--quiet", "--tag=rust:unoptimised-bookworm", "-"]
     subprocess.run(command, input=base.encode(), check=True, capture_output=True)
     run("env", "DOCKER_BUILDKIT=0", "docker", "build", "--build-arg=RUST_VERSION=unoptimised", "--tag=legacy", ".")
