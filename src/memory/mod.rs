@@ -12,7 +12,8 @@ mod monitor;
 mod writes;
 
 pub(crate) use budget::{
-    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit, set_state,
+    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit,
+    releasing_eagerly, set_state,
 };
 pub(crate) use levels::Limit;
 pub(crate) use monitor::{Monitor, measured_capacity, next_shortage};

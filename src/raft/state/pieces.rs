@@ -31,11 +31,8 @@ pub(in crate::raft) fn write_all(
     view: &View,
     last_applied: &LastApplied,
 ) -> Result<(), WriteError> {
-    write_changes(
-        db,
-        view.items().map(|item| (item.key.into(), Some(item.value.into()))),
-        last_applied,
-    )
+    let changes = view.items().map(|item| (item.key.into(), Some(item.value.into())));
+    memory::releasing_eagerly(|| write_changes(db, changes, last_applied))
 }
 
 pub(super) fn write_changes(
