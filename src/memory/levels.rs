@@ -42,11 +42,12 @@ impl Limit {
         self.reserve() / 16
     }
 
-    /// The error for a push for which the stored groups leave no memory.
+    /// The error for a push for which the stored groups leave no memory. It starts with the limit, because
+    /// a 503 after a leader change quotes only its beginning.
     pub(crate) fn describe_full(self) -> String {
         format!(
-            "the stored groups leave no room for this push within the memory limit of {self}; delete \
-             groups of the largest jobs (`quorumgate ctl usage`), or raise the limit"
+            "the memory limit of {self} leaves no room for this push; delete groups of the largest \
+             jobs (`quorumgate ctl usage`), or raise the limit"
         )
     }
 
