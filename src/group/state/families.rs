@@ -336,17 +336,14 @@ impl Families {
             if entry.members.iter().all(|member| keep(member.slot)) {
                 return Some(Arc::clone(entry));
             }
+            entry.members.iter().find(|member| keep(member.slot))?;
             let mut rest = FamilyEntry::clone(entry);
             let mut members = Vec::new();
             for member in entry.members.iter() {
                 if keep(member.slot) { members.push(member.clone()) } else { rest.subtract(member) }
             }
-            (!members.is_empty()).then(|| {
-                Arc::new(FamilyEntry {
-                    members: Members::List(Chunked::from_sorted(members)),
-                    ..rest
-                })
-            })
+            rest.members = Members::List(Chunked::from_sorted(members));
+            Some(Arc::new(rest))
         };
         self.list = Chunked::from_sorted(self.list.iter().filter_map(retained).collect());
         self.memory = self.list.iter().map(|entry| entry.memory()).sum();
