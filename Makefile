@@ -230,7 +230,7 @@ bench-entries: test-deps ## apply the most expensive log entries to 100,000 grou
 bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM; BASE names builds of 0.4.0
 ifndef PROGRAM
 	$(CARGO) build --release && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/glibc
-	$(CARGO) build $(UNDER_FAULTS) && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/jemalloc
+	$(CARGO) build $(PUBLISHED) && install -D $(or $(CARGO_TARGET_DIR),target)/dist/quorumgate target/bench/jemalloc
 endif
 	$(PYTHON) tests/cost/memory $(or $(PROGRAM),target/bench/jemalloc target/bench/glibc) \
 		$(addprefix --base=,$(BASE)) $(BENCH_ARGS)
