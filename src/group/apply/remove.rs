@@ -5,8 +5,6 @@
 
 use std::sync::Arc;
 
-use hashbrown::HashSet;
-
 use crate::group::model::{Group, Outcome, RequestId, Slot};
 use crate::group::state::{GroupStore, Idle, Removal, RemovalCause};
 
@@ -79,8 +77,13 @@ impl GroupStore {
 
     pub(crate) fn remove_in_one_pass(&mut self, mut groups: Vec<Arc<Group>>) {
         groups.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        let slots: HashSet<Slot> = groups.iter().map(|group| group.slot).collect();
-        let keep = |slot| !slots.contains(&slot);
+        // It is read for every series, so it must fit into the processor's cache.
+        let mut is_removed = Vec::new();
+        for slot in groups.iter().map(|group| group.slot as usize) {
+            is_removed.resize(is_removed.len().max(slot + 1), false);
+            *is_removed.get_mut(slot).expect("it was just resized") = true;
+        }
+        let keep = |slot: Slot| is_removed.get(slot as usize) != Some(&true);
         self.groups.retain(keep);
         self.families.retain(keep);
         self.index.retain(keep);
