@@ -45,6 +45,8 @@ pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 /// sled's page cache. It keeps far more: each of its 256 shards holds one page of any size, and evicts
 /// only at every 64th access. Only closing sled frees those pages.
 const CACHE_BYTES: u64 = 2 << 20;
+/// The cache is worth dropping from one of this many parts of the memory limit.
+const CACHE_PARTS: u64 = 128;
 /// The most items in a page, and the memory of each besides its bytes.
 const PAGE_ITEMS: u64 = 16;
 const ITEM_OVERHEAD: usize = 160;
@@ -69,6 +71,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Timeout of one sled operation.
 const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
+const OPEN_BYTES_PER_TIMEOUT: u64 = 256 << 20;
 
 /// The result of opening the state database.
 #[derive(Debug)]
@@ -96,8 +99,8 @@ pub(crate) struct StateDb {
     garbage: usize,
     /// Bytes written since the last [`release_blobs`].
     unreleased: usize,
-    /// Whether sled has been used since it was opened.
-    has_cache: bool,
+    /// An estimate of sled's cache: how much the process has grown during writes since it was dropped.
+    cached: u64,
     /// Why `db` is `None`.
     failure: String,
     timeout: Duration,
@@ -157,7 +160,7 @@ impl StateDb {
             checksums,
             garbage: 0,
             unreleased: 0,
-            has_cache: true,
+            cached: u64::MAX,
             failure: String::new(),
             timeout: OPERATION_TIMEOUT,
         }
@@ -181,6 +184,7 @@ impl StateDb {
         batch.insert(key, stored);
         let is_release_due = self.unreleased >= RELEASE_INTERVAL_BYTES;
         self.unreleased %= RELEASE_INTERVAL_BYTES;
+        let before = resident();
         self.run(Action::Write, move |db| {
             db.apply_batch(batch)?;
             if is_release_due {
@@ -192,7 +196,7 @@ impl StateDb {
             Ok(())
         })?;
         self.garbage += count;
-        self.has_cache = true;
+        self.cached = self.cached.saturating_add(resident().saturating_sub(before));
         Ok(())
     }
 
@@ -213,14 +217,19 @@ impl StateDb {
         self.checksums.largest(PAGE_ITEMS * changes as u64) + 2 * self.checksums.largest(PAGE_ITEMS)
     }
 
-    /// Frees sled's cache by opening it again. A repeated call is free.
+    /// Frees sled's cache by opening it again, unless that would free little. It takes seconds for a
+    /// database of some GiB.
     pub(crate) fn drop_cache(&mut self) -> Result<(), Error> {
-        if !std::mem::take(&mut self.has_cache) {
+        if self.cached < memory::limit().share(CACHE_PARTS, u64::MAX) {
             return Ok(());
         }
+        self.cached = 0;
+        // sled reads all that was written since it was last opened.
+        let steps = u32::try_from(self.bytes_on_disk() / OPEN_BYTES_PER_TIMEOUT).unwrap_or(0);
+        let timeout = self.timeout * (1 + steps);
         let (old, files) = (self.db.take(), self.files.clone());
         let old = old.ok_or_else(|| self.files.error(Action::Open, &self.failure))?;
-        self.db = Some(self.on_thread(Action::Open, Scope::Sled, move || {
+        self.db = Some(self.on_thread(Action::Open, Scope::Sled, timeout, move || {
             drop(old);
             free_garbage(0);
             open_sled(&files).map_err(|unusable| unusable.into_error(&files).to_string())
@@ -245,7 +254,9 @@ impl StateDb {
         work: impl FnOnce(&sled::Db) -> sled::Result<()> + Send + 'static,
     ) -> Result<(), Error> {
         let db = self.db.clone().ok_or_else(|| self.files.error(action, &self.failure))?;
-        self.on_thread(action, Scope::Thread, move || work(&db).map_err(|e| e.to_string()))
+        self.on_thread(action, Scope::Thread, self.timeout, move || {
+            work(&db).map_err(|e| e.to_string())
+        })
     }
 
     /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
@@ -253,6 +264,7 @@ impl StateDb {
         &mut self,
         action: Action,
         scope: Scope,
+        timeout: Duration,
         work: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, Error> {
         let (sender, receiver) = sync_channel(1);
@@ -264,9 +276,8 @@ impl StateDb {
         // The thread is abandoned if it hangs.
         let thread = std::thread::Builder::new().name("state-db-work".to_owned()).spawn(worker);
         let result = thread.map_err(|e| e.to_string()).and_then(|_| {
-            let timed_out =
-                |_| format!("the operation timed out after {} s", self.timeout.as_secs());
-            receiver.recv_timeout(self.timeout).map_err(timed_out)?
+            let timed_out = |_| format!("the operation timed out after {} s", timeout.as_secs());
+            receiver.recv_timeout(timeout).map_err(timed_out)?
         });
         result.map_err(|text| self.fail(action, text))
     }
