@@ -154,3 +154,25 @@ pub(crate) fn find<'a, G: Iterator<Item = &'a Group>>(
         ApiError::Query(text.to_owned())
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::group::tests::{Fixture, put};
+
+    #[test]
+    #[ignore = "slow"]
+    fn only_a_simple_selector_may_exceed_the_time_limit() {
+        let view = Fixture::with([put("a", "m 1\n")]).store.view();
+        for (text, expected) in [("job='a'", Some(1)), ("job=~'a+'", None)] {
+            let selectors = Selector::parse_all(&[text]).unwrap();
+            let delay = std::sync::Once::new();
+            let slow = || {
+                delay.call_once(|| std::thread::sleep(SELECTION_TIME_MAX));
+                view.groups()
+            };
+            let found = find(slow, &Selection { selectors, before: None });
+            assert_eq!(found.ok().map(|groups| groups.len()), expected, "{text}");
+        }
+    }
+}
