@@ -38,8 +38,8 @@ drill: ## measure ten leader failovers in a local cluster; the report is target/
 	"$(QUICK_BIN)" drill --local 3 --rounds 10 --html target/drill.html $(DRILL_ARGS)
 
 .PHONY: test
-test: ## run the core tests (a few minutes; needs no root, network or extra tools)
-	@scripts/test core
+test: ## run `cargo test`: the fast tests of every feature (needs no root, network or extra tools)
+	@scripts/test fast
 
 .PHONY: verify
 verify: lint test test-all ## run the linters and tests that every change must pass
@@ -83,8 +83,8 @@ build-optimised:
 	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like --no-run
 
 .PHONY: test-all
-test-all: test-deps build-optimised ## run the tests that `make test` leaves out, with an optimised binary
-	@QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" scripts/test rest $(UNDER_LOAD)
+test-all: test-deps build-optimised ## run the tests that `make test` ignores, with an optimised binary
+	@QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" scripts/test ignored
 
 .PHONY: api-test
 api-test: test-deps ## check docs/openapi.yaml against running replicas, and docs/api.md and docs/ctl.md for gaps
@@ -176,7 +176,7 @@ jepsen-versions: test-deps ## inject faults into a cluster that mixes this versi
 
 .PHONY: jepsen-ledger
 jepsen-ledger: test-deps ## check that the tests detect each injected bug (as root)
-	scripts/test only $(UNDER_FAULTS) --features trials --lib --test it trials
+	scripts/test only $(UNDER_FAULTS) --features trials --lib --test it trials -- --include-ignored
 	$(CARGO) test --quiet $(UNDER_FAULTS) --features trials --test jepsen-like -- ledger
 
 .PHONY: soak
@@ -186,7 +186,7 @@ soak: test-deps ## inject overlapping faults for HOURS (1)
 
 .PHONY: simulate
 simulate: ## run the Raft simulation with SIM_SEEDS (2000) random fault schedules
-	SIM_SEEDS=$(or $(SIM_SEEDS),2000) scripts/test only $(UNDER_FAULTS) --lib sim:: -- --nocapture
+	SIM_SEEDS=$(or $(SIM_SEEDS),2000) scripts/test only $(UNDER_FAULTS) --lib sim:: -- --include-ignored --nocapture
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZ_SECONDS (600); needs a nightly compiler

@@ -145,6 +145,7 @@ fn yaml_errors_name_the_line_but_no_value() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn yaml_may_have_40000_rules_but_limited_nesting() {
     let rules = "- {job: 1, groups: 1, series: 1}\n".repeat(40_000);
     assert_eq!(yaml::parse::<Vec<BTreeMap<String, u8>>>(&rules).unwrap().len(), 40_000);

@@ -45,6 +45,7 @@ fn check(server: &Server, present: &[&str], absent: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_push_to_gateway() {
     python(
         "push",
@@ -58,6 +59,7 @@ fn python_push_to_gateway() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_pushadd_to_gateway() {
     python(
         "pushadd",
@@ -70,6 +72,7 @@ fn python_pushadd_to_gateway() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_delete_from_gateway() {
     python(
         "delete",
@@ -79,11 +82,13 @@ fn python_delete_from_gateway() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_compressed() {
     python("compressed", &["job_last_success_unixtime{instance=\"\",job=\"batch\"} 3"], &[]);
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_grouping_keys() {
     python(
         "grouping",
@@ -97,6 +102,7 @@ fn python_grouping_keys() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_all_kinds() {
     python(
         "kinds",
@@ -115,6 +121,7 @@ fn python_all_kinds() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_default_registry() {
     python(
         "default_registry",
@@ -135,6 +142,7 @@ fn shell(server: &Server, script: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn curl_as_in_the_tutorials() {
     if !installed("curl") {
         return;
@@ -175,6 +183,7 @@ fn curl_as_in_the_tutorials() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn curl_pushes_errors_and_deletes() {
     if !installed("curl") {
         return;
@@ -237,6 +246,7 @@ fn check_promql(prometheus: &Prometheus) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn prometheus_scrapes_text() {
     for server in servers() {
         let Some(prometheus) = Prometheus::start(server.addr(), 1, &[]) else { return };
@@ -249,6 +259,7 @@ fn prometheus_scrapes_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn prometheus_scrapes_protobuf() {
     for server in servers() {
         let flags = ["--enable-feature=native-histograms"];

@@ -9,6 +9,7 @@ use crate::harness::process::{free_port, quorumgate_command};
 use crate::support::process::program;
 
 #[test]
+#[ignore = "slow"]
 fn released_command_lines_keep_their_exit_codes_and_json_fields() {
     let mut node = Node::new("gate-0");
     node.start(&[], 1);

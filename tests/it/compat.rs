@@ -133,6 +133,7 @@ impl Gateway for RoundRobin {
 const CLUSTERS: usize = 4;
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_responds_like_a_single_process() {
     if std::env::var_os("COMPAT_RECORD").is_some() {
         return;

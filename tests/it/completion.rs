@@ -21,6 +21,7 @@ const OFFERS: [(&str, &str); 11] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn fish_completes_subcommands_flags_and_values() {
     if !installed("fish") {
         return;

@@ -142,6 +142,7 @@ fn tls_errors_name_their_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ctl_and_drill_work_against_a_secured_cluster() {
     let (secrets_dir, [web, auth, secret]) = secured_config();
     let mut cluster = Cluster::new(THREE, &[&web, &auth, &secret, "--cluster.election-timeout=2s"]);
@@ -165,6 +166,7 @@ fn ctl_and_drill_work_against_a_secured_cluster() {
 
 /// The test passes in the command line of PID 1, because only root could run a server as PID 1.
 #[test]
+#[ignore = "slow"]
 fn in_a_container_the_servers_own_flags_are_enough() {
     let (secrets_dir, [web, auth, secret]) = secured_config();
     let [clients, peers, internal] = ["web.", "cluster.", "web.internal-"]

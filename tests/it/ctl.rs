@@ -138,6 +138,7 @@ fn row<'a>(table: &'a str, name: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn subcommands_inspect_and_change_a_cluster() {
     let mut nodes = start_cluster();
     let [a, b, c] = &nodes;
@@ -402,6 +403,7 @@ fn ctl_probes_scrapes_and_checks_a_replica() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_without_a_cluster_is_not_ready() {
     let mut node = Node::new("a");
     node.start(&["127.0.0.1:1".to_owned()], 2);
@@ -500,6 +502,7 @@ fn recover(words: &[&str]) -> Output {
 
 /// Two of three disks are lost.
 #[test]
+#[ignore = "slow"]
 fn a_recovered_survivor_scales_up_again() {
     let [mut a, mut b, mut c] = start_cluster();
     for n in 0..20 {

@@ -86,6 +86,7 @@ fn is_empty(dir: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stale_reads_are_judged_by_their_limit() {
     let dir = TempDir::new().unwrap();
     let stale = "--replica-flag=--read.consistency=stale";
@@ -96,6 +97,7 @@ fn stale_reads_are_judged_by_their_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killing_the_leader_loses_no_acknowledged_push() {
     let (dir, reports) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let (file, page) = (reports.path().join("a.json"), reports.path().join("a.html"));
@@ -140,6 +142,7 @@ fn an_exceeded_threshold_exits_with_code_1() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn faults_that_need_root_are_run_or_reported_as_skipped() {
     let dir = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let flags = ["--fault=partition,power-cut,transfer", "--json=-"];
@@ -162,6 +165,7 @@ fn faults_that_need_root_are_run_or_reported_as_skipped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_live_cluster_is_drilled_and_left_as_it_was() {
     let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     cluster.push("g1", "job/mine", "mine 1\n");
@@ -278,6 +282,7 @@ impl Replica {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_without_a_new_leader_still_heals_and_reports() {
     let (dir, reports) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let file = reports.path().join("a.json");
@@ -309,6 +314,7 @@ fn a_drill_without_a_new_leader_still_heals_and_reports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_heal_command_is_retried_before_the_drill_exits() {
     let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let dir = TempDir::new().unwrap();
@@ -325,6 +331,7 @@ fn a_failed_heal_command_is_retried_before_the_drill_exits() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_command_that_fails_after_the_first_round_is_reported() {
     let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     cluster.push("g1", "job/mine", "mine 1\n");
@@ -359,6 +366,7 @@ fn a_command_that_fails_after_the_first_round_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_that_is_interrupted_leaves_nothing() {
     let dir = TempDir::new().unwrap();
     let path = format!("--storage.path={}", dir.path().display());
@@ -380,6 +388,7 @@ fn a_drill_that_is_interrupted_leaves_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_that_is_interrupted_undoes_its_fault() {
     let (cluster, dir) = (Cluster::start_all(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
     let (started, done) = (dir.path().join("begun"), dir.path().join("done"));
@@ -395,6 +404,7 @@ fn a_drill_that_is_interrupted_undoes_its_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_heal_command_survives_ctrl_c_and_is_awaited_with_a_timeout() {
     let (cluster, dir) = (Cluster::start_all(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
     let (started, healed) = (dir.path().join("begun"), dir.path().join("healed"));
@@ -418,6 +428,7 @@ fn a_heal_command_survives_ctrl_c_and_is_awaited_with_a_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_that_is_interrupted_reports_its_finished_rounds() {
     let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let one = format!("--endpoint={}", cluster.web_address("g1"));
@@ -440,6 +451,7 @@ fn a_drill_that_is_interrupted_reports_its_finished_rounds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_manual_fault_is_requested_and_detected() {
     let mut cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let leader = cluster.leader();
@@ -461,6 +473,7 @@ fn a_manual_fault_is_requested_and_detected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn setup_errors_are_one_line_and_exit_code_2() {
     let why = setup_error(&drill(&["--local=4"]));
     assert!(
@@ -478,6 +491,7 @@ fn setup_errors_are_one_line_and_exit_code_2() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drill_transfers_leadership_without_the_admin_api() {
     let cluster = Cluster::start_all(THREE, &["--cluster.election-timeout=1s"]);
     let one = format!("--endpoint={}", cluster.web_address("g2"));

@@ -68,6 +68,7 @@ fn snapshot_save_writes_through_pipes_and_symlinks_without_replacing_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_save_leaves_nothing_behind() {
     let server = Server::start(&[]);
     // Incompressible data, more than the socket buffers hold.
@@ -103,6 +104,7 @@ fn an_interrupted_save_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unwritable_output_causes_at_most_one_error_line_and_no_panic() {
     for script in [
         "$QG --help | true",
@@ -155,6 +157,7 @@ impl Drop for Running {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_keeps_serving_when_its_log_is_not_read() {
     let dir = tempfile::tempdir().unwrap();
     let mut command = quorumgate_command_in(dir.path(), &["--log.level=debug"]);
@@ -188,6 +191,7 @@ fn a_replica_keeps_serving_when_its_log_is_not_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn silent_connections_to_the_peer_port_are_closed() {
     let mut nodes = [Node::new("a"), Node::new("b")];
     let addresses = [nodes[0].address(), nodes[1].address()];

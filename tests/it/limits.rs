@@ -48,6 +48,7 @@ fn an_oversized_body_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_gzip_bomb_is_rejected() {
     let server = Server::start(&["--limits.decoded-body-bytes=1MiB"]);
     let bomb = gzip(&vec![b'\n'; 64 << 20]);
@@ -303,6 +304,7 @@ fn a_truncated_body_is_not_stored() {
 
 /// An unread snapshot download holds the only request slot.
 #[test]
+#[ignore = "slow"]
 fn monitoring_endpoints_are_exempt_from_the_concurrency_limit() {
     let server = Server::start(&[
         "--limits.concurrent-requests=1",
@@ -350,6 +352,7 @@ fn send_on(client: &mut TcpStream, method: &str, target: &str, body: &str) -> Re
 }
 
 #[test]
+#[ignore = "slow"]
 fn idle_connections_are_evicted_at_the_connection_limit() {
     let server = Server::start(&["--limits.connections=8"]);
     let mut idle = Vec::new();

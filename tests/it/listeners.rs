@@ -95,6 +95,7 @@ fn an_activated_unix_socket_serves_and_is_not_unlinked() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn tls_and_passwords_apply_to_activated_sockets_but_not_the_internal_listener() {
     if !installed("curl") {
         return;
@@ -137,6 +138,7 @@ fn tls_and_passwords_apply_to_activated_sockets_but_not_the_internal_listener() 
 }
 
 #[test]
+#[ignore = "needs systemd-socket-activate"]
 fn activation_works_with_systemd_socket_activate() {
     if !installed("systemd-socket-activate") {
         return;

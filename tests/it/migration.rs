@@ -46,6 +46,7 @@ fn write_persistence_file(file: &Path) -> Option<BTreeSet<String>> {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn the_persistence_file_is_imported_at_the_first_start() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("metrics.store");
@@ -79,6 +80,7 @@ fn the_persistence_file_is_imported_at_the_first_start() {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn a_cluster_can_be_restored_from_a_persistence_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("metrics.store");

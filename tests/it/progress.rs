@@ -27,6 +27,7 @@ fn server_with(groups: &[(&str, &str)]) -> Server {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn save_and_restore_show_progress_and_leave_only_their_output() {
     if !installed("script") {
         return;
@@ -63,6 +64,7 @@ fn save_and_restore_show_progress_and_leave_only_their_output() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn progress_fits_any_width_and_ctrl_c_erases_it() {
     if !installed("script") {
         return;
@@ -85,6 +87,7 @@ fn progress_fits_any_width_and_ctrl_c_erases_it() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn an_import_lists_only_the_groups_that_need_attention() {
     if !installed("script") {
         return;
@@ -116,6 +119,7 @@ fn an_import_lists_only_the_groups_that_need_attention() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn warnings_do_not_mix_with_progress() {
     if !installed("script") {
         return;
@@ -136,6 +140,7 @@ fn warnings_do_not_mix_with_progress() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn membership_changes_show_their_steps_below_the_plan() {
     if !installed("script") {
         return;

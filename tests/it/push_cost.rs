@@ -58,6 +58,7 @@ fn peak(server: &Server, what: &str) -> u64 {
 
 /// Regression test: this push crashed every replica, and again at each start.
 #[test]
+#[ignore = "slow"]
 fn a_type_conflict_with_a_huge_native_histogram_uses_bounded_memory() {
     let raised = ["--limits.buckets-per-series=20000000"];
     let server = Server::start(&raised);
@@ -100,6 +101,7 @@ fn the_rendering_of_a_huge_histogram_is_bounded() {
 
 /// A body of 130 KB expands to 60 MB when each series gets the grouping labels.
 #[test]
+#[ignore = "slow"]
 fn grouping_labels_count_once_per_series() {
     let labels: String = (0..120).map(|n| format!("/l{n}/{n:040}")).collect();
     let path = format!("/metrics/job/a{labels}");

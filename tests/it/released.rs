@@ -198,6 +198,7 @@ fn assert_ten_writers_continue(server: &Server) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_of_many_released_writers_adds_only_its_increase() {
     let dir = unpacked("format-5-0.4.0");
     restore_backup(dir.path());
@@ -208,6 +209,7 @@ fn each_of_many_released_writers_adds_only_its_increase() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_replicas_start_on_released_data() {
     for format in FORMATS {
         let dir = unpacked(format);

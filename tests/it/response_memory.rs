@@ -42,6 +42,7 @@ fn assert_rejected(response: &Response) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_readers_hold_no_more_than_the_budget() {
     let server = Server::start(&["--limits.answer-bytes=16MiB", "--limits.body-timeout=2m"]);
     let response_bytes = fill(&server);

@@ -27,6 +27,7 @@ fn checked_revision(dir: &Path) -> String {
 }
 
 #[test]
+#[ignore = "needs git"]
 fn the_revision_of_a_checkout_is_found_without_git() {
     if !installed("git") {
         return;

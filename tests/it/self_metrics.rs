@@ -48,6 +48,7 @@ fn request_metrics(server: &Server) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn requests_are_counted_as_the_pushgateway_counts_them() {
     if Pushgateway::reference().is_none() {
         return;

@@ -73,6 +73,7 @@ fn read_at(client: &mut TcpStream, bytes_per_second: u64, limit: Duration) -> (u
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reader_below_the_minimum_rate_is_disconnected() {
     let server = server_with(2, &["--limits.body-timeout=6s"]);
     let mut slow = start_scrape(server.addr(), Buffers::Small);
@@ -94,6 +95,7 @@ fn a_reader_below_the_minimum_rate_is_disconnected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reader_above_the_minimum_rate_gets_the_full_response() {
     let server = server_with(2, &["--limits.body-timeout=2s"]);
     let mut slow = start_scrape(server.addr(), Buffers::Small);
@@ -103,6 +105,7 @@ fn a_reader_above_the_minimum_rate_gets_the_full_response() {
 
 /// Large kernel buffers must not make a steady reader look stalled.
 #[test]
+#[ignore = "slow"]
 fn a_steady_reader_behind_large_buffers_gets_the_full_response() {
     let server = server_with(8, &["--limits.body-timeout=2s"]);
     let mut steady = start_scrape(server.addr(), Buffers::Large);

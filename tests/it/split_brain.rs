@@ -17,6 +17,7 @@ fn passes(scenario: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_step_fails_the_scenario() {
     for (steps, expected) in [
         ("recover 1", "failed: \"$Q\" recover"),
@@ -40,7 +41,7 @@ fn a_failed_step_fails_the_scenario() {
 
 macro_rules! scenarios {
     ($($name:ident: $scenario:literal,)*) => {
-        $(#[test] fn $name() { passes($scenario); })*
+        $(#[test] #[ignore = "slow"] fn $name() { passes($scenario); })*
 
         #[test]
         fn every_scenario_has_a_test() {

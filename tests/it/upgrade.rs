@@ -31,6 +31,7 @@ fn window_end(server: &Server) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_push() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     for name in THREE {
@@ -89,6 +90,7 @@ fn a_window_that_has_passed_stays_closed_without_any_push() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_agree_on_the_window_and_an_unreachable_member_disables_no_feature() {
     let released = unpacked("format-3");
     let mut cluster = Cluster::new(THREE, &[]);

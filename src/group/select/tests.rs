@@ -68,6 +68,7 @@ fn invalid_selectors_report_the_reason() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn parsing_uses_bounded_memory_for_accepted_and_rejected_selectors() {
     let one = |part: &str, times| format!("a=~`{}`,", part.repeat(times));
     for (text, is_accepted) in [
@@ -118,6 +119,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn expansion_preserves_meaning(
         pattern in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
         values in prop::collection::vec("[ab]{0,4}", 20),

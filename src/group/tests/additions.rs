@@ -83,6 +83,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
+    #[ignore = "slow"]
     fn additions_match_the_model_and_survive_a_restore(batches in addition_batches(5..25)) {
         let (mut store, mut model) = (GroupStore::new(HASH_KEY), Model::default());
         for (batch, index) in batches.iter().zip(1..) {

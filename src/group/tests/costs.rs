@@ -48,6 +48,7 @@ fn entry(changes: impl IntoIterator<Item = Change>) -> Batch {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_kind_of_entry_stays_within_its_bound() {
     let store = filled().store;
     let state = usize::try_from(store.view().state_bytes()).unwrap();
@@ -110,6 +111,7 @@ fn format_3_deletion(expressions: &[String]) -> Change {
 }
 
 #[test]
+#[ignore = "slow"]
 fn selectors_in_a_log_match_within_32_mib_however_many_an_entry_has() {
     // Aperiodic, so that the automaton reaches a new state at every byte.
     let letters: String =

@@ -119,6 +119,7 @@ fn large() -> Fixture {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_state_renders_the_same_bytes_whatever_its_history() {
     let fixture = large();
     let view = fixture.store.view();

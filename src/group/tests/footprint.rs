@@ -15,6 +15,7 @@ fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_estimate_follows_the_allocations() {
     let long = "x".repeat(3000);
     let path = |n| format!("j/i={n}");

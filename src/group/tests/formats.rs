@@ -66,6 +66,7 @@ fn the_digest_has_the_texts_of_the_first_format_only() {
 /// Two states with different initial keys are identical once an entry has set a new key. Keys in later
 /// entries are ignored.
 #[test]
+#[ignore = "slow"]
 fn the_first_hash_key_in_the_log_rekeys_the_state() {
     let run = |initial_key: HashKey, later: HashKey| {
         let mut fixture = Fixture::new();

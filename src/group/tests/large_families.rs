@@ -42,6 +42,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
+    #[ignore = "slow"]
     fn small_additions_match_the_model_and_leave_earlier_views_alone(
         series in select(&[191, 192, 193][..]),
         changes in prop::collection::vec((small_addition(), any::<bool>()), 12),

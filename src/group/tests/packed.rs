@@ -32,6 +32,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
+    #[ignore = "slow"]
     fn a_packed_push_has_the_effect_of_the_plain_one(batches in batches(1..30)) {
         let (mut plain, mut packed) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
         for (batch, index) in batches.iter().zip(1..) {
@@ -51,6 +52,7 @@ proptest! {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn altered_packed_bytes_are_rejected_or_leave_a_valid_state(
         changes in prop::collection::vec((any::<bool>(), any::<prop::sample::Index>(), any::<u8>()), 1..3),
         exists: bool,

@@ -423,6 +423,7 @@ fn a_request_takes_effect_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_requests_are_evicted_entry_by_entry() {
     let mut store = GroupStore::new(HASH_KEY);
     let per_entry = crate::limits::RECENT_REQUESTS_MAX as u64 / 4;

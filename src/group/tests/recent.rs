@@ -6,6 +6,7 @@ use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 
 /// Entries above the minimum count are evicted by age in log time, a few at a time.
 #[test]
+#[ignore = "slow"]
 fn the_window_is_bounded_by_count_and_by_age() {
     let (min, span) = (RECENT_REQUESTS_MIN as u64, RECENT_SPAN.as_secs());
     let mut store = GroupStore::new(HASH_KEY);

@@ -35,6 +35,7 @@ fn forcing(force: bool) -> RestoreOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_snapshot_file_becomes_a_new_cluster() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (replica, file) = replica_and_file(&dir).await;

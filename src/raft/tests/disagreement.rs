@@ -39,6 +39,7 @@ async fn one_differs(is_leader: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_diverged_leader_or_follower_rejoins() {
     tokio::join!(one_differs(true), one_differs(false));
 }

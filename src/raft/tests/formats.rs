@@ -51,6 +51,7 @@ async fn assert_new_format_rejected(cluster: &Cluster, why: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_learner_of_the_previous_version_blocks_ttls() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     cluster.net.set_old_version(&address("d"), true);
@@ -64,6 +65,7 @@ async fn a_learner_of_the_previous_version_blocks_ttls() {
 
 /// The replica with the previous version can read every entry until it is upgraded.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_format_is_written_once_all_members_know_it() {
     let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
@@ -91,6 +93,7 @@ async fn a_format_is_written_once_all_members_know_it() {
 
 /// All replicas are upgraded, but a rollback is still possible.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     // A replica that only reports an old version would end a window of zero if it became the leader.
     let window = Duration::from_hours(1);

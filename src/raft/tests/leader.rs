@@ -49,6 +49,7 @@ async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
 
 /// The followers reach only the leader, so none of them can win an election.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_leader_is_elected_again_after_a_failed_transfer() {
     let names = ["a", "b", "c", "d", "e"];
     let cluster = Cluster::new(&names, 20_000).await;
@@ -71,6 +72,7 @@ async fn a_leader_is_elected_again_after_a_failed_transfer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_transfer_to_a_member_that_died_before_the_election_is_not_retried() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     let old = cluster.leader_among(THREE).await;
@@ -144,6 +146,7 @@ async fn members_that_acknowledge_heartbeats_do_not_count_as_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_restarted_leader_does_not_count_its_old_term_as_a_leader_change() {
     let mut cluster = Cluster::new(THREE, 1000).await;
     let leader = cluster.leader_among(THREE).await;

@@ -63,6 +63,7 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agrees() {
     let dir = tempfile::tempdir().unwrap();
     let replica = start(&dir, 1000).await;

@@ -24,6 +24,7 @@ fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn members_come_and_go() {
     let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.push("a", 1, "one", 1.0).await;
@@ -82,6 +83,7 @@ async fn members_come_and_go() {
 /// A member that has just died still counts as alive when another one is to be removed. That removal
 /// could never commit, and would block every other membership change.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_removal_does_not_count_a_member_that_just_died() {
     let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
@@ -110,6 +112,7 @@ async fn a_removal_does_not_count_a_member_that_just_died() {
 
 /// The learner receives heartbeats, but none of the log entries that a voter needs.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_before() {
     let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.set_target_voters("a", 2).await;
@@ -147,6 +150,7 @@ async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_bef
 
 /// With one voter, or with two of three alive, the new quorum would need the unreachable learner.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_learner_that_is_gone_is_not_made_a_voter() {
     for founders in [&["a"][..], THREE] {
         let cluster = Cluster::new(founders, 20_000).await;
@@ -176,6 +180,7 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
 
 /// A leader without followers counts as alive: its state is fresh, and it cannot be replaced.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_single_leader_needs_no_acknowledgements() {
     let cluster = Cluster::new(&["a"], 20_000).await;
     let me = member(&cluster, "a", "a").unwrap().id;
@@ -203,6 +208,7 @@ async fn a_single_leader_needs_no_acknowledgements() {
 
 /// The learner has caught up and responded a moment ago, but is now unreachable.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_promotion_does_not_count_a_member_that_just_died() {
     let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.set_target_voters("a", 2).await;
@@ -233,6 +239,7 @@ async fn a_promotion_does_not_count_a_member_that_just_died() {
 
 /// The removed member gets no heartbeats, and its election attempts must not affect the others.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
     // Long timeouts, so that a busy machine does not cause an election.
     let timing =
@@ -266,6 +273,7 @@ async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
 /// One member is down; another has a new address and lacks an entry. Only the third can be elected,
 /// and it knows only the old address.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_only_electable_member_finds_a_member_that_moved() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
@@ -289,6 +297,7 @@ async fn the_only_electable_member_finds_a_member_that_moved() {
 
 /// The learner loses its disk each time before it is promoted.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_learner_that_rejoins_repeatedly_replaces_itself() {
     let cluster = Cluster::new(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;

@@ -55,6 +55,7 @@ async fn a_connection_to_the_wrong_replica_is_recreated_with_a_rate_limit() {
 /// A proxy responds for a restarting replica, or another service has its old address. Such a
 /// connection is healthy, and would otherwise never be replaced.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_connection_to_a_non_replica_is_recreated() {
     let cluster = Cluster::new(THREE, 20_000).await;
     let status = cluster.replica("a").status();

@@ -68,6 +68,7 @@ async fn a_limit_below_the_heartbeat_interval_is_met_by_asking_the_leader() {
 
 /// The leader then sends every heartbeat, on which the stale reads of an older version depend.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_member_with_an_older_version_is_noticed() {
     let cluster = Cluster::new(THREE, 20_000).await;
     cluster.until_ready(THREE).await;
@@ -83,6 +84,7 @@ async fn a_member_with_an_older_version_is_noticed() {
 /// first response commits the entry, and the old leader sends the commit index to the second
 /// follower, whose late response must not be taken for a response to that.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_deposed_leader_is_not_confirmed_by_late_responses() {
     let cluster = Cluster::new(THREE, 20_000).await;
     let old = cluster.leader_among(THREE).await;

@@ -38,6 +38,7 @@ async fn a_restart_keeps_the_state_and_remembers_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn an_old_copy_of_a_disk_does_not_vote_and_rejoins() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     cluster.push("a", 1, "before", 1.0).await;
@@ -86,6 +87,7 @@ async fn an_old_copy_of_a_disk_does_not_vote_and_rejoins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_member_with_a_corrupt_log_rejoins() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     for request in 0..30 {
@@ -103,6 +105,7 @@ async fn a_member_with_a_corrupt_log_rejoins() {
 
 /// The remaining replica still considers itself leader, and the corrupt disk may hold the only copy.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_corrupt_log_is_kept_until_the_others_have_a_quorum() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     for request in 0..30 {
@@ -129,6 +132,7 @@ async fn a_corrupt_log_is_kept_until_the_others_have_a_quorum() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.push("a", 1, "one", 1.0).await;

@@ -43,6 +43,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateStore, (TempDir, Arc<DataDir>)> for
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_stores_pass_the_suite_of_openraft() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(Suite::test_all(Stores)).unwrap();
@@ -119,6 +120,7 @@ async fn a_commit_hint_that_does_not_match_the_log_is_ignored() {
 
 /// A rewrite takes several batches, and is ignored if it stops before the last one.
 #[test]
+#[ignore = "slow"]
 fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let mut store = GroupStore::new([7; 16]);
     let job = |n: u64| format!("{n}{}", "x".repeat(50_000));

@@ -8,6 +8,7 @@ use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, purged_beyond};
 
 /// Without a back-off, a failed call is retried tens of thousands of times a second.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_dead_peer_is_not_called_in_a_busy_loop() {
     const CALLS_PER_SECOND_MAX: usize = 500;
     const SECONDS: usize = 2;
@@ -33,6 +34,7 @@ async fn a_dead_peer_is_not_called_in_a_busy_loop() {
 /// openraft does not compact entries that are being replicated, so one slow replica would fill the
 /// disk of every leader.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_log_does_not_wait_for_ever_for_a_member_that_is_too_slow() {
     let cluster = Cluster::new(THREE, 20).await;
     let leader = cluster.leader_among(THREE).await;

@@ -56,6 +56,7 @@ async fn id_of(cluster: &Cluster, at: &str, name: &str) -> u64 {
 
 /// Regression: each replica that joined by mistake became a voter, and raised the quorum.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn accidental_members_do_not_become_voters() {
     let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.push("a", 1, "job", 1.0).await;
@@ -80,6 +81,7 @@ async fn accidental_members_do_not_become_voters() {
 
 /// All members, including new ones, have the same target, and it is restored if an old version drops it.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn the_target_voter_count_is_cluster_wide() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
     until_target(&cluster, THREE, 3).await;
@@ -169,6 +171,7 @@ async fn a_member_promoted_by_an_operator_votes_immediately() {
 
 /// A container without a volume gets a new name at every start.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_learner_replaces_a_voter_that_is_down_for_long() {
     const AFTER: Duration = Duration::from_secs(4);
     let mut cluster = Cluster::new(THREE, 20_000).await;
@@ -198,6 +201,7 @@ async fn a_learner_replaces_a_voter_that_is_down_for_long() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn learners_that_are_gone_do_not_fill_the_cluster() {
     let cluster = Cluster::new(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;

@@ -44,6 +44,24 @@ fn change(db: &mut StateDb, model: &mut Model, rng: &mut Rng, keys: u64, bytes_m
 }
 
 #[test]
+fn only_a_cache_worth_dropping_reopens_the_database() {
+    let dir = temp_dir();
+    let (mut db, mut model) = loaded(dir.path());
+    let mut rng = Rng(1);
+    // The size of the cache is unknown after a load, and small after a few changes.
+    for is_reopened in [true, false] {
+        change(&mut db, &mut model, &mut rng, 40, 2000);
+        // After each start, sled skips a block of ids.
+        let next_id = |db: &StateDb| db.db.as_ref().unwrap().generate_id().unwrap();
+        let before = next_id(&db);
+        db.drop_cache().unwrap();
+        assert_eq!(next_id(&db) > before + 1, is_reopened);
+    }
+    drop(db);
+    assert_eq!(loaded(dir.path()).1, model);
+}
+
+#[test]
 fn round_trip() {
     let dir = temp_dir();
     let mut model = Model::new();
@@ -245,6 +263,7 @@ fn replaced_large_values_are_deleted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn held_lock_is_not_corruption() {
     let dir = temp_dir();
     let (_db, _) = loaded(dir.path());

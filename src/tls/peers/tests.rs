@@ -82,6 +82,7 @@ async fn connect_expiring_in(seconds: u64) -> Option<[BoxedIo; 2]> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn both_ends_stop_reading_when_the_certificate_has_expired() {
     for seconds in [1, 4, 16] {
         let Some(mut ends) = connect_expiring_in(seconds).await else { continue };

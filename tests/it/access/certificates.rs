@@ -52,6 +52,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_certificate_of_a_concatenated_file_is_trusted() {
     let site = WebConfigDir::new(&format!("{TLS}{VERIFY}"));
     let (old, new, disabled) = (Authority::new("old"), site.ca.pem(), Authority::new("disabled"));
@@ -92,6 +93,7 @@ fn every_certificate_of_a_concatenated_file_is_trusted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ignored_parts_of_a_ca_file_are_logged() {
     let site = WebConfigDir::new(&format!("{TLS}{VERIFY}"));
     site.write_identity("peer", &site.ca.issue(&[MEMBER]));
@@ -109,6 +111,7 @@ fn ignored_parts_of_a_ca_file_are_logged() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn ec_keys_without_their_public_part_are_accepted() {
     let site = WebConfigDir::new("tls_server_config: {cert_file: own.crt, key_file: java.key}");
     for (curve, convert) in [("P-256", "pkcs8 -topk8 -nocrypt"), ("P-384", "ec -no_public")] {
@@ -126,6 +129,7 @@ fn ec_keys_without_their_public_part_are_accepted() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn ctl_certs_signs_with_a_ca_key_in_a_traditional_format() {
     for generate in ["ecparam -genkey -name prime256v1", "genrsa -traditional"] {
         let site = WebConfigDir::new("");
@@ -139,6 +143,7 @@ fn ctl_certs_signs_with_a_ca_key_in_a_traditional_format() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_name_the_cause_of_an_unusable_certificate_or_key() {
     let site = WebConfigDir::new("");
     openssl(&site,
@@ -190,6 +195,7 @@ fn errors_name_the_cause_of_an_unusable_certificate_or_key() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn the_log_names_the_cause_of_a_rejected_client_certificate() {
     let site = WebConfigDir::new(&format!("{TLS}{VERIFY}"));
     site.write("v3", "basicConstraints=CA:FALSE\n");
@@ -229,6 +235,7 @@ fn the_log_names_the_cause_of_a_rejected_client_certificate() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
     let site = WebConfigDir::new(&format!("{TLS}{}", users(&["a", "b", "c"])));
     let expired = site.ca.issue_until(&["127.0.0.1"], 2001);
@@ -263,6 +270,7 @@ fn an_expired_certificate_replaces_no_valid_one_and_delays_no_revocation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_expired_peer_certificate_replaces_no_valid_one_and_delays_no_ca_change() {
     let site = WebConfigDir::new("");
     site.write_identity("peer", &site.ca.issue(&[MEMBER]));

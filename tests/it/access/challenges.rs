@@ -83,6 +83,7 @@ fn a_client_gets_401_until_it_logs_in_and_then_403() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn python_logs_in_after_the_challenge() {
     let Some(python) = dependency("python/bin/python") else { return };
     let web = format!("basic_auth_users: {{push-user: {}}}", hash("sésame:1"));

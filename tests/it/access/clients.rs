@@ -8,6 +8,7 @@ use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, users};
 use crate::support::root;
 
 #[test]
+#[ignore = "slow"]
 fn curl_and_python_push_and_prometheus_scrapes() {
     let Some(python) = dependency("python/bin/python") else { return };
     let site = WebConfigDir::new(&format!("{TLS}{}", users(&["a"])));

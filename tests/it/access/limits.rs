@@ -37,6 +37,7 @@ fn until_closed(mut client: impl Read) -> String {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn stalled_handshakes_block_neither_other_clients_nor_shutdown() {
     let site = WebConfigDir::new(TLS);
     let mut gate =
@@ -60,6 +61,7 @@ fn stalled_handshakes_block_neither_other_clients_nor_shutdown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_handshakes_and_headers_time_out_but_idle_connections_stay_open() {
     let site = WebConfigDir::new(TLS);
     let gate = site.start_server(&["--limits.header-timeout=4s"]);
@@ -74,6 +76,7 @@ fn slow_handshakes_and_headers_time_out_but_idle_connections_stay_open() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn silent_clients_and_slow_readers_lose_their_connection() {
     let site = WebConfigDir::new(TLS);
     let gate = site.start_server(&[

@@ -170,6 +170,7 @@ fn idempotency_keys_are_scoped_to_the_principal() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn each_kind_of_credential_authenticates_a_principal() {
     let web = |policy| {
         let users = users(&["read-user", "push-user", "read"]);

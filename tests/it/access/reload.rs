@@ -16,6 +16,7 @@ fn wait_for_reload_gauge(gate: &Server, value: f64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn users_are_reloaded_unless_the_file_is_invalid() {
     let site = WebConfigDir::new(&users(&["a"]));
     let servers = site.start_both();
@@ -81,6 +82,7 @@ fn users_that_are_added_together_with_tls_wait_for_the_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_certificate_applies_once_its_key_is_written() {
     let site = WebConfigDir::new(TLS);
     let servers = site.start_both();

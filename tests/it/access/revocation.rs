@@ -44,6 +44,7 @@ fn before(text: &str, rest: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_user_is_denied_and_the_last_one_leaves_the_port_closed() {
     let both = users(&["a", "b"]);
     let site = WebConfigDir::new(&both);
@@ -95,6 +96,7 @@ fn a_file_that_is_swapped_all_the_time_still_revokes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_name_is_rejected_and_the_last_one_leaves_the_port_closed() {
     let web = format!("{TLS}{VERIFIED}  client_allowed_sans:\n  - ops\n  - ci-test\n");
     let site = WebConfigDir::new(&web);
@@ -125,6 +127,7 @@ fn a_removed_name_is_rejected_and_the_last_one_leaves_the_port_closed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_invalid_setting_does_not_hold_back_a_new_client_ca() {
     let web = format!("{TLS}{VERIFIED}");
     let (site, other) = (WebConfigDir::new(&web), Authority::new("other"));
@@ -187,6 +190,7 @@ fn an_open_connection_is_closed_when_its_name_or_its_ca_is_removed() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_tls_session_is_not_resumed_after_a_reload() {
     let web = |name| {
         format!("{TLS}  client_auth_type: RequireAnyClientCert\n  client_allowed_sans: [{name}]\n")
@@ -206,6 +210,7 @@ fn a_tls_session_is_not_resumed_after_a_reload() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_token_principal_or_rule_is_denied() {
     let principal = format!("- name: ci\n  tokens_sha256:\n  - {TOKEN_HASH}\n");
     let auth = format!(

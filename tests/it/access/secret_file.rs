@@ -11,6 +11,7 @@ use crate::harness::secrets_dir::SecretsDir;
 const PEER_PORT: &str = "--cluster.listen-address=127.0.0.1:0";
 
 #[test]
+#[ignore = "slow"]
 fn concatenated_secrets_are_rejected_and_other_mistakes_cause_a_warning() {
     let dir = SecretsDir::new();
     let [a, b, c] = [(); 3].map(|()| dir.run("ctl secret").unwrap().trim().to_owned());
@@ -47,6 +48,7 @@ fn ctl_secret_appends_to_a_secret_file_on_a_new_line() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ca_is_removed_although_the_replicas_certificate_is_unusable() {
     let (dir, ours, other) = (SecretsDir::new(), Authority::new("ours"), Authority::new("other"));
     let flags = |owner: &str, ca: &Authority| {

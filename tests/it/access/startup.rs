@@ -88,6 +88,7 @@ fn assert_pushgateway_logs(site: &WebConfigDir, part: &str) {
 const STOPS: &str = "HTTP server stopped";
 
 #[test]
+#[ignore = "slow"]
 fn invalid_files_are_rejected_without_leaking_secrets() {
     let (site, rest) = (WebConfigDir::new(""), &hash("p")[7..]);
     for (table, pushgateway) in [(REJECTED_BY_BOTH, STOPS), (REJECTED_BY_QUORUMGATE, "TLS is ")] {
@@ -107,6 +108,7 @@ fn invalid_files_are_rejected_without_leaking_secrets() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn only_the_pushgateway_rejects_http2_settings() {
     let no_suite_for_it = "  cipher_suites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]";
     for rest in ["http_server_config: {http2: 'false'}", no_suite_for_it] {
@@ -117,6 +119,7 @@ fn only_the_pushgateway_rejects_http2_settings() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn invalid_key_pairs_are_rejected() {
     let site = WebConfigDir::new("");
     site.write_identity("other", &site.ca.issue(&["other"]));

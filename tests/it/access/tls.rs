@@ -36,6 +36,7 @@ fn compare(section: &str, rows: &[(&str, [&str; 2])]) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn versions_suites_curves_and_protocols() {
     compare(
         "",
@@ -75,6 +76,7 @@ fn versions_suites_curves_and_protocols() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn sessions_are_resumed_and_plain_http_is_rejected() {
     let site = WebConfigDir::new(TLS);
     site.write(
@@ -97,6 +99,7 @@ fn sessions_are_resumed_and_plain_http_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn keys_of_every_kind_in_files_and_inline() {
     let site = WebConfigDir::new("");
     let works = |section: &str, ca: &str| {
@@ -122,6 +125,7 @@ fn keys_of_every_kind_in_files_and_inline() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn client_auth_types_are_enforced() {
     let site = WebConfigDir::new("");
     site.write_identity("foreign", &Authority::new("other").issue(&["a"]));
@@ -156,6 +160,7 @@ fn client_auth_types_are_enforced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn client_allowed_sans_are_enforced() {
     let site = WebConfigDir::new("");
     let good = ["good.example", "a@b.c", "10.0.0.1", "spiffe://x/y"];

@@ -64,6 +64,7 @@ fn a_key_is_scoped_to_the_mode_and_outlives_the_group_and_the_process() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_addition_counts_once_at_every_replica_and_through_a_leader_change() {
     // A slow machine must not cause an early election: the follower would retry too soon.
     let flags = [

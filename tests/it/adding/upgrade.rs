@@ -59,6 +59,7 @@ fn cluster_in_window(format: &str, flags: &[&str]) -> Cluster {
 }
 
 #[test]
+#[ignore = "slow"]
 fn format_4_keeps_its_features_in_the_downgrade_window_and_rejects_later_ones() {
     const SUM: &str = "PUT /sum/1700000000-a/metrics/job/j";
     const BODY: &str = "# TYPE laps_total counter\nlaps_total 1\n";
@@ -92,6 +93,7 @@ fn format_4_keeps_its_features_in_the_downgrade_window_and_rejects_later_ones() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn followers_reject_additions_in_the_downgrade_window() {
     let cluster = cluster_in_window("format-3", FLAGS);
     cluster.push("g1", "job/j", "total 100\n");

@@ -181,6 +181,7 @@ fn the_limit_forgets_the_longest_idle_writer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_writer_is_forgotten_and_never_counted_again() {
     let home = tempfile::tempdir().unwrap();
     let mut gate = Server::start_in(home.path(), &["--add.writer-retention=1s"]);
@@ -231,6 +232,7 @@ fn a_restore_keeps_the_writers_and_an_import_counts_none_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_replica_knows_and_reports_the_writers() {
     let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=5"]);
     let other = "# TYPE d counter\nd{n=\"1\"} 1\nd{n=\"2\"} 1\n";

@@ -19,6 +19,7 @@ fn deletions(log: &Path, count: usize) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_replica_names_the_groups_of_a_selector_an_expiry_and_a_wipe() {
     let cluster = Cluster::start_all(THREE, &[FLAG, "--web.enable-admin-api"]);
     let log = |name| cluster.data_dir(name).with_file_name("audit.log");

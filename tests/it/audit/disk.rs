@@ -156,6 +156,7 @@ fn start_with_stdout_log(dir: &Path, script: &str) -> Server {
 }
 
 #[test]
+#[ignore = "slow"]
 fn logging_to_stdout_never_blocks_requests() {
     let dir = tempfile::tempdir().unwrap();
     let gate = start_with_stdout_log(dir.path(), "exec \"$@\" >out");

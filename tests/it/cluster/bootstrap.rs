@@ -56,6 +56,7 @@ fn check_bootstrap(order: [&'static str; 3], pause: Duration) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_start_order_forms_one_cluster_that_survives_restarts() {
     let (some, others) = ORDERS.split_at(3);
     std::thread::scope(|scope| {
@@ -65,11 +66,13 @@ fn any_start_order_forms_one_cluster_that_survives_restarts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bootstrap_waits_for_a_late_replica() {
     check_bootstrap(["g2", "g3", "g1"], Duration::from_secs(3));
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_waiting_replica_reports_which_replicas_are_present() {
     let mut cluster = Cluster::new(THREE, &[]);
     for name in ["g2", "g3"] {
@@ -111,6 +114,7 @@ fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
     let mut cluster = Cluster::new(THREE, &[]);
     // g4 sees the others before they see each other, and must not count as a founder.
@@ -139,6 +143,7 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_replica_scales_up_when_its_flags_change() {
     let mut cluster = Cluster::new(&["g1"], &[]);
     cluster.start("g1");

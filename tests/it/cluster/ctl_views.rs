@@ -21,6 +21,7 @@ fn until(cluster: &Cluster, words: &str, at: &[&str], part: &str) -> (i32, Strin
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_view_of_a_leaderless_replica_is_not_trusted_for_the_cluster() {
     const CHECK: &str = "rollout check g3,g2,g1 --timeout=1s";
     let mut cluster = Cluster::start_all(THREE, &[]);

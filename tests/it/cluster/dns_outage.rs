@@ -43,6 +43,7 @@ fn during(fault: &str, then: impl FnOnce(&mut Cluster)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_survives_failing_dns_and_a_restart_of_all_members() {
     during("dns-fail", |cluster| {
         for name in THREE {
@@ -72,6 +73,7 @@ fn a_cluster_survives_failing_dns_and_a_restart_of_all_members() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_survives_hanging_dns_and_a_replica_still_exits() {
     during("dns-hang", |cluster| assert!(cluster.stop("g1").success()));
 }

@@ -10,6 +10,7 @@ fn code(response: &http::Response) -> &str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_lost_quorum_is_no_quorum() {
     let dir = tempfile::tempdir().unwrap();
     let library = build_library(dir.path()).unwrap();

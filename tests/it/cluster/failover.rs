@@ -40,6 +40,7 @@ fn no_push_at_a_survivor_fails_when_a_replica_is_killed() {
 
 /// The election timer needs 6 s here, which is longer than a request may wait.
 #[test]
+#[ignore = "slow"]
 fn a_killed_leader_is_replaced_without_the_election_timer() {
     let flags = ["--cluster.election-timeout=4s", "--limits.request-timeout=5s"];
     let mut cluster = Cluster::start_all(THREE, &flags);
@@ -56,6 +57,7 @@ fn a_killed_leader_is_replaced_without_the_election_timer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
     let cluster = Cluster::start_all(THREE, &["--limits.request-timeout=5s"]);
     let balancer = LoadBalancer::new(&cluster, THREE);

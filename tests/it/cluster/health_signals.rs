@@ -50,6 +50,7 @@ fn ctl_status(cluster: &Cluster, at: &str, more: &[&str]) -> (Option<i32>, Strin
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
@@ -103,6 +104,7 @@ fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_voter_with_a_full_disk_does_not_count() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
@@ -136,6 +138,7 @@ fn a_voter_with_a_full_disk_does_not_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_removed_while_running_reports_it() {
     let cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
@@ -156,6 +159,7 @@ fn a_replica_removed_while_running_reports_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_unreachable_leader_is_reported_with_its_address() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
@@ -189,6 +193,7 @@ fn wait_for_all_signals(cluster: &Cluster, at: &str, part: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_empty_replica_reports_a_duplicate_name_and_a_cluster_without_a_quorum() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.start_with("g4", &[&format!("--cluster.name={}", cluster.follower())]);
@@ -202,6 +207,7 @@ fn an_empty_replica_reports_a_duplicate_name_and_a_cluster_without_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_with_a_failing_required_audit_log_is_ready_only_if_all_others_fail_too() {
     let mut cluster = Cluster::start_all(THREE, FLAGS);
     for name in THREE {

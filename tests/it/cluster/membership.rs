@@ -27,6 +27,7 @@ fn admin_ok(cluster: &Cluster, at: &str, what: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_scales_up_from_one_to_five_and_down_to_three_under_load() {
     let mut cluster = Cluster::start_all(&["g1"], &[ADMIN]);
     let balancer = LoadBalancer::new(&cluster, &["g1"]);
@@ -66,6 +67,7 @@ fn a_cluster_scales_up_from_one_to_five_and_down_to_three_under_load() {
 
 /// Like a scaled `StatefulSet`: members are removed before they stop, and return with their old disks.
 #[test]
+#[ignore = "slow"]
 fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
     let mut cluster = Cluster::start_all(FIVE, &["--cluster.rejoin"]);
     let balancer = LoadBalancer::new(&cluster, FIVE);
@@ -113,6 +115,7 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
 
 /// The member to keep is dead, so the command must fail without draining any replica.
 #[test]
+#[ignore = "slow"]
 fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     cluster.kill("g1");
@@ -130,6 +133,7 @@ fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leadership_is_transferred_to_the_requested_member() {
     let cluster = Cluster::start_all(THREE, &[ADMIN]);
     let balancer = LoadBalancer::new(&cluster, THREE);
@@ -152,6 +156,7 @@ fn leadership_is_transferred_to_the_requested_member() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removal_that_would_lose_the_quorum_is_rejected() {
     // A slow machine must not cause a leader change.
     let flags = [
@@ -196,6 +201,7 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removal_without_a_quorum_fails_and_is_logged_only_when_committed() {
     let four = &FIVE[..4];
     let mut cluster = Cluster::start_all(four, &[ADMIN, "--limits.request-timeout=5s"]);
@@ -251,6 +257,7 @@ fn a_replica_that_lost_its_disk_rejoins_with_a_new_node_id() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lagging_replica_catches_up_by_snapshot() {
     let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=40"]);
     let balancer = LoadBalancer::new(&cluster, THREE);
@@ -290,6 +297,7 @@ fn a_lagging_replica_catches_up_by_snapshot() {
 
 /// After a full restart, only the other members' disks record how far the member's log had reached.
 #[test]
+#[ignore = "slow"]
 fn a_member_restored_from_an_old_disk_copy_rejoins_with_a_new_node_id() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     cluster.push("g1", "job/before", "a 1\n");

@@ -55,6 +55,7 @@ fn backup(cluster: &Cluster, flags: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn from_plain_to_tls_and_back_no_push_fails() {
     let secrets_dir = SecretsDir::new();
     secrets_dir.run("ctl certs .").unwrap();
@@ -129,6 +130,7 @@ fn rotate(
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_ca_is_replaced_and_no_push_fails() {
     let (secrets_dir, old, new) = (SecretsDir::new(), Authority::new("old"), Authority::new("new"));
     let both = old.pem() + &new.pem();
@@ -158,6 +160,7 @@ fn the_ca_is_replaced_and_no_push_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_secret_is_replaced_and_no_push_fails() {
     let secrets_dir = SecretsDir::new();
     let [old, new] = [(); 2].map(|()| secrets_dir.run("ctl secret").unwrap());
@@ -172,6 +175,7 @@ fn the_secret_is_replaced_and_no_push_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
     let (secrets_dir, company, foreign) =
         (SecretsDir::new(), Authority::new("company"), Authority::new("other"));
@@ -236,6 +240,7 @@ fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_without_tls_logs_why_it_cannot_join() {
     let secrets_dir = SecretsDir::new();
     let secret = write_secret_file(&secrets_dir, "secret", &secrets_dir.run("ctl secret").unwrap());

@@ -125,16 +125,19 @@ fn stale_reads_by_default_work_without_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_without_followers_fails_requests_promptly() {
     check_sole_survivor(true);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_follower_without_a_leader_fails_requests_promptly() {
     check_sole_survivor(false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_spent_queued_counts_toward_the_request_timeout() {
     let flags = &["--limits.concurrent-requests=1", "--limits.request-timeout=4s"];
     let mut cluster = Cluster::start_all(THREE, flags);

@@ -75,16 +75,19 @@ fn only_voter_returns(pushes_before_growth: usize, pushes_after: usize, pushes_t
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_only_voter_that_has_compacted_its_log_yields() {
     only_voter_returns(0, 1, MANY);
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_only_voter_is_not_overwritten_by_a_snapshot() {
     only_voter_returns(30, MANY, 1);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_member_and_an_old_copy_yield_to_the_remaining_voter() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     push(&cluster, "g1", "first", 1);

@@ -26,6 +26,7 @@ fn wait_for_no_quorum(cluster: &Cluster, name: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_isolated_replica_fails_requests_and_the_majority_stays_available() {
     let cluster = Cluster::start_with_links(THREE, FLAGS);
     let balancer = LoadBalancer::new(&cluster, THREE);
@@ -78,6 +79,7 @@ fn a_leader_that_cannot_send_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_partition_between_followers_does_not_affect_clients() {
     // A slow machine must not cause an election: one follower could not reach the new leader.
     let flags = [FLAGS, &["--cluster.election-timeout=10s", "--cluster.heartbeat-interval=200ms"]];
@@ -103,6 +105,7 @@ fn a_partition_between_followers_does_not_affect_clients() {
 
 /// The failed candidacies of an isolated follower must not depose the leader later.
 #[test]
+#[ignore = "slow"]
 fn a_returning_follower_causes_no_election() {
     // A slow machine must not cause an election.
     let flags = [FLAGS, &["--cluster.election-timeout=3s", "--cluster.heartbeat-interval=100ms"]];

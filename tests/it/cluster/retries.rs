@@ -102,6 +102,7 @@ fn a_retried_wipe_keeps_later_pushes() {
 /// The leader commits a forwarded push and dies before the follower gets the response. The
 /// follower retries at the next leader, which must recognize the duplicate.
 #[test]
+#[ignore = "slow"]
 fn a_forwarded_push_takes_effect_once_if_the_leader_dies_before_responding() {
     // A slow machine must not cause an early election: the follower would retry too soon.
     let flags = [

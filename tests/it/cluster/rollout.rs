@@ -48,6 +48,7 @@ fn exit_code(cluster: &Cluster, order: &str, is_hook: bool, part: &str) -> i32 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rollout_that_would_lose_the_quorum_is_rejected() {
     let mut cluster = start("");
     assert_eq!(exit_code(&cluster, "g3,g2,g1", true, "keeps its quorum"), 0);
@@ -72,6 +73,7 @@ fn a_rollout_that_would_lose_the_quorum_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stopping_voter_serves_until_the_quorum_can_spare_it() {
     let mut cluster = start("1h");
     kill_first(&mut cluster);
@@ -96,6 +98,7 @@ fn a_stopping_voter_serves_until_the_quorum_can_spare_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_wait_for_the_quorum_is_limited() {
     let mut cluster = start("1500ms");
     kill_first(&mut cluster);

@@ -49,11 +49,13 @@ fn survivor_keeps_serving(pick: fn(&Cluster) -> &'static str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_surviving_follower_stays_ready_for_stale_reads() {
     survivor_keeps_serving(Cluster::follower);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_surviving_leader_stays_ready_for_stale_reads() {
     survivor_keeps_serving(Cluster::leader);
 }
@@ -66,6 +68,7 @@ fn a_replica_without_state_is_not_ready_for_stale_reads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_that_only_misses_the_leader_is_not_ready_for_stale_reads() {
     let cluster = Cluster::start_with_links(THREE, FLAGS);
     let (leader, follower) = (cluster.leader(), cluster.follower());
@@ -78,6 +81,7 @@ fn a_replica_that_only_misses_the_leader_is_not_ready_for_stale_reads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_total_falls_between_stale_scrapes() {
     const OMITTED: &str = "X-Quorumgate-Omitted-Totals";
     const BODY: &str = "# TYPE c counter\nc 1\n# TYPE summed gauge\nsummed{clearmode=\"sum\"} 1\n\

@@ -53,6 +53,7 @@ fn assert_recovers(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_disks_elect_a_new_leader() {
     let (mut cluster, _library) = with_disk_faults();
     for name in THREE {
@@ -67,6 +68,7 @@ fn slow_disks_elect_a_new_leader() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_whose_lease_has_just_expired_renews_it_without_an_election() {
     // The followers wait for 9 to 12 s, and the leader's lease lasts 4.2 s.
     let flags = ["--cluster.election-timeout=6s", "--read.timeout=25s"];
@@ -93,6 +95,7 @@ fn a_leader_whose_lease_has_just_expired_renews_it_without_an_election() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_leader_with_a_hung_disk_steps_down() {
     let (cluster, _library) = with_disk_faults();
     for fault in ["hang", "hang-reads"] {
@@ -105,6 +108,7 @@ fn an_idle_leader_with_a_hung_disk_steps_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_transfer_away_from_a_hung_disk_succeeds_and_the_follower_counts_as_down() {
     let (cluster, _library) = with_disk_faults();
     let leader = cluster.leader();
@@ -118,6 +122,7 @@ fn a_transfer_away_from_a_hung_disk_succeeds_and_the_follower_counts_as_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_leader_whose_links_lose_large_packets_steps_down_and_counts_as_down() {
     let cluster = Cluster::start_with_links(THREE, &[]);
     let leader = cluster.leader();
@@ -129,6 +134,7 @@ fn an_idle_leader_whose_links_lose_large_packets_steps_down_and_counts_as_down()
 }
 
 #[test]
+#[ignore = "slow"]
 fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
     let (mut cluster, _library) = with_disk_faults();
     for job in ["job/kept", "job/deleted"] {

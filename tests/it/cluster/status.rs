@@ -62,6 +62,7 @@ fn check_member(member: &Value, leader: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_status_reports_every_member_including_a_lagging_learner() {
     // A slow machine must not cause an election.
     let flags =
@@ -124,6 +125,7 @@ fn the_status_reports_every_member_including_a_lagging_learner() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_follower_never_shows_the_leader_as_lagging() {
     let cluster = Cluster::start_all(THREE, &["--cluster.election-timeout=5s"]);
     let follower = cluster.follower();

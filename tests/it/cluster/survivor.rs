@@ -6,6 +6,7 @@ use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
 
 #[test]
+#[ignore = "slow"]
 fn recovery_is_not_logged_when_a_second_member_dies() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     let recovered = |cluster: &Cluster, reason: &str| {
@@ -60,6 +61,7 @@ fn a_running_or_stopped_survivor_can_be_saved_without_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restored_cluster_still_yields_after_a_backup_report() {
     let mut cluster = Cluster::start_all(THREE, &["--limits.groups-per-job=5"]);
     cluster.push("g1", "job/a", "m 1\n");

@@ -111,6 +111,7 @@ impl Pushes {
 }
 
 #[test]
+#[ignore = "slow"]
 fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_replica() {
     let seconds = std::env::var("QUORUMGATE_VIP_SECONDS").ok().and_then(|text| text.parse().ok());
     let mut cluster = Cluster::start_all(THREE, &["--cluster.shutdown-delay=1s"]);

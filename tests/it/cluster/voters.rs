@@ -18,6 +18,7 @@ fn push_at_all(cluster: &Cluster, round: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn five_voters_tolerate_two_failures_but_not_three() {
     let flags = ["--limits.request-timeout=10s", "--read.timeout=3s"];
     let mut cluster = Cluster::start_all(FIVE, &flags);
@@ -64,6 +65,7 @@ fn five_voters_tolerate_two_failures_but_not_three() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn seven_voters_tolerate_three_failures() {
     let mut cluster = Cluster::start_all(SEVEN, &[]);
     push_at_all(&cluster, "seven");
@@ -85,6 +87,7 @@ fn seven_voters_tolerate_three_failures() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dead_members_are_removed_down_to_the_minimum_voter_count() {
     const TIMEOUT: Duration = Duration::from_secs(5);
     let flags = [
@@ -120,6 +123,7 @@ fn dead_members_are_removed_down_to_the_minimum_voter_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     push_at_all(&cluster, "before");
@@ -147,6 +151,7 @@ fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
 
 /// As after a move to another namespace or other hosts: no leader exists to announce the addresses.
 #[test]
+#[ignore = "slow"]
 fn all_replicas_come_back_at_other_addresses() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     push_at_all(&cluster, "before");
@@ -165,6 +170,7 @@ fn all_replicas_come_back_at_other_addresses() {
 
 /// An old disk copy holds an old membership, in which this replica may be the only voter.
 #[test]
+#[ignore = "slow"]
 fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
     let mut cluster = Cluster::start_all(&["g1"], &[]);
     cluster.push("g1", "job/first", "a 1\n");
@@ -192,6 +198,7 @@ fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
 
 /// A removed replica that still runs has part of the log, but must not be used as a join target.
 #[test]
+#[ignore = "slow"]
 fn an_empty_replica_joins_while_a_removed_replica_is_running() {
     const FOUR: &[&str] = &["g1", "g2", "g3", "g4"];
     let mut cluster = Cluster::start_all(FOUR, &["--web.enable-admin-api"]);

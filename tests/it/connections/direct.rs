@@ -10,6 +10,7 @@ use crate::harness::process::{Server, free_port};
 use crate::support::tools;
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn a_mistyped_port_is_an_error() {
     let Some(host) = Host::new("") else { return };
     for port in ["90911", "9o91", "-1", "9091."] {
@@ -21,6 +22,7 @@ fn a_mistyped_port_is_an_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_next_address_is_tried_if_the_first_is_silent() {
     let Some(host) = Host::new("127.0.0.1 gate.test\n127.0.0.2 gate.test") else { return };
     let first = SocketAddr::from(([127, 0, 0, 1], free_port().port()));
@@ -40,6 +42,7 @@ fn the_next_address_is_tried_if_the_first_is_silent() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn an_extra_header_is_sent_unencrypted_only_to_an_explicit_http_url() {
     let Some(host) = Host::new("127.0.0.1 gate.test") else { return };
     let gateway = Recorder::start(|_| ACCEPTED);
@@ -58,6 +61,7 @@ fn an_extra_header_is_sent_unencrypted_only_to_an_explicit_http_url() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lookup_that_never_ends_does_not_block_the_exit() {
     let Some(host) = Host::new("") else { return };
     std::fs::remove_file(host.0.path("hosts")).unwrap();
@@ -69,6 +73,7 @@ fn a_lookup_that_never_ends_does_not_block_the_exit() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn extra_headers_come_from_flags_files_or_the_variable() {
     let Some(host) = Host::new("") else { return };
     let gateway = Recorder::start(|_| ACCEPTED);
@@ -89,6 +94,7 @@ fn extra_headers_come_from_flags_files_or_the_variable() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn an_invalid_header_is_rejected_without_its_value() {
     let Some(host) = Host::new("") else { return };
     for (header, part) in [

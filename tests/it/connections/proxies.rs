@@ -23,6 +23,7 @@ fn tinyproxy(host: &Host) -> Option<(LoggedProcess, SocketAddr)> {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn the_tools_reach_a_gateway_that_only_tinyproxy_knows() {
     let Some((host, proxy_host)) = Host::new("").zip(Host::new(GATE)) else { return };
     let Some((_proxy, addr)) = tinyproxy(&proxy_host) else { return };
@@ -42,6 +43,7 @@ fn the_tools_reach_a_gateway_that_only_tinyproxy_knows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_tools_connect_directly_if_the_proxy_fails() {
     let Some((host, proxy_host)) = Host::new(GATE).zip(Host::new("")) else { return };
     let Some((_proxy, addr)) = tinyproxy(&proxy_host) else { return };
@@ -61,6 +63,7 @@ fn the_tools_connect_directly_if_the_proxy_fails() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn an_addition_counts_once_if_the_proxy_loses_its_response() {
     let Some(host) = Host::new(GATE) else { return };
     let server = Server::start(&[]);
@@ -78,6 +81,7 @@ fn an_addition_counts_once_if_the_proxy_loses_its_response() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn a_change_without_a_key_is_not_repeated() {
     let Some(host) = Host::new(GATE) else { return };
     let gateway = Recorder::start(|_| "404 Not Found");
@@ -87,6 +91,7 @@ fn a_change_without_a_key_is_not_repeated() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn the_password_of_the_proxy_reaches_no_gateway_and_no_message() {
     let Some(host) = Host::new(GATE) else { return };
     let (gateway, proxy) = (Recorder::start(|_| ACCEPTED), Recorder::start(|_| "403 Forbidden"));
@@ -101,6 +106,7 @@ fn the_password_of_the_proxy_reaches_no_gateway_and_no_message() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn host_omits_the_default_port() {
     let Some(host) = Host::new("") else { return };
     let proxy = Recorder::start(|_| ACCEPTED);
@@ -109,6 +115,7 @@ fn host_omits_the_default_port() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn a_block_page_without_a_content_type_is_not_a_delivery() {
     let Some(host) = Host::new(GATE) else { return };
     let server = Server::start(&[]);
@@ -121,6 +128,7 @@ fn a_block_page_without_a_content_type_is_not_a_delivery() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn other_spellings_of_an_exempt_host_are_not_proxied() {
     let Some(host) = Host::new(GATE) else { return };
     let (gateway, proxy) = (Recorder::start(|_| ACCEPTED), Recorder::start(|_| ACCEPTED));

@@ -43,6 +43,7 @@ fn errors_name_the_actual_type_of_a_wrong_file() {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn snapshot_save_recognizes_a_pushgateway() {
     let Some(pushgateway) = Server::start_pushgateway(&[]) else { return };
     let output =
@@ -75,6 +76,7 @@ fn stamps(server: &Server) -> Vec<(String, [jiff::Timestamp; 2])> {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn the_timestamps_of_replaced_groups_are_imported() {
     let dir = tempfile::tempdir().unwrap();
     let flag = format!("--persistence.file={}/store", dir.path().display());

@@ -10,6 +10,7 @@ use crate::harness::process::Server;
 const NOT_A_REPLICA: &str = "this address responds, but not as a replica";
 
 #[test]
+#[ignore = "slow"]
 fn a_web_port_in_the_join_list_is_logged_once() {
     let web = Server::start(&[]);
     let address = web.addr().to_string();
@@ -58,6 +59,7 @@ fn a_name_conflict_lists_only_the_conflicting_replicas() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_join_list_of_another_cluster_is_logged_after_a_restart() {
     let (mut ours, theirs) = (Cluster::start_all(&["g1"], &[]), Cluster::start_all(&["g2"], &[]));
     // Without a push it would join the other cluster, as an empty replica does.

@@ -21,6 +21,7 @@ const RELAXED_TIMEOUTS: &[&str] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn the_reason_for_a_leader_change_is_logged() {
     let mut cluster = Cluster::start_all(THREE, RELAXED_TIMEOUTS);
     let first = cluster.leader();
@@ -54,6 +55,7 @@ fn the_reason_for_a_leader_change_is_logged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn member_names_and_ids_are_logged_consistently() {
     let mut cluster = Cluster::start_all(THREE, RELAXED_TIMEOUTS);
     let (leader, removed) = (cluster.leader(), cluster.follower());

@@ -53,32 +53,38 @@ enum Expected {
 }
 
 #[test]
+#[ignore = "slow"]
 fn log_corruption_is_never_silent() {
     let exits = [Exit::KilledUnderLoad, Exit::Killed, Exit::Stopped];
     run_corruption_trials(|name| name.contains("/raft-log/"), &exits, false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn high_water_mark_corruption_is_never_silent() {
     run_corruption_trials(|name| name.contains("high-water"), EXITS, false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn state_database_corruption_is_repaired() {
     run_corruption_trials(|name| name.contains("/state/"), EXITS, true);
 }
 
 #[test]
+#[ignore = "slow"]
 fn state_mark_corruption_is_repaired() {
     run_corruption_trials(|name| name.ends_with("/state-mark"), EXITS, true);
 }
 
 #[test]
+#[ignore = "slow"]
 fn corruption_of_the_newest_snapshot_is_repaired() {
     run_corruption_trials(|name| name.contains("/snapshots/"), EXITS, true);
 }
 
 #[test]
+#[ignore = "slow"]
 fn identity_corruption_is_never_silent() {
     run_corruption_trials(|name| name.ends_with("/IDENTITY"), EXITS, false);
 }

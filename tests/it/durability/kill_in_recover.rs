@@ -40,6 +40,7 @@ fn start_and_scrape(dir: &Path) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_killed_recovery_can_be_rerun() {
     let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=20"]);
     for n in 0..60 {

@@ -63,6 +63,7 @@ fn assert_one_error(status: ExitStatus, log: &str, case: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_replica_exits_with_one_error() {
     for (case, _, removal) in REMOVALS {
         let dir = tempfile::tempdir().unwrap();
@@ -73,6 +74,7 @@ fn an_idle_replica_exits_with_one_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_busy_replica_exits_with_one_error_and_acknowledges_nothing_without_its_log() {
     for (case, affects_log, removal) in REMOVALS {
         let dir = tempfile::tempdir().unwrap();

@@ -12,6 +12,7 @@ use crate::support::files_below;
 use crate::support::sync::{self, FaultSwitch};
 
 #[test]
+#[ignore = "slow"]
 fn a_transient_read_error_at_startup_loses_no_push() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let Ok(library) = sync::build_library(dir.path()) else {
@@ -45,6 +46,7 @@ fn a_transient_read_error_at_startup_loses_no_push() {
 
 /// A symlink to itself fails to open, also for root.
 #[test]
+#[ignore = "slow"]
 fn the_last_copy_of_the_state_survives_io_errors_and_a_kill() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let (data, away) = (dir.path().join("data"), dir.path().join("away"));

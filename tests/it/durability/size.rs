@@ -6,6 +6,7 @@ use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::support::files_below;
 
 #[test]
+#[ignore = "slow"]
 fn leaked_blobs_and_snapshots_of_deleted_groups_are_removed() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let data = dir.path().join("data");

@@ -24,6 +24,7 @@ enum Phase {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_signal_stops_a_long_recovery() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let before = make_long_log(dir.path());

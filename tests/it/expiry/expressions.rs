@@ -17,6 +17,7 @@ fn encoded(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn expressions_select_what_prometheus_selects() {
     let server = Server::start(&[]);
     let values = [
@@ -67,6 +68,7 @@ fn a_literal_plus_is_kept_and_an_ambiguous_one_is_rejected() {
 }
 
 #[test]
+#[ignore = "needs prlimit"]
 fn a_long_selector_is_applied_and_replayed_under_a_memory_limit() {
     if !installed("prlimit") {
         return;

@@ -69,6 +69,7 @@ fn an_invalid_delete_request_deletes_nothing() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn curl_may_send_selectors_encoded_or_unencoded() {
     let server = Server::start(&[]);
     fill(&server);

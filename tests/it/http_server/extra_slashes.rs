@@ -16,6 +16,7 @@ const SERVED: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "needs the Pushgateway"]
 fn the_pushgateway_redirects_to_the_expected_groups() {
     let Some(pushgateway) = Server::start_pushgateway(&[]) else { return };
     for (path, target) in SERVED {

@@ -158,6 +158,7 @@ fn a_dropped_unchecked_push_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_noisy_client_is_logged_at_a_bounded_rate_with_a_count() {
     const PUSHES: usize = 300;
     let mut server = Server::start(&[]);
@@ -179,6 +180,7 @@ fn a_noisy_client_is_logged_at_a_bounded_rate_with_a_count() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn curl_with_redirects_never_empties_a_group() {
     if !installed("curl") {
         return;

@@ -108,6 +108,7 @@ fn timestamps_are_stripped_but_a_history_is_rejected() {
 }
 
 #[test]
+#[ignore = "needs the Python client"]
 fn the_python_client_keeps_types_exemplars_and_created_times() {
     let Some(python) = dependency("python/bin/python") else { return };
     let server = Server::start(&["--push.openmetrics"]);

@@ -45,6 +45,7 @@ fn a_duplicate_quantile_or_bucket_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_header_timeout_spares_connections_that_have_sent_nothing() {
     let mut server = Server::start(&["--limits.header-timeout=500ms"]);
     let (mut ahead, _unused) = (connect_and_send(&server, ""), connect_and_send(&server, ""));
@@ -60,6 +61,7 @@ fn the_header_timeout_spares_connections_that_have_sent_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn idle_connections_are_closed_after_the_idle_timeout() {
     let server = Server::start(&["--limits.idle-timeout=2s", "--limits.header-timeout=1h"]);
     let (mut silent, mut used) = (connect_and_send(&server, ""), connect_and_send(&server, PROBE));
@@ -97,6 +99,7 @@ fn assert_json_error(response: &Response, status: u16, kind: &str, part: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_scraper_gets_the_error_before_its_scrape_timeout() {
     let mut cluster = Cluster::start_all(THREE, &["--read.timeout=1h"]);
     cluster.kill(THREE[1]);

@@ -137,6 +137,7 @@ fn temporary_errors_are_retried() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_with_a_ttl_is_not_imported_while_the_log_format_lacks_ttls() {
     let (_home, source) = source(&[("ia", &[(TTL, "1h")]), ("ib", &[])]);
     let (_home, target) = in_window("format-1", &[]);

@@ -191,6 +191,7 @@ fn existing_groups_are_kept_and_rejected_groups_are_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_import_waits_for_a_quorum() {
     let home = tempfile::tempdir().unwrap();
     let mut source = Server::start_in(home.path(), &[]);

@@ -69,6 +69,7 @@ fn listings_show_which_groups_are_aggregated() {
 
 /// The protobuf exposition has the created times.
 #[test]
+#[ignore = "slow"]
 fn totals_created_times_and_the_mark_survive_import_restore_and_recovery() {
     let home = tempfile::tempdir().unwrap();
     let path = |name: &str| home.path().join(name).display().to_string();

@@ -25,6 +25,7 @@ fn forward(listener: TcpListener, server: &Server) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_retried_success_keeps_the_failure_of_a_newer_run_even_after_a_restart() {
     for flags in [&[][..], &["--add.jobs=j"]] {
         let dir = tempfile::tempdir().unwrap();

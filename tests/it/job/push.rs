@@ -119,6 +119,7 @@ fn tls_and_credentials_work_as_in_ctl() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_invalid_value_does_not_prevent_the_command() {
     for (flags, error) in [
         ("--job=", "must not be empty"),

@@ -27,6 +27,7 @@ fn the_result_arrives_although_the_leader_is_killed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hanging_endpoint_does_not_use_up_the_deadline() {
     let server = Server::start(&[]);
     let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -50,6 +51,7 @@ fn respond(listener: &TcpListener, response: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_share_one_key_and_stop_at_a_final_status() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -120,6 +122,7 @@ fn a_rejection_after_an_unknown_outcome_is_not_reported_as_final() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_gateway_that_returns_just_before_the_timeout_gets_the_metrics() {
     let endpoint = down();
     let text = "echo m 1 > $QUORUMGATE_METRICS_FILE; echo ready";

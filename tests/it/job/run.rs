@@ -68,6 +68,7 @@ fn commands_start_as_in_a_shell() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bad_metrics_file_never_loses_the_result() {
     for server in gateways(&[]) {
         assert_eq!(
@@ -234,6 +235,7 @@ fn an_empty_variable_after_job_gets_a_warning_and_the_command_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rejected_metrics_mark_the_group_until_the_next_run() {
     let server = Server::start(&[]);
     server.send("PUT", "/metrics/job/other", "# TYPE taken counter\ntaken 1\n");

@@ -62,6 +62,7 @@ fn signals_reach_the_command_and_its_death_is_reproduced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_sigterm_the_push_is_retried_until_another_signal() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -81,6 +82,7 @@ fn after_sigterm_the_push_is_retried_until_another_signal() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn on_a_terminal_ctrl_c_arrives_once_and_push_does_not_wait_for_input() {
     if !installed("script") {
         return;
@@ -108,6 +110,7 @@ fn on_a_terminal_ctrl_c_arrives_once_and_push_does_not_wait_for_input() {
 }
 
 #[test]
+#[ignore = "needs user namespaces"]
 fn as_pid_1_it_reaps_orphans_and_forwards_signals() {
     let flags = "--user --map-root-user --pid --kill-child";
     if !Command::new("unshare")

@@ -208,6 +208,7 @@ fn a_late_failure_replaces_an_older_success_that_retries_have_delayed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_replicas_agree_on_late_results_even_after_a_restart() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     let host = Host::new(Server::start(&[]));

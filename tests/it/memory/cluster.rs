@@ -11,6 +11,7 @@ use crate::harness::{eventually, http};
 const DELETE: &str = "/api/v1/groups?match[]=job='runaway'";
 
 #[test]
+#[ignore = "slow"]
 fn a_runaway_job_is_rejected_and_other_jobs_continue() {
     let mut cluster = Cluster::start_all(THREE, &[PROMISED]);
     cluster.push("g1", "job/billing", "rows 1\n");
@@ -56,6 +57,7 @@ fn a_runaway_job_is_rejected_and_other_jobs_continue() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_smallest_voter_decides_even_while_it_is_down() {
     let mut cluster = Cluster::start_all(THREE, &["--cluster.shutdown-delay=0s"]);
     cluster.kill("g3");
@@ -81,6 +83,7 @@ fn the_smallest_voter_decides_even_while_it_is_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_learner_that_is_too_small_is_not_promoted() {
     let mut cluster =
         Cluster::start_all(THREE, &["--web.enable-admin-api", "--limits.request-timeout=4s"]);
@@ -102,6 +105,7 @@ fn a_learner_that_is_too_small_is_not_promoted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lowered_limit_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start_in(dir.path(), &["--limits.memory=0"]);
@@ -118,6 +122,7 @@ fn a_lowered_limit_loses_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_largest_push_can_be_repeated_at_all_replicas_of_a_full_cluster() {
     let cluster = Cluster::start_all(
         THREE,
@@ -144,6 +149,7 @@ fn the_largest_push_can_be_repeated_at_all_replicas_of_a_full_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_scrape_that_has_waited_for_memory_still_reaches_the_quorum() {
     let cluster = Cluster::start_all(THREE, &["--limits.memory=40MiB"]);
     let server = cluster.server("g1");

@@ -8,6 +8,7 @@ use crate::harness::body::gzip;
 use crate::harness::http;
 
 #[test]
+#[ignore = "slow"]
 fn a_push_that_can_never_fit_gets_413() {
     let server = Server::start(&[PROMISED]);
     let names =
@@ -26,6 +27,7 @@ fn a_push_that_can_never_fit_gets_413() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_full_replica_serves_all_reads_at_once() {
     let server = Server::start(&[PROMISED, "--web.enable-admin-api"]);
     let runs = fill(&server);
@@ -54,6 +56,7 @@ fn a_full_replica_serves_all_reads_at_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stalled_reader_cannot_keep_a_second_state() {
     let server = Server::start(&[PROMISED]);
     let runs = fill(&server);
@@ -71,6 +74,7 @@ fn a_stalled_reader_cannot_keep_a_second_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unfinished_requests_hold_up_no_other_client() {
     let server = Server::start(&[PROMISED]);
     let filler = "x".repeat(900_000);
@@ -93,6 +97,7 @@ fn unfinished_requests_hold_up_no_other_client() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deleted_groups_with_long_keys_are_forgotten() {
     let server = Server::start(&[PROMISED]);
     within(128, &[&server], || {
@@ -106,6 +111,7 @@ fn deleted_groups_with_long_keys_are_forgotten() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rejected_pushes_keep_their_reasons_but_not_in_memory() {
     let server = Server::start(&["--limits.memory=32MiB"]);
     server.send("PUT", "/metrics/job/a", "# TYPE m gauge\nm 1\n").ok_text();
@@ -125,6 +131,7 @@ fn rejected_pushes_keep_their_reasons_but_not_in_memory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn idle_connections_do_not_block_an_update() {
     let server = Server::start(&[PROMISED]);
     let medium: String = (0..30_000).map(|n| format!("m{{n=\"{n}\"}} 1\n")).collect();
@@ -168,6 +175,7 @@ fn busy_connections_take_turns_with_new_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_replica_takes_the_largest_push_of_0_4_0() {
     let server = Server::start(&[PROMISED, "--limits.request-timeout=1m"]);
     let body: String = (0..9000).map(|n| format!("m{{id=\"{n:01000}\"}} 1\n")).collect();
@@ -177,6 +185,7 @@ fn a_single_replica_takes_the_largest_push_of_0_4_0() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ttl_counts_as_growth_even_if_its_push_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start_in(dir.path(), &["--limits.memory=0"]);
@@ -194,6 +203,7 @@ fn a_ttl_counts_as_growth_even_if_its_push_is_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_overfull_store_takes_a_stored_push_again() {
     let dir = tempfile::tempdir().unwrap();
     let medium: String = (0..40_000).map(|n| format!("m{{n=\"{n}\"}} 1\n")).collect();

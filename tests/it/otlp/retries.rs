@@ -20,6 +20,7 @@ use crate::upgrade::in_window;
 const LONG_TIMEOUT: &str = "--limits.request-timeout=1h";
 
 #[test]
+#[ignore = "slow"]
 fn an_export_keeps_its_order_and_counts_once_at_every_replica_and_through_an_outage() {
     let mut cluster = Cluster::start_all(THREE, &["--otlp.enable", LONG_TIMEOUT]);
     let follower = cluster.follower();
@@ -69,6 +70,7 @@ fn a_retry_completes_what_was_missing_and_recreates_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_wait_for_a_slot_ends_with_the_deadline_of_an_export() {
     let flags = ["--limits.concurrent-requests=1", "--limits.body-timeout=1h", LONG_TIMEOUT];
     let gate = Server::start(&[&["--otlp.enable"], &flags[..]].concat());

@@ -64,6 +64,7 @@ fn transfer(rclone: &Path, direction: &str, bucket: &SecretsDir, volume: &Secret
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bucket_keeps_and_restores_the_backup_with_groups() {
     let Some(rclone) = rclone_dir() else { return crate::harness::skip("rclone is missing") };
     let bucket = SecretsDir::new();

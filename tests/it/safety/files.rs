@@ -100,6 +100,7 @@ fn assert_script(home: &SecretsDir, script: &str, code: i32, part: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_backup_is_read_from_a_pipe() {
     let (home, server) = (with_backup(), Server::start(&[]));
     for source in ["-", "/dev/stdin", &format!("<(cat {OLD})")] {

@@ -39,6 +39,7 @@ fn member_keep_rejects_mistyped_names_unless_forced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn member_remove_rejects_a_reachable_voter_while_another_is_down() {
     const FOUR: &[&str] = &["g1", "g2", "g3", "g4"];
     let mut cluster = Cluster::start_all(FOUR, &[]);
@@ -66,6 +67,7 @@ fn member_remove_rejects_a_reachable_voter_while_another_is_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn too_few_voters_need_attention_until_the_cluster_is_scaled_down() {
     let cluster = Cluster::start_all(&["g1"], &[]);
     let endpoint = cluster.web_address("g1");

@@ -82,6 +82,7 @@ fn check(cases: Vec<(Push, &str)>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_altered_value_gets_a_warning_that_names_the_metric() {
     let mut cases = Vec::new();
     for (kind, lines, warning) in TEXTS {
@@ -99,6 +100,7 @@ fn an_altered_value_gets_a_warning_that_names_the_metric() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn native_and_classic_histograms_share_a_name() {
     check(vec![
         (protobuf("a", "native_first", JAVA), ""),
@@ -109,6 +111,7 @@ fn native_and_classic_histograms_share_a_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn buckets_after_infinity_are_kept() {
     // In enough groups, a family is rendered in chunks.
     let names = std::iter::repeat_n("large", 20).chain(["small"]).enumerate();

@@ -220,6 +220,7 @@ fn readable(family: &MetricFamily) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn prometheus_keeps_the_samples_of_random_pushes() {
     let gateway = Server::start(&[]);
     let mut accepted = Vec::new();

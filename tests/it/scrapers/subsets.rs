@@ -91,6 +91,7 @@ fn a_shard_equals_a_store_of_its_groups_in_every_format() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replicas_serve_the_same_current_bytes_whatever_they_have_cached() {
     let mut cluster = Cluster::start_all(THREE, &["--web.enable-admin-api"]);
     cluster.stop("g3");
@@ -175,6 +176,7 @@ fn bad_parameters_are_rejected_and_others_are_ignored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_scrape_omits_and_counts_only_its_own_totals() {
     let mut cluster = Cluster::start_all(THREE, &["--read.max-staleness=1h"]);
     let body = "# TYPE c counter\nc 1\n# TYPE level gauge\nlevel 7\n";
@@ -243,6 +245,7 @@ fn the_cache_is_reported_and_limited() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn prometheus_has_the_same_series_from_four_shards_as_from_one_scrape() {
     let Some(program) = dependency("prometheus-3/usr/bin/prometheus") else { return };
     let server = filled(&[], 100);

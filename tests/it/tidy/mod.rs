@@ -360,9 +360,10 @@ fn nothing_is_left_unfinished() {
                 if path.ends_with("tests/it/tidy/mod.rs") || has_component(&path, "target") {
                     continue;
                 }
-                // Root is the only requirement that justifies ignoring a test.
+                // Only these reasons justify ignoring a test. `make test-all` runs such tests.
                 let text = std::fs::read_to_string(&path).unwrap();
-                let text = text.replace("#[ignore = \"needs root\"]", "");
+                let text =
+                    text.replace("#[ignore = \"slow\"]", "").replace("#[ignore = \"needs ", "");
                 for word in words {
                     if text.contains(word) {
                         wrong.push(format!("{}: contains `{word}`", path.display()));

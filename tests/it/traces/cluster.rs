@@ -117,6 +117,7 @@ fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_batch_links_to_each_push_that_is_traced() {
     let (collector, dir) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
     let (library, disk) =
@@ -162,6 +163,7 @@ fn a_batch_links_to_each_push_that_is_traced() {
 
 /// The leader is paused, so that a push forwarded to it is committed by its successor.
 #[test]
+#[ignore = "slow"]
 fn a_push_stays_one_trace_when_the_leader_changes() {
     let collector = Collector::start(GRPC);
     let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&[]));
@@ -201,6 +203,7 @@ fn a_push_stays_one_trace_when_the_leader_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_scrape_has_spans_for_read_index_apply_wait_and_rendering() {
     let collector = Collector::start(HTTP);
     let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&[]));
@@ -214,6 +217,7 @@ fn a_scrape_has_spans_for_read_index_apply_wait_and_rendering() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_push_without_a_quorum_records_the_error_in_few_spans() {
     let collector = Collector::start(HTTP);
     let mut cluster = start_cluster(&["--limits.request-timeout=2s"], &collector.variables(&[]));
@@ -231,6 +235,7 @@ fn a_push_without_a_quorum_records_the_error_in_few_spans() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn snapshots_and_membership_changes_are_traced_at_any_sampling_ratio() {
     let collector = Collector::start(GRPC);
     let low_sampling =

@@ -79,6 +79,7 @@ fn a_rejection_is_recorded_in_its_trace_and_logged_with_the_trace_id() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hanging_collector_blocks_neither_pushes_nor_shutdown() {
     let mut collector = Collector::stopped(GRPC);
     collector.set_behavior(Behavior::Hang);
@@ -96,6 +97,7 @@ fn a_hanging_collector_blocks_neither_pushes_nor_shutdown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failed_exports_are_counted_until_the_collector_recovers() {
     for protocol in [GRPC, HTTP] {
         let mut collector = Collector::stopped(protocol);
@@ -135,6 +137,7 @@ fn a_partial_success_is_logged_and_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_throttled_batch_is_retried_after_the_requested_delay() {
     for protocol in [GRPC, HTTP] {
         let mut collector = Collector::stopped(protocol);

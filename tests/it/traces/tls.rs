@@ -26,6 +26,7 @@ fn collector(protocol: &'static str, ca: &Authority, name: &str) -> Collector {
 }
 
 #[test]
+#[ignore = "slow"]
 fn spans_go_only_to_a_trusted_collector_and_certificates_are_reloaded() {
     for protocol in [GRPC, HTTP] {
         let (ca, dir) = (Authority::new("ours"), tempfile::tempdir().unwrap());

@@ -93,6 +93,7 @@ fn a_piece_does_not_depend_on_what_was_compressed_before() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mixtures_of_noise_and_copies_round_trip() {
     let mut random = random();
     for _ in 0..1000 {
@@ -101,6 +102,7 @@ fn mixtures_of_noise_and_copies_round_trip() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn runs_and_noise_round_trip_at_the_limits_of_matches_and_blocks() {
     let mut random = random();
     for len in (0..800).chain(MAX_BLOCK - 2..MAX_BLOCK + 10).chain([2 * MAX_BLOCK]) {

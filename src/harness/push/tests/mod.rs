@@ -53,6 +53,7 @@ fn valid_bodies_are_packed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn damaged_bodies_are_packed_like_their_messages() {
     assert_mixed(|generator, format| {
         let has_wrong_metrics = format == BodyFormat::Protobuf && generator.one_in(2);
@@ -158,6 +159,7 @@ fn repeated_families_reserve_their_memory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_bodies_reserve_their_memory() {
     // One more than a power of two, so that the lists have just doubled.
     const MANY: usize = 8193;

@@ -175,6 +175,7 @@ fn limits_the_number_of_series() {
 
 /// Each body is a few kilobytes of gzip, and without limits would render up to gigabytes.
 #[test]
+#[ignore = "slow"]
 fn limits_the_page_size() {
     let long = "v".repeat(200_000);
     let series = |n| format!("a{{n=\"{n}\",l=\"{long}\"}} 1\n");

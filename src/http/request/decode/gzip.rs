@@ -232,6 +232,7 @@ mod tests {
 
     proptest! {
         #[test]
+        #[ignore = "slow"]
         fn round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..20_000)) {
             prop_assert_eq!(decoded(&gzip(&bytes), bytes.len()), Ok(bytes));
         }

@@ -17,6 +17,7 @@ const MARGIN: Duration = Duration::from_millis(1500);
 const DAY: i64 = 86_400_000_000_000;
 
 #[test]
+#[ignore = "slow"]
 fn groups_expire_on_time_when_the_leaders_clock_jumps() {
     for jumps in [[0, DAY], [0, -DAY], [DAY, -DAY], [-DAY, DAY]] {
         for dies in [false, true] {

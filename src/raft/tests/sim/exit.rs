@@ -25,11 +25,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const OUTAGE: Duration = Duration::from_millis(110);
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_that_has_exited_is_replaced_before_the_timeout() {
     try_seeds(|seed| simulated(seed, |world| run(world, seed, kill_leaders)), SEEDS);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_live_leader_keeps_its_term() {
     try_seeds(|seed| simulated(seed, |world| run(world, seed, disturb_leader)), SEEDS);
 }

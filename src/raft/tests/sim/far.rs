@@ -27,6 +27,7 @@ const IDLE_TIME: Duration = Duration::from_secs(5);
 /// new leader could not open a stream within a heartbeat interval, so it never replicated; and late
 /// heartbeat responses made it conclude that it had lost its quorum.
 #[test]
+#[ignore = "slow"]
 fn distant_replicas_soon_elect_a_stable_leader() {
     for seed in 0..SEEDS {
         if let Err(failure) = simulated(seed, lose_leader) {

@@ -14,6 +14,7 @@ const MOMENTS_MS: (u64, usize, u64) = (50, 100, 2000);
 /// Regression: a founder announced its cluster before its first entry was durable. Another replica
 /// joined, the power cut lost the entry, and both waited forever.
 #[test]
+#[ignore = "slow"]
 fn bootstrap_recovers_from_a_power_cut() {
     let (from, step, to) = MOMENTS_MS;
     for slow in 0..NODES {

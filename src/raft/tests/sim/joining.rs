@@ -18,6 +18,7 @@ const JOINER: usize = 2;
 /// Regression: the replica considered itself a member, and waited forever for a leader that no
 /// longer knew it.
 #[test]
+#[ignore = "slow"]
 fn a_replica_whose_join_entry_is_lost_joins_again() {
     let (from, step, to) = MOMENTS_MS;
     for moment in (from..to).step_by(step) {

@@ -317,14 +317,18 @@ fn env_number(variable: &str) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invariants_hold_under_random_faults() {
     try_seeds(run, SEEDS);
 }
 
+#[test]
+fn a_few_more_seeds_keep_the_invariants() {
+    assert_seeds(run, SEEDS..SEEDS + 4);
+}
+
 /// Runs the seeds from `SIM_SEED` or `SIM_SEEDS`, or else `default_count` seeds, until one fails.
-#[expect(clippy::print_stderr, reason = "the statistics are part of the result")]
 fn try_seeds(run: fn(u64) -> Result<RunStats, Failure>, default_count: u64) {
-    let start = Instant::now();
     let seeds = match (env_number("SIM_SEED"), env_number("SIM_SEEDS")) {
         (Some(seed), _) => seed..seed + 1,
         (None, Some(count)) => {
@@ -333,6 +337,12 @@ fn try_seeds(run: fn(u64) -> Result<RunStats, Failure>, default_count: u64) {
         }
         (None, None) => 0..default_count,
     };
+    assert_seeds(run, seeds);
+}
+
+#[expect(clippy::print_stderr, reason = "the statistics are part of the result")]
+fn assert_seeds(run: fn(u64) -> Result<RunStats, Failure>, seeds: std::ops::Range<u64>) {
+    let start = Instant::now();
     let (figures, failure) = run_all(run, seeds);
     let took = start.elapsed();
     let count = figures.schedules;
@@ -345,6 +355,7 @@ fn try_seeds(run: fn(u64) -> Result<RunStats, Failure>, default_count: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats() {
     for seed in 0..REPEATED_SEEDS {
         assert_repeats(seed, random_faults);

@@ -13,6 +13,7 @@ const REMOVED: usize = 2;
 const REJOIN_WINDOW: (Duration, Duration) = (Duration::from_mins(4), Duration::from_mins(7));
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_replica_that_keeps_running_rejoins() {
     if let Err(failure) = simulated(1, removed) {
         panic!("{}", failure.report());

@@ -33,6 +33,7 @@ fn failing(gate: &Server, token: &str) -> Option<f64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rotation_fails_no_push_and_unknown_keys_cause_few_fetches() {
     let began = Instant::now();
     let (_site, issuer, gate, old) = start_with_key(&Signer::new("old"));
@@ -53,6 +54,7 @@ fn a_rotation_fails_no_push_and_unknown_keys_cause_few_fetches() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_last_keys_survive_an_outage_and_a_restart_but_not_a_change_of_source() {
     let (site, issuer, mut gate, token) = start_with_key(&Signer::new("k"));
     issuer.go_down();
@@ -74,6 +76,7 @@ fn the_last_keys_survive_an_outage_and_a_restart_but_not_a_change_of_source() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bad_responses_are_reported_and_a_scheduled_fetch_revokes_a_key() {
     let (_site, issuer, gate, token) = start_with_key(&Signer::new("k"));
     let (new, elsewhere) = (Signer::new("new"), Issuer::start(None));
@@ -97,6 +100,7 @@ fn bad_responses_are_reported_and_a_scheduled_fetch_revokes_a_key() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn discovery_uses_the_ca_and_sends_the_current_token_only_to_the_issuer() {
     let site = site_with(&[]);
     let identity = site.ca.issue(&["127.0.0.1"]);
@@ -127,6 +131,7 @@ fn discovery_uses_the_ca_and_sends_the_current_token_only_to_the_issuer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_url_or_key_from_a_token_is_used() {
     let (_site, _issuer, gate, _) = start_with_key(&Signer::new("k"));
     let (key, other) = (Signer::new("other"), Issuer::start(None));
@@ -153,6 +158,7 @@ fn the_default_issuer_is_that_of_the_token_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_key_that_is_replaced_under_its_id_is_fetched_before_the_schedule() {
     let (_site, issuer, gate, _) = start_with_key(&Signer::new("k"));
     let new = Signer::new("k");
@@ -161,6 +167,7 @@ fn a_key_that_is_replaced_under_its_id_is_fetched_before_the_schedule() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_entry_that_hangs_does_not_affect_another_with_the_same_iss() {
     let (key, site, issuer) = (Signer::new("k"), site_with(&[]), Issuer::start(None));
     // Reading this token file never ends, so a push that waited for it would get no response.

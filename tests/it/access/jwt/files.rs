@@ -8,6 +8,7 @@ use crate::access::startup::assert_start_fails;
 use crate::support::jwt::{Signer, encode, jwks, merged};
 
 #[test]
+#[ignore = "slow"]
 fn reloads_apply_to_cached_tokens() {
     let keys = ["old", "new"].map(Signer::new);
     let [old, new] = keys.each_ref().map(|key| key.token(&json!({})));

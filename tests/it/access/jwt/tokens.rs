@@ -104,6 +104,7 @@ fn every_route_rejects_invalid_tokens_and_the_log_has_only_the_reason() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn every_route_accepts_each_algorithm_and_the_audit_log_has_the_subject() {
     let keys = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA"]
         .map(|algorithm| Signer::with_algorithm(algorithm, algorithm));
@@ -127,6 +128,7 @@ fn every_route_accepts_each_algorithm_and_the_audit_log_has_the_subject() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cached_token_expires_but_a_static_one_does_not() {
     let key = Signer::new("k");
     let site = site_with(&[&key]);

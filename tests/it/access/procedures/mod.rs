@@ -146,6 +146,7 @@ impl Deployment {
 }
 
 #[test]
+#[ignore = "slow"]
 fn securing_a_running_cluster_and_rolling_back_loses_no_push() {
     let site = new_site(TLS);
     let (web, auth) = (site.flag("web"), site.flag("auth"));
@@ -178,6 +179,7 @@ fn securing_a_running_cluster_and_rolling_back_loses_no_push() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rotating_credentials_and_certificates_loses_no_push() {
     let tls = format!(
         "{TLS}  client_auth_type: VerifyClientCertIfGiven\n  client_ca_file: clients.crt\n"
@@ -236,6 +238,7 @@ fn rotating_credentials_and_certificates_loses_no_push() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn renewing_peer_certificates_and_switching_to_a_secret_loses_no_push() {
     let site = new_site("");
     site.write("secret", SECRET);

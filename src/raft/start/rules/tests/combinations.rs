@@ -207,6 +207,7 @@ fn check(starts: &[Start], world: &World) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_cluster_serves_or_each_replica_reports_a_remedy() {
     for (a, b) in STARTS.into_iter().flat_map(|a| STARTS.map(|b| (a, b))) {
         for starts in STARTS.map(|c| [a, b, c]) {

@@ -40,6 +40,7 @@ const SETTLING: Duration = Duration::from_mins(1);
 const STABLE_FOR: Duration = Duration::from_secs(12);
 
 #[test]
+#[ignore = "slow"]
 fn one_cluster_survives_any_combination_of_disks() {
     try_seeds(run, SEEDS);
 }

@@ -36,6 +36,7 @@ const PUSHES_AT_FIRST: usize = 5;
 const NAMES: [&str; NODES] = ["x", "y", "z"];
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_with_a_quorum_serves_whatever_its_neighbour_does() {
     try_seeds(run, SEEDS);
 }

@@ -35,11 +35,13 @@ pub(super) const TIMING: Timing =
 const PAUSE_MS: (u64, u64) = (1, 300);
 
 #[test]
+#[ignore = "slow"]
 fn availability_and_truth_hold_under_partial_faults() {
     try_seeds(|seed| simulated(seed, |world| partial_fault(world, Case::from_seed(seed))), SEEDS);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats() {
     assert_repeats(1, |world| partial_fault(world, Case::from_seed(1)));
 }
