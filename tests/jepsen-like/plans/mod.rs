@@ -124,8 +124,8 @@ pub(crate) fn named(name: &str) -> Option<&'static Plan> {
     all().into_iter().find(|plan| plan.name == name)
 }
 
-/// The operations per second and the number of clients. Large bodies get a low rate, because a
-/// restarted replica catches up only if the machine has CPU to spare.
+/// The operations per second and the number of clients. Large bodies get a low rate: all replicas share
+/// the cores, and without spare CPU a restarted one needs longer to catch up than the checker allows.
 pub(crate) fn load_of(kind: Kind) -> (u32, u32) {
     match kind {
         Kind::Large => (2, 4),
