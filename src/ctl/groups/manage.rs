@@ -2,6 +2,7 @@
 
 use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
 
 use crate::api::ErrorBody;
 use crate::api::groups::{GroupEntry, GroupList};
@@ -49,16 +50,36 @@ pub(in crate::ctl) async fn delete(args: &Groups, dry_run: bool) -> Result<Answe
     if args.output.json {
         return Ok(Answer::ok(table::json(&response.data()?)));
     }
-    let list: GroupList = response.data()?;
-    let groups = list.groups.iter().flatten();
-    let mut lines: Vec<_> = groups.map(|group| selector(group) + &comment(group)).collect();
+    describe_deletion(response, dry_run)
+}
+
+/// A deleted group, formatted while the response is parsed. `ctl` often shares the memory limit of a
+/// full replica, and a [`GroupEntry`] takes ten times as much.
+#[derive(Deserialize)]
+#[serde(from = "GroupEntry")]
+struct Deleted {
+    line: Box<str>,
+    scheduled: bool,
+}
+
+impl From<GroupEntry> for Deleted {
+    fn from(group: GroupEntry) -> Deleted {
+        let line = [&selector(&group), &comment(&group), "\n"].concat().into();
+        Deleted { line, scheduled: group.scheduled }
+    }
+}
+
+fn describe_deletion(response: Response, dry_run: bool) -> Result<Answer, Failure> {
+    let list: GroupList<Vec<Deleted>> = response.data()?;
+    drop(response);
+    let groups = list.groups.as_deref().unwrap_or_default();
     let verb = if dry_run { "would delete" } else { "deleted" };
-    lines.push(match (list.warning.as_deref(), lines.len()) {
+    let last = match (list.warning.as_deref(), groups.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
         (None, count) => format!("{verb} {count} groups"),
-    });
-    let out = lines.join("\n") + "\n";
+    };
+    let out = groups.iter().map(|group| &*group.line).chain([&*last, "\n"]).collect::<String>();
     Ok(match schedule_note(&list) {
         Some(note) => Answer::with_notice(out, 0, &note),
         None => Answer::ok(out),
@@ -76,7 +97,7 @@ fn comment(group: &GroupEntry) -> String {
 }
 
 /// A note on the groups with a TTL or an expected push that `--keep-scheduled` kept or would keep.
-fn schedule_note(list: &GroupList) -> Option<String> {
+fn schedule_note(list: &GroupList<Vec<Deleted>>) -> Option<String> {
     let marked = list.groups.iter().flatten().filter(|group| group.scheduled).count();
     match (list.summary.kept.filter(|kept| *kept > 0), list.summary.kept_until_upgraded) {
         (Some(kept), Some(others)) => Some(format!(
@@ -127,4 +148,25 @@ fn selector(group: &GroupEntry) -> String {
         format!("{name}={}", quote(value.as_bytes()))
     };
     format!("{{{}}}", labels.into_iter().map(label).collect::<Vec<_>>().join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::instrument::peak_memory::measure;
+
+    #[test]
+    fn listing_the_deleted_groups_takes_little_memory() {
+        let groups = [r#"{"labels":{"job":"etl","run":"0123456789"}}"#; 4000].join(",");
+        let response = Response {
+            endpoint: String::new(),
+            status: StatusCode::OK,
+            headers: http::HeaderMap::new(),
+            body: format!(r#"{{"status":"success","data":{{"groups":[{groups}]}}}}"#).into_bytes(),
+        };
+        let (answer, memory) = measure(|| describe_deletion(response, false).ok().unwrap());
+        let lines = "{job=\"etl\",run=\"0123456789\"}\n".repeat(4000);
+        assert_eq!(answer.out, lines + "deleted 4000 groups\n");
+        assert!(memory.peak < 4000 * 150, "{memory:?}");
+    }
 }
