@@ -69,7 +69,6 @@ fn push_until_connection_close(cluster: &Cluster, name: &str) -> JoinHandle<u32>
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_rolling_restart_fails_no_push_and_no_scrape() {
     let mut cluster = Cluster::start_all(THREE, &[DELAY]);
     let balancer = Arc::new(LoadBalancer::default());

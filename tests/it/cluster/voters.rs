@@ -123,7 +123,6 @@ fn dead_members_are_removed_down_to_the_minimum_voter_count() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
     let mut cluster = Cluster::start_all(THREE, &[]);
     push_at_all(&cluster, "before");

@@ -39,7 +39,7 @@ fn each_deliberate_bug_is_noticed() {
     for (test, bug) in tests.iter().flat_map(|(test, bugs)| bugs.iter().map(move |bug| (test, bug)))
     {
         let run = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", test, "--nocapture"])
+            .args(["--exact", test, "--include-ignored", "--nocapture"])
             .env("QUORUMGATE_BUG", bug.name())
             .env("SIM_SEEDS", SCHEDULES_MAX.to_string())
             .env("RUST_BACKTRACE", "0")
