@@ -9,18 +9,15 @@ ARG RUST_VERSION=1.95.0
 ARG VERSION=0.5.0-dev
 # Where the binary comes from: `build` compiles it, `ready` takes ./quorumgate from the build context.
 ARG SOURCE=build
+# `dist` compiles the binary as it is published. `release` compiles faster, and links glibc instead of musl.
+ARG BUILD_PROFILE=dist
 # Provides the C libraries, if `ready` takes a dynamically linked binary.
 ARG LIBRARIES_IMAGE=debian:bookworm-slim
 
 FROM ${LIBRARIES_IMAGE} AS libraries
 
 # Not rust:*-slim, which lacks the make that jemalloc is built with.
-FROM --platform=${BUILDPLATFORM:-linux} rust:${RUST_VERSION}-bookworm AS native
-
-FROM native AS auditable
-RUN cargo install --locked --root /auditable cargo-auditable@0.7.7
-
-FROM native AS toolchain
+FROM --platform=${BUILDPLATFORM:-linux} rust:${RUST_VERSION}-bookworm AS toolchain
 ARG TARGETARCH
 # The target architecture, as Debian (ARCH) and the compilers (CPU) name it.
 RUN arch=${TARGETARCH:-$(dpkg --print-architecture)} \
@@ -31,12 +28,19 @@ RUN . /target.env; command -v "$CPU-linux-gnu-strip" || { apt-get update \
 # Compiles the dependencies for an empty binary, so that a change in src/ does not compile them again.
 FROM toolchain AS dependencies
 WORKDIR /src
+ARG BUILD_PROFILE
+# Only the tools of `dist` compile for another architecture.
+RUN . /target.env && case $BUILD_PROFILE/$CPU in \
+      "release/$(uname -m)") echo BUILD=native ;; \
+      release/* | dist/*) echo "BUILD=$ARCH" ;; \
+      *) echo "BUILD_PROFILE must be dist or release" >&2 && exit 1 ;; \
+    esac >> /target.env
 COPY scripts/install-zig scripts/rust-source scripts/
-RUN command -v cargo-zigbuild || { apt-get update \
+RUN . /target.env; [ "$BUILD" = native ] || command -v cargo-zigbuild || { apt-get update \
  && apt-get install -y --no-install-recommends python3-pip && scripts/install-zig; }
 # Without rustup, the build image must have the target or the source of the standard library.
-RUN . /target.env; ! command -v rustup || rustup target add "$CPU-unknown-linux-musl"
-COPY --from=auditable /auditable/bin /usr/local/bin
+RUN . /target.env; [ "$BUILD" = native ] || ! command -v rustup || rustup target add "$CPU-unknown-linux-musl"
+RUN . /target.env; [ "$BUILD" = native ] || cargo install --locked --root /usr/local cargo-auditable@0.7.7
 # With whole-program optimisation, the binary takes longer to compile and is smaller.
 ENV CARGO_PROFILE_DIST_LTO=fat CARGO_PROFILE_DIST_CODEGEN_UNITS=1 CARGO_PROFILE_DIST_DEBUG=false
 COPY Cargo.toml Cargo.lock ./
@@ -45,8 +49,8 @@ COPY licenses licenses
 # Without the tables of tests and benchmarks, whose files are not here.
 RUN . /target.env && sed -i '/^\[\[/,/^$/d' Cargo.toml \
  && mkdir src && touch src/lib.rs && echo 'fn main() {}' | tee build.rs > src/main.rs \
- && mkdir /out && scripts/notices > /out/THIRD-PARTY-NOTICES \
- && scripts/build-release "$ARCH"
+ && mkdir /out && scripts/notices "$BUILD" > /out/THIRD-PARTY-NOTICES \
+ && scripts/build-release "$BUILD"
 
 FROM dependencies AS build
 COPY build.rs ./
@@ -59,7 +63,7 @@ COPY LICENSE /out/
 ARG QUORUMGATE_REVISION
 # The copied files are older than the empty ones that cargo has compiled.
 RUN . /target.env && touch build.rs src/lib.rs src/main.rs \
- && binary=$(scripts/build-release "$ARCH") && cp "$binary" /out/
+ && binary=$(scripts/build-release "$BUILD") && cp "$binary" /out/
 
 # An unpacked release archive has all three files. They are patterns, because the repository has no binary.
 FROM scratch AS ready

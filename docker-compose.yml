@@ -11,7 +11,7 @@ x-built: &built
   pull_policy: missing
   build:
     context: .
-    args: [QUORUMGATE_REVISION, RUST_VERSION]
+    args: [QUORUMGATE_REVISION, RUST_VERSION, "BUILD_PROFILE=${GATE_BUILD_PROFILE:-release}"]
 
 # The containers write only to their volumes, and need no privileges.
 x-confined: &confined

@@ -73,7 +73,7 @@ def without_libraries(files: dict[str, tuple[int, int, int]]) -> dict[str, tuple
 
 
 def builds_without_buildkit() -> None:
-    """the legacy builder makes an image with the same files, owners and modes"""
+    """the legacy builder and the dist profile make an image with the same files, owners and modes"""
     # Only to save time, this build of the source is not optimised.
     config = "profile.dist = { opt-level = 0, package.quorumgate.opt-level = 0 }"
     base = f"FROM rust:{os.environ['RUST_VERSION']}-bookworm\nRUN mkdir /.cargo && echo {config} > /.cargo/config.toml"
