@@ -74,12 +74,12 @@ fn describe_deletion(response: Response, dry_run: bool) -> Result<Answer, Failur
     drop(response);
     let groups = list.groups.as_deref().unwrap_or_default();
     let verb = if dry_run { "would delete" } else { "deleted" };
-    let last = match (list.warning.as_deref(), groups.len()) {
+    let total = match (list.warning.as_deref(), groups.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
         (None, count) => format!("{verb} {count} groups"),
     };
-    let out = groups.iter().map(|group| &*group.line).chain([&*last, "\n"]).collect::<String>();
+    let out = groups.iter().map(|group| &*group.line).chain([&*total, "\n"]).collect::<String>();
     Ok(match schedule_note(&list) {
         Some(note) => Answer::with_notice(out, 0, &note),
         None => Answer::ok(out),
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn listing_the_deleted_groups_takes_little_memory() {
-        let groups = [r#"{"labels":{"job":"etl","run":"0123456789"}}"#; 4000].join(",");
+        let groups = vec![r#"{"labels":{"job":"etl","run":"0123456789"}}"#; 4000].join(",");
         let response = Response {
             endpoint: String::new(),
             status: StatusCode::OK,
