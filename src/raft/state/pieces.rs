@@ -23,6 +23,7 @@ pub(in crate::raft) enum WriteError {
     Failed(storage::Error),
     /// A piece needs these bytes, and they are not free.
     Memory(u64),
+    Cancelled,
 }
 
 /// Writes the entire state to an empty database.
@@ -30,15 +31,17 @@ pub(in crate::raft) fn write_all(
     db: &mut StateDb,
     view: &View,
     last_applied: &LastApplied,
+    is_cancelled: impl FnMut() -> bool,
 ) -> Result<(), WriteError> {
     let changes = view.items().map(|item| (item.key.into(), Some(item.value.into())));
-    memory::releasing_eagerly(|| write_changes(db, changes, last_applied))
+    memory::releasing_eagerly(|| write_changes(db, changes, last_applied, is_cancelled))
 }
 
 pub(super) fn write_changes(
     db: &mut StateDb,
     changes: impl Iterator<Item = storage::Change>,
     last_applied: &LastApplied,
+    mut is_cancelled: impl FnMut() -> bool,
 ) -> Result<(), WriteError> {
     let mut pieces = Pieces::new(changes, last_applied);
     loop {
@@ -49,6 +52,9 @@ pub(super) fn write_changes(
             count /= 2;
         }
         let Some((piece, bytes)) = pieces.next(count) else { return Ok(()) };
+        if is_cancelled() {
+            return Err(WriteError::Cancelled);
+        }
         let needed = db.page_memory(piece.len()) + (COPIES * bytes) as u64;
         if !memory::is_plentiful(needed) {
             db.drop_cache().map_err(WriteError::Failed)?;

@@ -89,6 +89,7 @@ impl RaftStateMachine<TypeConfig> for StateStore {
             snapshots.adopt(data);
             fault_injection::at(FailPoint::SnapshotInstallAfter)
         };
+        self.writer.cancel_rebuild();
         drop(self.builders.write().await);
         let writer = self.writer.clone();
         blocking::spawn_blocking(move || writer.rebuild_after(install)).await?

@@ -54,6 +54,8 @@ enum WriterCommand {
 pub(in crate::raft) struct StateWriter {
     commands: SyncSender<WriterCommand>,
     up: Arc<AtomicBool>,
+    /// Whether the state is about to be replaced.
+    is_obsolete: Arc<AtomicBool>,
     thread: Arc<Mutex<Option<JoinHandle<()>>>>,
 }
 
@@ -83,17 +85,24 @@ impl StateWriter {
             lacks_memory: None,
             retry_at: Instant::now(),
             up: Arc::clone(&up),
+            is_obsolete: Arc::default(),
         };
+        let is_obsolete = Arc::clone(&thread.is_obsolete);
         let builder = std::thread::Builder::new().name("state-db".to_owned());
         let handle = builder.spawn(move || thread.run(&incoming))?;
-        Ok(StateWriter { commands, up, thread: Arc::new(Mutex::new(Some(handle))) })
+        Ok(StateWriter { commands, up, is_obsolete, thread: Arc::new(Mutex::new(Some(handle))) })
     }
 
     /// A writer without a thread or database.
     #[cfg(test)]
     pub(in crate::raft) fn absent() -> StateWriter {
         let (commands, _) = sync_channel(COMMANDS_MAX);
-        StateWriter { commands, up: Arc::default(), thread: Arc::default() }
+        StateWriter {
+            commands,
+            up: Arc::default(),
+            is_obsolete: Arc::default(),
+            thread: Arc::default(),
+        }
     }
 
     /// Whether the database is working.
@@ -112,6 +121,11 @@ impl StateWriter {
             // An error means that the thread has ended, which leaves nothing to wait for.
             let _ended = finished.await;
         }
+    }
+
+    /// Stops rebuilding the database, which can take minutes, until [`Self::rebuild_after`] is called.
+    pub(super) fn cancel_rebuild(&self) {
+        self.is_obsolete.store(true, Ordering::Relaxed);
     }
 
     /// Closes the database, calls `replace`, and then has the database rebuilt from the new state. Blocks.
@@ -161,6 +175,7 @@ struct Thread {
     lacks_memory: Option<u64>,
     retry_at: Instant,
     up: Arc<AtomicBool>,
+    is_obsolete: Arc<AtomicBool>,
 }
 
 impl Thread {
@@ -170,6 +185,7 @@ impl Thread {
             let command = self.wait(commands, interval);
             if let Ok(WriterCommand::Rebuild { closed, replaced }) = &command {
                 self.db = None;
+                self.is_obsolete.store(false, Ordering::Relaxed);
                 // After a failure the replica exits, and its next start needs the old files.
                 if closed.send(()).is_err() || replaced.recv().is_err() {
                     return;
@@ -243,7 +259,7 @@ impl Thread {
             }
             let Some(db) = &mut self.db else { return };
             self.written_index = last_applied.index();
-            write_changes(db, dirty.encode(), &last_applied)
+            write_changes(db, dirty.encode(), &last_applied, || false)
         };
         if let Err(err) = written {
             self.handle_write_error(err);
@@ -254,6 +270,10 @@ impl Thread {
         let needed = match err {
             WriteError::Failed(err) => return self.handle_failure(&err),
             WriteError::Memory(needed) => needed,
+            WriteError::Cancelled => {
+                self.retry_at = Instant::now() + RECREATE_PAUSE;
+                return self.up.store(false, Ordering::Relaxed);
+            }
         };
         if self.lacks_memory.replace(needed).is_none() {
             tracing::warn!(
@@ -338,7 +358,8 @@ impl Thread {
         // Change tracking restarts with the state that is written.
         let Some((dirty, last_applied)) = self.machine.take_changes() else { return };
         let view = dirty.into_view();
-        match write_all(&mut db, &view, &last_applied) {
+        match write_all(&mut db, &view, &last_applied, || self.is_obsolete.load(Ordering::Relaxed))
+        {
             Ok(()) => {
                 self.overhead = db.bytes_on_disk().saturating_sub(2 * view.state_bytes());
                 self.db = Some(db);
@@ -407,6 +428,7 @@ mod tests {
         };
         let directory = storage::Snapshots::open(&data_dir.snapshots()).unwrap();
         let mut thread = Thread {
+            is_obsolete: Arc::default(),
             snapshots: Arc::new(Snapshots::new(directory, [7; 16], None)),
             db: Some(StateDb::recreate(&data_dir).unwrap()),
             data_dir,

@@ -133,15 +133,15 @@ fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let dir = tempfile::tempdir().unwrap();
     let folder = DataDir::lock(dir.path()).unwrap();
     let mut db = StateDb::recreate(&folder).unwrap();
-    write_all(&mut db, &view, &last_applied).unwrap();
+    write_all(&mut db, &view, &last_applied, || false).unwrap();
     drop(db);
     let (db, checkpoint) = content::load_state(&folder, [7; 16]).unwrap();
     assert_eq!(checkpoint.unwrap().store.view().digest(), view.digest());
     drop(db);
 
     let mut db = StateDb::recreate(&folder).unwrap();
-    let all = view.items().map(|item| (item.key.into(), Some(item.value.into())));
-    db.write(all.collect()).unwrap();
+    let mut pieces = 0..;
+    write_all(&mut db, &view, &last_applied, || pieces.next() == Some(1)).unwrap_err();
     db.flush().unwrap();
     drop(db);
     let (db, checkpoint) = content::load_state(&folder, [7; 16]).unwrap();
@@ -161,7 +161,7 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
         drop((log, parts));
         let mut db = StateDb::recreate(&lock).unwrap();
         let last_applied = LastApplied { log_id: Some(applied), ..LastApplied::default() };
-        write_all(&mut db, &GroupStore::new([7; 16]).view(), &last_applied).unwrap();
+        write_all(&mut db, &GroupStore::new([7; 16]).view(), &last_applied, || false).unwrap();
         db.flush().unwrap();
         drop(db);
 
