@@ -5,12 +5,22 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::time::Instant;
 
-use super::budget::{Lease, RELIEF_TIME, Use, limit, resident, wait_until};
+use super::budget::{Lease, RELIEF_TIME, Use, is_waiting, limit, resident, wait_until};
 use super::levels::Limit;
+
+/// Unlike `fits`, this omits the leases of requests: a reader keeps its lease after it has allocated.
+fn writes_fit(level: fn(Limit) -> u64) -> bool {
+    resident() + Use::Writing.leased() <= level(limit())
+}
+
+/// Whether a write waits so near the limit that even fast readers must release their copies of the state.
+pub(crate) fn is_running_out() -> bool {
+    is_waiting(Use::Writing) && !writes_fit(Limit::for_entries)
+}
 
 /// Waits for the caches to make room for all writes, but no longer. Returns whether there is room.
 pub(crate) fn wait_for_room(level: fn(Limit) -> u64) -> bool {
-    let has_room = || resident() + Use::Writing.leased() <= level(limit());
+    let has_room = || writes_fit(level);
     has_room() || wait_until(Use::Writing, Instant::now() + RELIEF_TIME, has_room)
 }
 

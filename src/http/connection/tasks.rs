@@ -10,7 +10,7 @@ use tokio::task::{AbortHandle, Id, JoinSet};
 use super::activity::Activity;
 use super::client_log::warn_about_client;
 use super::listener::Peer;
-use crate::memory::{self, Limit, Use};
+use crate::memory::{self, Use};
 
 /// During how many shortages, of about 0.1 s, a client may keep others waiting: before its first request,
 /// and for each request.
@@ -67,13 +67,12 @@ impl Tasks {
         loop {
             memory::next_shortage().await;
             self.join_finished();
-            let is_urgent =
-                !memory::fits(0, Limit::for_entries) && memory::is_waiting(Use::Writing);
+            let is_urgent = memory::is_running_out();
             for Client { task, peer, activity, delay } in self.clients.values_mut() {
                 let holds_up = held_up_by(activity).iter().copied().any(memory::is_waiting);
                 if holds_up && delay.is_too_long(activity, is_urgent) {
                     task.abort();
-                    warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer);
+                    warn_about_client!(*peer, "", "closed a slow connection: memory is short", source = %peer, urgent = is_urgent);
                 }
             }
         }
