@@ -29,7 +29,7 @@ impl GroupStore {
             }
             (job.groups > 0).then_some(job)
         });
-        self.jobs = Chunked::from_sorted(remaining.collect());
+        self.jobs = Chunked::from_sorted(remaining);
     }
 
     /// Adds the change in the totals since `before` to the usage of the job of `key`.

@@ -116,7 +116,7 @@ fn is_boundary<E: Entry>(before: &E, entry: &E) -> bool {
 }
 
 /// Splits sorted entries into chunks at their boundaries.
-fn split<E: Entry>(run: Vec<E>) -> Vec<Arc<Chunk<E>>> {
+fn split<E: Entry>(run: impl IntoIterator<Item = E>) -> Vec<Arc<Chunk<E>>> {
     let mut chunks = Vec::new();
     let mut entries: Vec<E> = Vec::new();
     let mut close = |mut entries: Vec<E>| {
@@ -147,9 +147,10 @@ fn into_pages<E: Entry>(chunks: Vec<Arc<Chunk<E>>>) -> Vec<Arc<Page<E>>> {
 
 impl<E: Entry> Chunked<E> {
     /// Builds a list from entries that are sorted and have unique keys.
-    pub(crate) fn from_sorted(entries: Vec<E>) -> Self {
-        let len = entries.len();
-        Chunked { pages: Arc::new(into_pages(split(entries))), len }
+    pub(crate) fn from_sorted(entries: impl IntoIterator<Item = E>) -> Self {
+        let chunks = split(entries);
+        let len = chunks.iter().map(|chunk| chunk.entries.len()).sum();
+        Chunked { pages: Arc::new(into_pages(chunks)), len }
     }
 
     pub(crate) fn version(&self) -> Version<E> {

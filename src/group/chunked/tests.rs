@@ -33,7 +33,7 @@ fn shape(list: &Chunked<Item>) -> Vec<Vec<Item>> {
 
 /// Compares with the list built from scratch, and each filled cache with its chunk.
 fn check(list: &Chunked<Item>, expected: &BTreeMap<u32, Item>) {
-    let fresh = Chunked::from_sorted(expected.values().cloned().collect());
+    let fresh = Chunked::from_sorted(expected.values().cloned());
     assert_eq!(shape(list), shape(&fresh));
     assert_eq!(list.len(), expected.len());
     assert_eq!(list.is_empty(), expected.is_empty());
@@ -109,7 +109,7 @@ proptest! {
 fn an_insertion_has_the_same_result_with_any_hint() {
     let item = |key| Item { key, opens: key % 6 == 0, fills: false };
     let items: BTreeMap<_, _> = (1..30).map(|half| (2 * half, item(2 * half))).collect();
-    let list = Chunked::from_sorted(items.values().cloned().collect());
+    let list = Chunked::from_sorted(items.values().cloned());
     assert_eq!(list.pages.len(), 2);
     let positions = (0..3).flat_map(|page| (0..9).map(move |chunk| Position { page, chunk }));
     let hints: Vec<_> =
@@ -133,7 +133,8 @@ fn an_insertion_has_the_same_result_with_any_hint() {
 
 #[test]
 fn a_change_keeps_the_caches_of_other_chunks() {
-    let items = (0..100).map(|key| Item { key, opens: key % 10 == 0, fills: false }).collect();
+    let items: Vec<_> =
+        (0..100).map(|key| Item { key, opens: key % 10 == 0, fills: false }).collect();
     let mut list = Chunked::from_sorted(items);
     let fill = |list: &Chunked<Item>| {
         list.chunks().for_each(|c| {

@@ -4,16 +4,16 @@
 //! The leader uses them before it proposes a change. No outcome of applying depends on them.
 
 /// For a group: its two allocations, and its entries in the lists and the state database.
-pub(crate) const GROUP_BYTES: u64 = 360;
+pub(crate) const GROUP_BYTES: u64 = 392;
 /// For the deadlines of a group: their allocation, and their entry in the queue.
 pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.
-const NAME_BYTES: u64 = 84;
+const NAME_BYTES: u64 = 92;
 pub(crate) const LIST_BYTES: u64 = 290;
 /// For a shape: its allocation, and its entry in the table.
 pub(crate) const SHAPE_BYTES: u64 = 120;
 /// For a family of a group: its entries in the group and among the members of its name.
-const FAMILY_BYTES: u64 = 108;
+const FAMILY_BYTES: u64 = 100;
 /// For a series: its entry in a hash table that is three quarters full.
 const SERIES_BYTES: u64 = 22;
 
@@ -33,6 +33,13 @@ pub(crate) struct Footprint {
     pub(crate) deletion: u64,
     /// What a list of all groups takes.
     pub(crate) listing: u64,
+}
+
+impl Footprint {
+    /// What removing this many families from their groups would copy.
+    pub(crate) fn removal(&self, families: usize) -> u64 {
+        deletion(0, families as u64, families as u64).min(self.deletion)
+    }
 }
 
 /// The size of some families.
@@ -77,6 +84,11 @@ pub(crate) fn shared(bytes: usize) -> u64 {
 
 pub(crate) fn name(name: &str) -> u64 {
     NAME_BYTES + shared(name.len())
+}
+
+/// What a deletion copies while readers keep the state: the lists of groups, of names and of their members.
+pub(crate) fn deletion(groups: u64, families: u64, member_lists: u64) -> u64 {
+    groups * 96 + families * 24 + member_lists * (NAME_BYTES + LIST_BYTES)
 }
 
 /// The memory of a family without its shape, given that of its values.

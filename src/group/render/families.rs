@@ -84,10 +84,10 @@ impl<'v> FamilyWriter<'v> {
     ) -> impl Iterator<Item = &'v StoredFamily> {
         entry.into_iter().flat_map(move |entry| {
             let members = entry.members.iter();
-            let mark = |member: &&FamilyMember| member.mark.into();
+            let slot = |member: &&FamilyMember| member.slot.into();
             self.of_members(
                 entry,
-                fault_injection::shuffle_if_enabled(Bug::HashOrder, members, mark),
+                fault_injection::shuffle_if_enabled(Bug::HashOrder, members, slot),
             )
         })
     }
@@ -105,7 +105,7 @@ impl<'v> FamilyWriter<'v> {
         chunk.cache().info(|| {
             let mut helps = self.of_members(entry, chunk.entries()).map(|it| &it.shape.help);
             ChunkInfo {
-                needs_escaping: chunk.entries().iter().any(|member| member.needs_escaping),
+                needs_escaping: chunk.entries().iter().any(FamilyMember::needs_escaping),
                 help: helps.find(|help| !help.is_empty()).cloned(),
             }
         })

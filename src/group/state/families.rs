@@ -4,7 +4,7 @@
 //! alone.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU16, Ordering};
 
 use super::Groups;
 use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
@@ -41,7 +41,7 @@ fn opens_chunk(mark: u32, weight: u64) -> bool {
 /// Splits the members of a chunk into parts of equal length. The lengths of chunks vary widely, and a
 /// change is most likely to hit a long one.
 pub(crate) fn parts(members: &[FamilyMember]) -> impl Iterator<Item = &[FamilyMember]> {
-    let weights = members.iter().map(|it| usize::from(it.weight.min(PART_WEIGHT / MEMBERS_MIN)));
+    let weights = members.iter().map(|it| usize::from(it.weight().min(PART_WEIGHT / MEMBERS_MIN)));
     let count = (weights.sum::<usize>() + usize::from(PART_WEIGHT / 2)) / usize::from(PART_WEIGHT);
     members.chunks(members.len().div_ceil(count.max(1)).max(1))
 }
@@ -52,24 +52,31 @@ pub(crate) struct FamilyMember {
     key: Arc<GroupingKey>,
     pub(crate) slot: Slot,
     /// Where the family was last found among those of the group.
-    position: AtomicU32,
-    /// The hash of the grouping key that decides chunk boundaries.
-    pub(crate) mark: u32,
-    pub(crate) weight: u16,
-    /// Whether a metric or label name is outside the legacy character set.
-    pub(crate) needs_escaping: bool,
+    position: AtomicU16,
+    /// The weight and two flags. They are packed because a deletion may copy all members.
+    bits: u16,
 }
 
 impl FamilyMember {
-    pub(crate) fn new(family: &StoredFamily, slot: Slot, mark: u32) -> FamilyMember {
-        FamilyMember {
-            key: Arc::clone(&family.key),
-            slot,
-            position: AtomicU32::new(0),
-            mark,
-            weight: weight(&family.content.values),
-            needs_escaping: family.needs_escaping(),
-        }
+    const OPENS_CHUNK: u16 = 1 << 14;
+    const NEEDS_ESCAPING: u16 = 1 << 15;
+
+    /// `mark` is the hash of the grouping key that decides chunk boundaries.
+    fn new(family: &StoredFamily, slot: Slot, mark: u32) -> FamilyMember {
+        let weight = weight(&family.content.values);
+        let bits = weight
+            + Self::OPENS_CHUNK * u16::from(opens_chunk(mark, weight.into()))
+            + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping());
+        FamilyMember { key: Arc::clone(&family.key), slot, position: AtomicU16::new(0), bits }
+    }
+
+    pub(crate) fn weight(&self) -> u16 {
+        self.bits & !(Self::OPENS_CHUNK | Self::NEEDS_ESCAPING)
+    }
+
+    /// Whether a metric or label name is outside the legacy character set.
+    pub(crate) fn needs_escaping(&self) -> bool {
+        self.bits & Self::NEEDS_ESCAPING != 0
     }
 
     /// The member's family, given its name and the groups of the same state.
@@ -79,7 +86,7 @@ impl FamilyMember {
         let guess = self.position.load(Ordering::Relaxed) as usize;
         let position = group.position(name.as_bytes(), guess)?;
         if position != guess {
-            self.position.store(u32::try_from(position).unwrap_or(0), Ordering::Relaxed);
+            self.position.store(u16::try_from(position).unwrap_or(0), Ordering::Relaxed);
         }
         group.families.get(position)
     }
@@ -87,7 +94,7 @@ impl FamilyMember {
 
 impl Clone for FamilyMember {
     fn clone(&self) -> Self {
-        let position = AtomicU32::new(self.position.load(Ordering::Relaxed));
+        let position = AtomicU16::new(self.position.load(Ordering::Relaxed));
         FamilyMember { key: Arc::clone(&self.key), position, ..*self }
     }
 }
@@ -101,11 +108,11 @@ impl Entry for FamilyMember {
     }
 
     fn opens_chunk(&self) -> bool {
-        opens_chunk(self.mark, self.weight.into())
+        self.bits & Self::OPENS_CHUNK != 0
     }
 
     fn fills_chunk(&self) -> bool {
-        self.weight == CHUNK_WEIGHT
+        self.weight() == CHUNK_WEIGHT
     }
 }
 
@@ -144,7 +151,7 @@ impl Members {
                 Some(std::mem::replace(one, member))
             }
             Members::One(one) => {
-                *self = Members::List(Chunked::from_sorted(vec![one.clone()]));
+                *self = Members::List(Chunked::from_sorted([one.clone()]));
                 self.insert(member, hint)
             }
         }
@@ -187,21 +194,24 @@ impl FamilyEntry {
 
     /// Its memory, without that of each member.
     pub(crate) fn memory(&self) -> u64 {
-        footprint::name(&self.name)
-            + if matches!(self.members, Members::One(_)) { 0 } else { footprint::LIST_BYTES }
+        footprint::name(&self.name) + self.lists() * footprint::LIST_BYTES
+    }
+
+    fn lists(&self) -> u64 {
+        matches!(self.members, Members::List(_)).into()
     }
 
     fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
-        self.weight += u64::from(member.weight);
-        self.escaped += u64::from(member.needs_escaping);
+        self.weight += u64::from(member.weight());
+        self.escaped += u64::from(member.needs_escaping());
         if let Some(old) = self.members.insert(member, hint) {
             self.subtract(&old);
         }
     }
 
     fn subtract(&mut self, member: &FamilyMember) {
-        self.weight -= u64::from(member.weight);
-        self.escaped -= u64::from(member.needs_escaping);
+        self.weight -= u64::from(member.weight());
+        self.escaped -= u64::from(member.needs_escaping());
     }
 }
 
@@ -232,6 +242,8 @@ pub(crate) struct Families {
     name_hint: Hint,
     /// The memory of the entries, without their members.
     pub(super) memory: u64,
+    /// The number of entries whose members are a list.
+    pub(super) lists: u64,
 }
 
 impl Families {
@@ -282,8 +294,10 @@ impl Families {
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
             let entry = Arc::make_mut(entry);
             self.memory -= entry.memory();
+            self.lists -= entry.lists();
             entry.put(member(), &mut self.member_hint);
             self.memory += entry.memory();
+            self.lists += entry.lists();
             entry.kind = shape.kind;
             if let Some(help) =
                 shape.shareable_help().filter(|it| !Arc::ptr_eq(&entry.some_help, it))
@@ -296,17 +310,14 @@ impl Families {
                 name: Arc::clone(&shape.name),
                 some_help: shape.shareable_help().cloned().unwrap_or_default(),
                 kind: shape.kind,
-                members: Members::One(FamilyMember {
-                    weight: 0,
-                    needs_escaping: false,
-                    ..member()
-                }),
+                members: Members::One(FamilyMember { bits: 0, ..member() }),
                 weight: 0,
                 escaped: 0,
                 mark: name_mark(),
             };
             entry.put(member(), &mut self.member_hint);
             self.memory += entry.memory();
+            self.lists += entry.lists();
             self.list.insert(Arc::new(entry));
         }
     }
@@ -327,6 +338,7 @@ impl Families {
             && let Some(entry) = self.list.remove(name)
         {
             self.memory -= entry.memory();
+            self.lists -= entry.lists();
         }
     }
 
@@ -338,14 +350,13 @@ impl Families {
             }
             entry.members.iter().find(|member| keep(member.slot))?;
             let mut rest = FamilyEntry::clone(entry);
-            let mut members = Vec::new();
-            for member in entry.members.iter() {
-                if keep(member.slot) { members.push(member.clone()) } else { rest.subtract(member) }
-            }
-            rest.members = Members::List(Chunked::from_sorted(members));
+            entry.members.iter().filter(|it| !keep(it.slot)).for_each(|it| rest.subtract(it));
+            let kept = entry.members.iter().filter(|it| keep(it.slot));
+            rest.members = Members::List(Chunked::from_sorted(kept.cloned()));
             Some(Arc::new(rest))
         };
-        self.list = Chunked::from_sorted(self.list.iter().filter_map(retained).collect());
+        self.list = Chunked::from_sorted(self.list.iter().filter_map(retained));
         self.memory = self.list.iter().map(|entry| entry.memory()).sum();
+        self.lists = self.list.iter().map(|entry| entry.lists()).sum();
     }
 }

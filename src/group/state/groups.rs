@@ -101,8 +101,7 @@ impl Groups {
     pub(crate) fn retain(&mut self, keep: impl Fn(Slot) -> bool) {
         let before = std::mem::take(&mut self.sorted);
         let is_kept = |listed: &&Listed| keep(listed.slot) || self.take(listed.slot).is_none();
-        let kept = before.iter().filter(is_kept).cloned().collect();
-        self.sorted = Chunked::from_sorted(kept);
+        self.sorted = Chunked::from_sorted(before.iter().filter(is_kept).cloned());
     }
 
     fn slot_mut(&mut self, slot: Slot) -> Option<&mut (u64, Option<Arc<Group>>)> {

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::group::change::JobLimits;
 use crate::group::chunked::Chunked;
-use crate::group::model::footprint::Footprint;
+use crate::group::model::footprint::{self, Footprint};
 use crate::group::model::{BatchFormat, HashKey, Hashes, Slot};
 
 /// The replicated state: all groups, their indexes and the deduplication window.
@@ -92,7 +92,7 @@ impl GroupStore {
                 + self.shapes.memory
                 + self.families.memory,
             largest_write: self.group_memory.largest_write(),
-            deletion: family_items * 24 + groups * 128,
+            deletion: jobs + footprint::deletion(groups, family_items, self.families.lists),
             listing: groups * 24,
             ..self.recent.footprint()
         }

@@ -56,7 +56,7 @@ impl JobUsage {
             })
         };
         let by_job = groups.chunk_by(|a, b| a.key.job() == b.key.job());
-        Chunked::from_sorted(by_job.filter_map(job_usage).collect())
+        Chunked::from_sorted(by_job.filter_map(job_usage))
     }
 }
 

@@ -42,6 +42,26 @@ fn the_estimate_follows_the_allocations() {
     }
 }
 
+#[test]
+fn the_estimate_covers_a_deletion_while_a_reader_keeps_the_state() {
+    let path = |n| format!("j/i={n}");
+    let shapes: [(&str, &dyn Fn(u32) -> Change); 5] = [
+        ("empty", &|n| put(&path(n), "")),
+        ("small", &|n| put(&path(n), &lines(5, |i| format!("m{i} 1\n")))),
+        ("jobs", &|n| put(&format!("j{n}"), "m 1\n")),
+        ("series", &|n| put(&path(n), &counters(0..10, 1))),
+        ("few members", &|n| put(&path(n), &lines(5, |i| format!("m{}_{i} 1\n", n / 10)))),
+    ];
+    for (name, change) in shapes {
+        let mut store = Fixture::with((0..1200).map(change)).store;
+        let (_reader, estimate) = (store.view(), store.footprint().deletion);
+        let some = store.groups.iter().filter(|it| it.slot % 10 == 0).cloned().collect();
+        let ((), memory) = measure(|| store.remove_in_one_pass(some));
+        let percent = 100 * estimate / memory.peak as u64;
+        assert!((100..200).contains(&percent), "{name}: {percent} %");
+    }
+}
+
 /// Counts the bytes of a body, and has no memory for caches.
 struct Counter(usize);
 

@@ -178,9 +178,9 @@ pub(crate) fn assert_index(store: &GroupStore) {
             let entry = store.families.get(family.name()).unwrap();
             let member = entry.members.iter().find(|it| it.slot == group.slot).unwrap();
             assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));
-            assert_eq!(member.weight, weight(&family.content.values));
+            assert_eq!(member.weight(), weight(&family.content.values));
             assert_eq!(
-                (member.needs_escaping, entry.kind),
+                (member.needs_escaping(), entry.kind),
                 (family.needs_escaping(), family.kind())
             );
             for it in store.hashes.series(&group.key, family.packed().shape, &mut Vec::new()) {
@@ -225,7 +225,10 @@ pub(crate) fn assert_index(store: &GroupStore) {
                     .key())
         );
         assert!(!entry.is_large() || entry.members.chunks().next().is_some());
-        assert_eq!(entry.weight, entry.members.iter().map(|m| u64::from(m.weight)).sum::<u64>());
-        assert_eq!(entry.needs_escaping(), entry.members.iter().any(|m| m.needs_escaping));
+        assert_eq!(entry.weight, entry.members.iter().map(|m| u64::from(m.weight())).sum::<u64>());
+        assert_eq!(
+            entry.needs_escaping(),
+            entry.members.iter().any(super::state::FamilyMember::needs_escaping)
+        );
     }
 }

@@ -29,7 +29,7 @@ impl Capacity {
         WINDOW_BYTES.min(self.limit.0 / 8)
     }
 
-    /// What is kept for writing and deleting.
+    /// What is kept for writing and deleting, which can overlap.
     pub(in crate::raft) fn work(&self) -> u64 {
         self.limit.reserve() / 4
     }
@@ -42,14 +42,15 @@ impl Capacity {
             largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
         groups
             + window.saturating_sub(self.window())
-            + largest_write.max(deletion).saturating_sub(self.work())
+            + (largest_write + deletion).saturating_sub(self.work())
     }
 
     /// How large [`Capacity::used`] may get.
     pub(crate) fn total(&self) -> u64 {
         let estimated = self.limit.for_state() - self.window() / 2;
-        let left = |measured: u64| measured.saturating_sub(self.state.groups + self.state.window);
-        self.measured.map_or(estimated, |it| estimated.min(self.used() + left(it))).max(1)
+        let measured =
+            self.measured.map(|it| it.saturating_sub(self.state.window.min(self.window())));
+        measured.map_or(estimated, |it| estimated.min(it.max(self.used()))).max(1)
     }
 
     pub(in crate::raft) fn free(&self) -> u64 {
