@@ -62,6 +62,7 @@ fn dispatch() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+    server::configure_allocator(&settings);
     server::start_telemetry(settings.log());
     log_variables(&variables);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);

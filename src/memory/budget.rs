@@ -24,8 +24,8 @@ pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
 /// The last measurement, plus all that [`is_plentiful`] has been asked for since.
 static ASSUMED: AtomicU64 = AtomicU64::new(0);
-/// The calls of [`releasing_eagerly`] in progress.
-static EAGER_CALLS: AtomicU64 = AtomicU64::new(0);
+/// The number of [`EagerRelease`] guards.
+static EAGER_GUARDS: AtomicU64 = AtomicU64::new(0);
 /// By [`Use`]: the leased bytes, and the number of waiters.
 static LEASED: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
 static WAITERS: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
@@ -47,7 +47,7 @@ pub(super) fn resident() -> u64 {
     if let Some(mut is_eager) = IS_EAGER.try_lock() {
         let is_near = used + leased() + limit().reserve() / if *is_eager { 2 } else { 3 }
             > limit().for_state();
-        let is_wanted = is_near || EAGER_CALLS.load(Relaxed) > 0;
+        let is_wanted = is_near || EAGER_GUARDS.load(Relaxed) > 0;
         if std::mem::replace(&mut *is_eager, is_wanted) != is_wanted {
             allocator::set_eager(is_wanted);
         }
@@ -55,14 +55,22 @@ pub(super) fn resident() -> u64 {
     used
 }
 
-/// Runs work that frees memory so fast that the allocator's free pages would be much of the peak.
-pub(crate) fn releasing_eagerly<T>(work: impl FnOnce() -> T) -> T {
-    EAGER_CALLS.fetch_add(1, Relaxed);
-    resident();
-    let result = work();
-    EAGER_CALLS.fetch_sub(1, Relaxed);
-    resident();
-    result
+/// Held during work that frees memory so fast that the allocator's free pages would be much of the peak.
+pub(crate) struct EagerRelease(());
+
+impl EagerRelease {
+    pub(crate) fn begin() -> EagerRelease {
+        EAGER_GUARDS.fetch_add(1, Relaxed);
+        resident();
+        EagerRelease(())
+    }
+}
+
+impl Drop for EagerRelease {
+    fn drop(&mut self) {
+        EAGER_GUARDS.fetch_sub(1, Relaxed);
+        resident();
+    }
 }
 
 /// The memory that may be about to be allocated. Connections last long and have mostly allocated theirs,
@@ -154,7 +162,7 @@ pub(crate) enum Shortage {
 #[derive(Debug)]
 pub(crate) struct Lease {
     used_for: Use,
-    bytes: u64,
+    pub(super) bytes: u64,
 }
 
 impl Lease {

@@ -37,6 +37,11 @@ impl Limit {
         self.0 - self.reserve() / 4
     }
 
+    /// An entry that would exceed this in one step waits until readers are disconnected.
+    pub(crate) fn for_large_entries(self) -> u64 {
+        self.0 - self.reserve() / 6
+    }
+
     /// What each use of memory always gets, so that none can lock out another.
     pub(crate) fn guaranteed(self) -> u64 {
         self.reserve() / 16

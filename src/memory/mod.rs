@@ -12,9 +12,9 @@ mod monitor;
 mod writes;
 
 pub(crate) use budget::{
-    Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit,
-    releasing_eagerly, set_state,
+    EagerRelease, Lease, Shortage, Spare, Use, fits, is_plentiful, is_short, is_waiting, limit,
+    set_state,
 };
 pub(crate) use levels::Limit;
-pub(crate) use monitor::{Monitor, measured_capacity, next_shortage};
-pub(crate) use writes::{is_running_out, make_room, wait_for_room};
+pub(crate) use monitor::{Monitor, limit_arenas, measured_capacity, next_shortage};
+pub(crate) use writes::{is_running_out, make_room, wait_for_readers, wait_for_room};

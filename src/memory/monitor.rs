@@ -84,6 +84,16 @@ impl Monitor {
     }
 }
 
+/// Trades CPU time for less fragmentation, if `--limits.memory` is low enough to be reached.
+pub(crate) fn limit_arenas(flag: Option<u64>) {
+    /// With more memory, most loads reach another default limit first.
+    const LIMIT_BYTES_MAX: u64 = 8 << 30;
+    let limit = flag.or_else(|| LimitFiles::new(Path::new("/")).limit());
+    if limit.is_some_and(|bytes| (1..=LIMIT_BYTES_MAX).contains(&bytes)) {
+        allocator::use_one_arena();
+    }
+}
+
 fn set_limit(bytes: Option<u64>) {
     if let Some(bytes) = bytes.filter(|it| (1..Limit::NONE.0).contains(it))
         && LIMIT.swap(bytes, Relaxed) != bytes

@@ -44,3 +44,49 @@ pub(crate) fn make_room(bytes: u64) -> Lease {
     }
     lease
 }
+
+/// Waits until there is room for `lease`, or readers and other writes have released their copies of the
+/// state. Slowing down does not help with work that takes much memory in one step.
+pub(crate) fn wait_for_readers(lease: &Lease) {
+    /// Long enough to disconnect readers, and shorter than the default timeout of a push.
+    const ROUNDS: usize = 3;
+    if lease.bytes <= limit().reserve() / 8 || resident() >= limit().0 {
+        return;
+    }
+    for _ in 0..ROUNDS {
+        let is_alone = Use::Reading.leased() + Use::Writing.leased() == lease.bytes;
+        if is_alone || wait_for_room(Limit::for_large_entries) {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn memory_is_running_out_only_if_writes_alone_have_no_room() {
+        // The budget is global, so the test needs a process of its own.
+        if !std::env::args().any(|it| it == "--exact") {
+            let mut command = Command::new(std::env::current_exe().unwrap());
+            let output =
+                command.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
+            return assert!(
+                String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"),
+                "{output:?}"
+            );
+        }
+        for used_for in [Use::Reading, Use::Writing] {
+            let _lease = Lease::new(used_for, usize::try_from(limit().0).unwrap());
+            assert!(!is_running_out(), "no write waits");
+            let is_right = || is_running_out() == (used_for == Use::Writing);
+            assert!(
+                wait_until(Use::Writing, Instant::now() + RELIEF_TIME, is_right),
+                "{used_for:?}"
+            );
+        }
+    }
+}

@@ -18,6 +18,16 @@ pub(crate) fn configure() {
     }
 }
 
+/// Lets every thread that starts later reuse what another has freed. glibc cannot release the gaps in
+/// an arena, so each arena would keep one copy of the indexes after deletions.
+pub(crate) fn use_one_arena() {
+    #[cfg(all(target_os = "linux", target_env = "gnu", not(feature = "jemalloc")))]
+    {
+        const M_ARENA_MAX: i32 = -8;
+        mallopt(M_ARENA_MAX, 1);
+    }
+}
+
 /// Releases the free pages within glibc's heap.
 pub(crate) fn trim() {
     #[cfg(all(target_os = "linux", target_env = "gnu", not(feature = "jemalloc")))]

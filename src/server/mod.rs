@@ -85,6 +85,12 @@ impl From<raft::Error> for Error {
     }
 }
 
+/// Adapts the allocator to the memory limit. Call it before any thread starts.
+#[doc(hidden)]
+pub fn configure_allocator(settings: &Settings) {
+    memory::limit_arenas(settings.memory_limit);
+}
+
 /// A gateway whose listeners are bound and whose replica has started or is starting.
 pub struct Server {
     listeners: Listeners,

@@ -8,6 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{Config, SnapshotPolicy, StepDownPolicy};
 
 use crate::limits::SNAPSHOT_TIMEOUT;
+use crate::memory::EagerRelease;
 use crate::raft::error::Error;
 use crate::raft::peers::network::Network;
 use crate::raft::state::store::{Raft, StateStore};
@@ -22,6 +23,8 @@ pub(super) async fn start(
     let config = Arc::new(config(timing).validate().map_err(raft_error)?);
     let metrics = Arc::clone(&network.metrics);
     let log_store = network.log.clone();
+    // `Raft::new` replays the log, faster than clients can push.
+    let _eager = EagerRelease::begin();
     let raft = Raft::new(network.peers.me(), config, network, log_store, state_store).await;
     let raft = raft.map_err(raft_error)?;
     // Until openraft first publishes its metrics, they show no vote and no log.

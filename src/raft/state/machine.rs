@@ -195,16 +195,26 @@ impl Machine {
             growth += worst.growth;
         }
         let is_large = growth > memory::limit().reserve() / 8;
-        if memory::is_plentiful(work + growth) {
+        // A small change can remove a large group. For most, the reserve is enough.
+        let removal = state.largest_write.min(state.deletion);
+        if memory::is_plentiful(
+            work + growth + removal.saturating_sub(memory::limit().reserve() / 2),
+        ) {
             return is_large.then(|| memory::make_room(work + growth));
         }
         blocking::in_place(|| {
+            let keys = batch.mutations.iter().filter_map(|it| it.change.key());
+            let view = self.view();
+            let families = keys.filter_map(|key| view.group(key)).map(|it| it.families().len());
+            work = state.removal(families.sum()).max(work);
             if is_large {
                 let _lease = memory::make_room(work);
                 let forecasts = self.forecast(batch.terms, batch.mutations.iter());
                 growth = forecasts.iter().flatten().map(|it| it.growth).sum();
             }
-            Some(memory::make_room(work + growth))
+            let lease = memory::make_room(work + growth);
+            memory::wait_for_readers(&lease);
+            Some(lease)
         })
     }
 

@@ -34,7 +34,8 @@ pub(in crate::raft) fn write_all(
     is_cancelled: impl FnMut() -> bool,
 ) -> Result<(), WriteError> {
     let changes = view.items().map(|item| (item.key.into(), Some(item.value.into())));
-    memory::releasing_eagerly(|| write_changes(db, changes, last_applied, is_cancelled))
+    let _eager = memory::EagerRelease::begin();
+    write_changes(db, changes, last_applied, is_cancelled)
 }
 
 pub(super) fn write_changes(

@@ -217,3 +217,27 @@ fn an_overfull_store_takes_a_stored_push_again() {
     let server = Server::start_in(dir.path(), &[PROMISED]);
     within(128, &[&server], || server.send("PUT", "/metrics/job/medium", &medium).ok_text());
 }
+
+#[test]
+#[ignore = "slow"]
+fn stalled_readers_cannot_keep_the_indexes_that_deletions_copy() {
+    let server = Server::start(&[PROMISED]);
+    // Each name has five groups, and each deletion removes one of them.
+    let push = |run: usize| {
+        let body: String = (0..500).map(|n| format!("work_{}_{n} 1\n", run / 5)).collect();
+        server.send("PUT", &format!("/metrics/job/j{}/run/{run}", run % 5), &body)
+    };
+    assert_rejected(&(0..2000).map(push).find(|it| it.status != 200).unwrap(), 507);
+    within(128, &[&server], || {
+        let mut readers = Vec::new();
+        for job in 0..4 {
+            let mut reader = TcpStream::connect(server.addr()).unwrap();
+            reader.write_all(&http::request("GET", "/api/v1/metrics", &[], b"")).unwrap();
+            assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+            readers.push(reader);
+            let deleted =
+                server.send("DELETE", &format!("/api/v1/groups?match[]=job='j{job}'"), "");
+            assert!(deleted.status < 300, "{}", deleted.text());
+        }
+    });
+}
