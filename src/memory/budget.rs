@@ -19,6 +19,8 @@ pub(super) const RELIEF_TIME: Duration = Duration::from_secs(2);
 pub(super) static LIMIT: AtomicU64 = AtomicU64::new(Limit::NONE.0);
 /// The estimated memory of the state.
 pub(super) static STATE: AtomicU64 = AtomicU64::new(0);
+/// What a deletion would copy of it.
+static DELETION: AtomicU64 = AtomicU64::new(0);
 /// Whether a cache has grown since the caches were last dropped.
 pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
@@ -34,8 +36,14 @@ pub(crate) fn limit() -> Limit {
     Limit(LIMIT.load(Relaxed))
 }
 
-pub(crate) fn set_state(bytes: u64) {
+pub(crate) fn set_state(bytes: u64, deletion: u64) {
     STATE.store(bytes, Relaxed);
+    DELETION.store(deletion, Relaxed);
+}
+
+/// What a deletion needs beyond the reserve. Neither caches nor fragmentation may take it.
+pub(super) fn kept_free() -> u64 {
+    DELETION.load(Relaxed).saturating_sub(limit().work())
 }
 
 /// Measures the memory in use. Near the limit, it also keeps the allocator from holding free pages, which
@@ -45,8 +53,9 @@ pub(super) fn resident() -> u64 {
     let used = os::memory::resident();
     ASSUMED.store(used, Relaxed);
     if let Some(mut is_eager) = IS_EAGER.try_lock() {
-        let is_near = used + leased() + limit().reserve() / if *is_eager { 2 } else { 3 }
-            > limit().for_state();
+        let is_near =
+            used + leased() + kept_free() + limit().reserve() / if *is_eager { 2 } else { 3 }
+                > limit().for_state();
         let is_wanted = is_near || EAGER_GUARDS.load(Relaxed) > 0;
         if std::mem::replace(&mut *is_eager, is_wanted) != is_wanted {
             allocator::set_eager(is_wanted);
@@ -97,7 +106,8 @@ pub(crate) fn is_plentiful(bytes: u64) -> bool {
 
 /// Whether caches should be dropped.
 pub(crate) fn is_short() -> bool {
-    resident() > limit().for_caches() || WAITERS.iter().any(|count| count.load(Relaxed) > 0)
+    resident() + kept_free() > limit().for_caches()
+        || WAITERS.iter().any(|count| count.load(Relaxed) > 0)
 }
 
 /// What memory is leased for.
@@ -162,7 +172,7 @@ pub(crate) enum Shortage {
 #[derive(Debug)]
 pub(crate) struct Lease {
     used_for: Use,
-    pub(super) bytes: u64,
+    bytes: u64,
 }
 
 impl Lease {
@@ -289,7 +299,9 @@ impl Spare {
     /// Whether the caller may allocate `bytes` more.
     pub(crate) fn take(&mut self, bytes: usize) -> bool {
         const STEP_BYTES: usize = 128 << 10;
-        if self.granted < bytes && !is_waiting(Use::Parsing) && fits(bytes as u64, Limit::for_state)
+        if self.granted < bytes
+            && !is_waiting(Use::Parsing)
+            && fits(bytes as u64 + kept_free(), Limit::for_state)
         {
             self.granted = bytes + STEP_BYTES;
             HAS_CACHED.store(true, Relaxed);

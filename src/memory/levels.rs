@@ -42,6 +42,11 @@ impl Limit {
         self.0 - self.reserve() / 6
     }
 
+    /// The part of the reserve for writing and deleting, which can overlap.
+    pub(crate) fn work(self) -> u64 {
+        self.reserve() / 4
+    }
+
     /// What each use of memory always gets, so that none can lock out another.
     pub(crate) fn guaranteed(self) -> u64 {
         self.reserve() / 16

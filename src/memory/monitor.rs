@@ -8,7 +8,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::budget::{HAS_CACHED, LIMIT, STATE, WAKE_MONITOR, is_short, leased, limit, resident};
+use super::budget::{
+    HAS_CACHED, LIMIT, STATE, WAKE_MONITOR, is_short, kept_free, leased, limit, resident,
+};
 use super::levels::Limit;
 use crate::os::allocator;
 use crate::os::memory::LimitFiles;
@@ -48,19 +50,21 @@ impl Monitor {
 
     /// Never returns. `drop_caches` may block, and its argument is whether scrapes have cached anything new.
     pub(crate) async fn run(self, drop_caches: impl Fn(bool) + Clone + Send + 'static) {
-        let (mut period, mut lowest, mut trimmed) = (Instant::now(), u64::MAX, None);
+        let (mut period, mut trimmed) = (Instant::now(), None);
+        // The lowest use beyond the state, in the last period and in this one. Unlike the use itself,
+        // it stays valid while the state grows.
+        let (mut earlier, mut overhead) = (0, u64::MAX);
         loop {
             let (start, used, state) = (Instant::now(), resident(), STATE.load(Relaxed));
-            lowest = lowest.min(used.saturating_sub(leased()));
-            let stays_short = lowest > limit().for_caches();
-            if !stays_short {
-                MEASURED_CAPACITY.store(0, Relaxed);
-            }
+            overhead = overhead.min(used.saturating_sub(leased() + state));
+            let lowest = used.min(state + overhead.min(earlier));
+            let stays_short =
+                lowest + kept_free() > limit().for_caches() && !HAS_CACHED.load(Relaxed);
+            let capacity = state + limit().for_requests().saturating_sub(lowest);
+            MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
             if period.elapsed() >= PERIOD {
-                let capacity = state + limit().for_requests().saturating_sub(lowest);
-                MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
                 set_limit(self.files.as_ref().and_then(LimitFiles::limit));
-                (period, lowest, trimmed) = (start, u64::MAX, None);
+                (period, earlier, overhead, trimmed) = (start, overhead, u64::MAX, None);
             }
             if !is_short() {
                 let pause = if used > limit().0 / 2 { INTERVAL } else { PERIOD };

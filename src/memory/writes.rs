@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -45,19 +46,14 @@ pub(crate) fn make_room(bytes: u64) -> Lease {
     lease
 }
 
-/// Waits until there is room for `lease`, or readers and other writes have released their copies of the
-/// state. Slowing down does not help with work that takes much memory in one step.
-pub(crate) fn wait_for_readers(lease: &Lease) {
-    /// Long enough to disconnect readers, and shorter than the default timeout of a push.
-    const ROUNDS: usize = 3;
-    if lease.bytes <= limit().reserve() / 8 || resident() >= limit().0 {
-        return;
-    }
-    for _ in 0..ROUNDS {
-        let is_alone = Use::Reading.leased() + Use::Writing.leased() == lease.bytes;
-        if is_alone || wait_for_room(Limit::for_large_entries) {
-            return;
-        }
+/// Waits until there is room for leased `bytes`, or no reader keeps a copy of the state. Slowing down
+/// does not help with work that takes much memory in one step.
+pub(crate) fn wait_for_readers(bytes: u64, has_readers: impl Fn() -> bool) {
+    /// Clients are disconnected within 3 s, but a large snapshot must be finished.
+    const TIMEOUT: Duration = Duration::from_secs(30);
+    let is_done = || writes_fit(Limit::for_large_entries) || !has_readers();
+    if bytes > limit().reserve() / 8 && !is_done() && resident() < limit().0 {
+        wait_until(Use::Writing, Instant::now() + TIMEOUT, is_done);
     }
 }
 

@@ -36,9 +36,10 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
-    /// What removing this many families from their groups would copy.
-    pub(crate) fn removal(&self, families: usize) -> u64 {
-        deletion(0, families as u64, families as u64).min(self.deletion)
+    /// What adding or removing this many families would copy: for each, a chunk of its name's members.
+    pub(crate) fn copied_for(&self, families: u64) -> u64 {
+        const CHUNK_BYTES: u64 = 1800;
+        (families * (NAME_BYTES + LIST_BYTES + CHUNK_BYTES)).min(self.deletion)
     }
 }
 

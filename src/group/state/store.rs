@@ -32,6 +32,8 @@ pub struct GroupStore {
     /// The slots of removed groups. Together with those in use, they are consecutive from 0.
     pub(crate) free_slots: Vec<Slot>,
     pub(crate) dirty: DirtyKeys,
+    /// Counts the views.
+    pub(crate) users: Arc<()>,
 }
 
 impl GroupStore {
@@ -60,6 +62,7 @@ impl GroupStore {
             totals,
             free_slots: Vec::new(),
             dirty: DirtyKeys::default(),
+            users: Arc::default(),
         }
     }
 
@@ -78,6 +81,7 @@ impl GroupStore {
             totals: self.totals,
             names: self.families.list().len() as u64,
             mask: None,
+            users: Arc::clone(&self.users),
         }
     }
 

@@ -21,9 +21,16 @@ pub struct View {
     pub(crate) totals: Totals,
     pub(super) names: u64,
     pub(crate) mask: Option<Mask>,
+    /// Shared with the store and its other views. It is last, so that it is dropped last.
+    pub(super) users: Arc<()>,
 }
 
 impl View {
+    /// Whether the store has another view, which may keep an older state in memory.
+    pub(crate) fn has_other_readers(&self) -> bool {
+        Arc::strong_count(&self.users) > 2
+    }
+
     /// All groups, sorted by key.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.iter().map(|group| &**group)

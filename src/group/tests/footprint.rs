@@ -62,6 +62,18 @@ fn the_estimate_covers_a_deletion_while_a_reader_keeps_the_state() {
     }
 }
 
+#[test]
+fn the_estimate_covers_the_removal_of_a_group_with_widely_shared_names() {
+    let body = lines(50, |i| format!("m{i} 1\n"));
+    let mut fixture = Fixture::with((0..100).map(|n| put(&format!("j/i={n}"), &body)));
+    for n in (0..100).step_by(10) {
+        let (reader, estimate) = (fixture.store.view(), fixture.store.footprint().copied_for(52));
+        assert!(!reader.has_other_readers() && fixture.store.view().has_other_readers());
+        let (_, memory) = measure(|| fixture.apply(delete(&format!("j/i={n}"))));
+        assert!(memory.peak as u64 <= estimate, "{memory:?} > {estimate}");
+    }
+}
+
 /// Counts the bytes of a body, and has no memory for caches.
 struct Counter(usize);
 

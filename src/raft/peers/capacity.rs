@@ -29,11 +29,6 @@ impl Capacity {
         WINDOW_BYTES.min(self.limit.0 / 8)
     }
 
-    /// What is kept for writing and deleting, which can overlap.
-    pub(in crate::raft) fn work(&self) -> u64 {
-        self.limit.reserve() / 4
-    }
-
     /// The memory of the groups, and whatever else exceeds what is kept for it.
     pub(crate) fn used(&self) -> u64 {
         let Footprint { groups, window, largest_write, deletion, .. } = self.state;
@@ -42,7 +37,7 @@ impl Capacity {
             largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
         groups
             + window.saturating_sub(self.window())
-            + (largest_write + deletion).saturating_sub(self.work())
+            + (largest_write + deletion).saturating_sub(self.limit.work())
     }
 
     /// How large [`Capacity::used`] may get.

@@ -124,7 +124,8 @@ impl Admission {
         let work: u64 =
             waiting.iter().filter_map(|it| it.mutation.change.size()).map(Size::work).sum();
         let capacity = (work > SHARE_BYTES_MIN).then(|| core.capacity())?;
-        let shares = work * u64::from(SHARES) / (capacity.work() / 2 + capacity.free() / 8).max(1);
+        let shares =
+            work * u64::from(SHARES) / (capacity.limit.work() / 2 + capacity.free() / 8).max(1);
         let shares = u32::try_from(shares).unwrap_or(SHARES).min(SHARES);
         self.in_flight.acquire_many(Some(shares).filter(|it| *it > 0)?).await.ok()
     }
@@ -146,7 +147,7 @@ impl Admission {
         let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
         let most: u64 = worst.map(|it| it.growth + it.work).sum();
         let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
-        let is_small = most <= capacity.work().max(capacity.free() / 8);
+        let is_small = most <= capacity.limit.work().max(capacity.free() / 8);
         if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
             return (Vec::new(), reserve(most));
         }

@@ -156,7 +156,7 @@ impl Machine {
 
     fn record_footprint(&self, footprint: Footprint) {
         *self.footprint.lock() = footprint;
-        memory::set_state(footprint.groups + footprint.window);
+        memory::set_state(footprint.groups + footprint.window, footprint.deletion);
     }
 
     pub(in crate::raft) fn footprint(&self) -> Footprint {
@@ -195,25 +195,26 @@ impl Machine {
             growth += worst.growth;
         }
         let is_large = growth > memory::limit().reserve() / 8;
-        // A small change can remove a large group. For most, the reserve is enough.
-        let removal = state.largest_write.min(state.deletion);
-        if memory::is_plentiful(
-            work + growth + removal.saturating_sub(memory::limit().reserve() / 2),
-        ) {
+        if state.deletion > memory::limit().reserve() / 8 {
+            let view = self.view();
+            let families = |Mutation { change, .. }: &Mutation| {
+                let group = change.key().and_then(|key| view.group(key));
+                group.map_or(0, |it| it.families().len() as u64)
+                    + change.size().map_or(0, |it| it.families)
+            };
+            work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);
+        }
+        if memory::is_plentiful(work + growth) {
             return is_large.then(|| memory::make_room(work + growth));
         }
         blocking::in_place(|| {
-            let keys = batch.mutations.iter().filter_map(|it| it.change.key());
-            let view = self.view();
-            let families = keys.filter_map(|key| view.group(key)).map(|it| it.families().len());
-            work = state.removal(families.sum()).max(work);
             if is_large {
                 let _lease = memory::make_room(work);
                 let forecasts = self.forecast(batch.terms, batch.mutations.iter());
                 growth = forecasts.iter().flatten().map(|it| it.growth).sum();
             }
             let lease = memory::make_room(work + growth);
-            memory::wait_for_readers(&lease);
+            memory::wait_for_readers(work + growth, || self.view().has_other_readers());
             Some(lease)
         })
     }
