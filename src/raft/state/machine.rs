@@ -17,7 +17,7 @@ use crate::group::{
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
-use crate::memory::{self, Lease};
+use crate::memory;
 use crate::os::allocator;
 use crate::raft::runtime::{blocking, random::random, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
@@ -182,41 +182,6 @@ impl Machine {
         let forecasts = mutations.map(|mutation| store.forecast(header, mutation)).collect();
         self.lock().store = Store::Present(store);
         forecasts
-    }
-
-    /// Leases the memory for applying a batch, unless that is plentiful.
-    fn make_room(&self, batch: &Batch) -> Option<Lease> {
-        let state = self.footprint();
-        let (mut work, mut growth) = (0, 0);
-        for Mutation { change, .. } in &batch.mutations {
-            let worst = Forecast::worst(change, &state);
-            // The copies for replication exist already.
-            work = (worst.work / 2 + if change.is_bulk() { state.deletion } else { 0 }).max(work);
-            growth += worst.growth;
-        }
-        let is_large = growth > memory::limit().reserve() / 8;
-        if state.deletion > memory::limit().reserve() / 8 {
-            let view = self.view();
-            let families = |Mutation { change, .. }: &Mutation| {
-                let group = change.key().and_then(|key| view.group(key));
-                group.map_or(0, |it| it.families().len() as u64)
-                    + change.size().map_or(0, |it| it.families)
-            };
-            work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);
-        }
-        if memory::is_plentiful(work + growth) {
-            return is_large.then(|| memory::make_room(work + growth));
-        }
-        blocking::in_place(|| {
-            if is_large {
-                let _lease = memory::make_room(work);
-                let forecasts = self.forecast(batch.terms, batch.mutations.iter());
-                growth = forecasts.iter().flatten().map(|it| it.growth).sum();
-            }
-            let lease = memory::make_room(work + growth);
-            memory::wait_for_readers(work + growth, || self.view().has_other_readers());
-            Some(lease)
-        })
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

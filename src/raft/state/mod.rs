@@ -10,6 +10,7 @@ pub(super) mod last_applied;
 pub(super) mod machine;
 pub(super) mod pieces;
 mod rehash;
+mod room;
 pub(super) mod snapshots;
 pub(super) mod store;
 pub(super) mod writer;
