@@ -34,18 +34,38 @@ pub(crate) fn measured_capacity() -> Option<u64> {
     Some(MEASURED_CAPACITY.load(Relaxed)).filter(|bytes| *bytes > 0)
 }
 
+/// Where the limit comes from.
+enum Source {
+    Flag(u64),
+    Files(LimitFiles),
+}
+
+impl Source {
+    fn new(flag: Option<u64>) -> Source {
+        flag.map_or_else(|| Source::Files(LimitFiles::new(Path::new("/"))), Source::Flag)
+    }
+
+    /// `None` if the limit is turned off or unknown.
+    fn read(&self) -> Option<u64> {
+        let bytes = match self {
+            Source::Flag(bytes) => *bytes,
+            Source::Files(files) => files.limit()?,
+        };
+        (1..Limit::NONE.0).contains(&bytes).then_some(bytes)
+    }
+}
+
 pub(crate) struct Monitor {
-    /// `None` if the flag sets the limit.
-    files: Option<LimitFiles>,
+    source: Source,
 }
 
 impl Monitor {
     /// Sets the limit of this process to `--limits.memory`.
     pub(crate) fn new(flag: Option<u64>) -> Monitor {
         allocator::configure();
-        let files = flag.is_none().then(|| LimitFiles::new(Path::new("/")));
-        set_limit(flag.or_else(|| files.as_ref()?.limit()));
-        Monitor { files }
+        let source = Source::new(flag);
+        set_limit(source.read());
+        Monitor { source }
     }
 
     /// Never returns. `drop_caches` may block, and its argument is whether scrapes have cached anything new.
@@ -63,7 +83,7 @@ impl Monitor {
             let capacity = state + limit().for_requests().saturating_sub(lowest);
             MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
             if period.elapsed() >= PERIOD {
-                set_limit(self.files.as_ref().and_then(LimitFiles::limit));
+                set_limit(self.source.read());
                 (period, earlier, overhead, trimmed) = (start, overhead, u64::MAX, None);
             }
             if !is_short() {
@@ -92,14 +112,13 @@ impl Monitor {
 pub(crate) fn limit_arenas(flag: Option<u64>) {
     /// With more memory, most loads reach another default limit first.
     const LIMIT_BYTES_MAX: u64 = 8 << 30;
-    let limit = flag.or_else(|| LimitFiles::new(Path::new("/")).limit());
-    if limit.is_some_and(|bytes| (1..=LIMIT_BYTES_MAX).contains(&bytes)) {
+    if Source::new(flag).read().is_some_and(|bytes| bytes <= LIMIT_BYTES_MAX) {
         allocator::use_one_arena();
     }
 }
 
 fn set_limit(bytes: Option<u64>) {
-    if let Some(bytes) = bytes.filter(|it| (1..Limit::NONE.0).contains(it))
+    if let Some(bytes) = bytes
         && LIMIT.swap(bytes, Relaxed) != bytes
     {
         tracing::info!(bytes, "memory limit set");
