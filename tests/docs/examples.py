@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pages import PAGES, blocks, read
 from plan import NOT_RUN, RUN
-from replicas import PROGRAM, ROOT, TIMEOUT
+from replicas import PROGRAM, ROOT, TARGET, TIMEOUT
 
 # The network namespace frees the documented ports, and the PID namespace ends every process with the shell.
 UNSHARE = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc", *(["--map-root-user"] if os.getuid() else [])]
@@ -56,6 +56,7 @@ def execute(steps: dict[str, str]) -> tuple[int, str]:
             "PATH": f"{tools}:{Path(sys.executable).parent}:{os.environ['PATH']}:/usr/sbin:/sbin",
             "TMPDIR": str(empty),
             "REPOSITORY": str(ROOT),
+            "CARGO_TARGET_DIR": str(TARGET),
             "QUORUMGATE_BIN": str(PROGRAM),
         }
         done = subprocess.run(
