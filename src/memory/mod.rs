@@ -9,6 +9,7 @@
 mod budget;
 mod levels;
 mod monitor;
+mod overhead;
 mod writes;
 
 pub(crate) use budget::{

@@ -12,6 +12,7 @@ use super::budget::{
     HAS_CACHED, LIMIT, STATE, WAKE_MONITOR, is_short, kept_free, leased, limit, resident,
 };
 use super::levels::Limit;
+use super::overhead::Overhead;
 use crate::os::allocator;
 use crate::os::memory::LimitFiles;
 
@@ -71,20 +72,19 @@ impl Monitor {
     /// Never returns. `drop_caches` may block, and its argument is whether scrapes have cached anything new.
     pub(crate) async fn run(self, drop_caches: impl Fn(bool) + Clone + Send + 'static) {
         let (mut period, mut trimmed) = (Instant::now(), None);
-        // The lowest use beyond the state, in the last period and in this one. Unlike the use itself,
-        // it stays valid while the state grows.
-        let (mut earlier, mut overhead) = (0, u64::MAX);
+        // Unlike the lowest use, the lowest overhead stays valid while the state grows.
+        let mut overhead = Overhead::new();
         loop {
             let (start, used, state) = (Instant::now(), resident(), STATE.load(Relaxed));
-            overhead = overhead.min(used.saturating_sub(leased() + state));
-            let lowest = used.min(state + overhead.min(earlier));
+            let lowest = used.min(state + overhead.record(used.saturating_sub(leased()), state));
             let stays_short =
                 lowest + kept_free() > limit().for_caches() && !HAS_CACHED.load(Relaxed);
             let capacity = state + limit().for_requests().saturating_sub(lowest);
             MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
             if period.elapsed() >= PERIOD {
                 set_limit(self.source.read());
-                (period, earlier, overhead, trimmed) = (start, overhead, u64::MAX, None);
+                overhead.start_period();
+                (period, trimmed) = (start, None);
             }
             if !is_short() {
                 let pause = if used > limit().0 / 2 { INTERVAL } else { PERIOD };
