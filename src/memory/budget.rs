@@ -28,9 +28,10 @@ pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
 static ASSUMED: AtomicU64 = AtomicU64::new(0);
 /// The number of [`EagerRelease`] guards.
 static EAGER_GUARDS: AtomicU64 = AtomicU64::new(0);
+const USES: usize = Use::Writing as usize + 1;
 /// By [`Use`]: the leased bytes, and the number of waiters.
-static LEASED: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
-static WAITERS: [AtomicU64; 6] = [const { AtomicU64::new(0) }; 6];
+static LEASED: [AtomicU64; USES] = [const { AtomicU64::new(0) }; USES];
+static WAITERS: [AtomicU64; USES] = [const { AtomicU64::new(0) }; USES];
 
 pub(crate) fn limit() -> Limit {
     Limit(LIMIT.load(Relaxed))
@@ -120,6 +121,8 @@ pub(crate) enum Use {
     LargePush,
     Parsing,
     Reading,
+    /// A deletion by selector. It is the remedy for a full store, so it has its own turn.
+    Deleting,
     /// A log entry or a write to the state database.
     Writing,
 }
@@ -130,7 +133,7 @@ impl Use {
     }
 
     #[expect(clippy::indexing_slicing, reason = "there is a counter for each use")]
-    fn of(self, counters: &[AtomicU64; 6]) -> &AtomicU64 {
+    fn of(self, counters: &[AtomicU64; USES]) -> &AtomicU64 {
         &counters[self as usize]
     }
 }
@@ -202,7 +205,7 @@ impl Lease {
         // Whatever is stored can be read, deleted and pushed again, by one request at a time.
         let is_alone = others == 0 && !HAS_CACHED.load(Relaxed);
         let level = match self.used_for {
-            Use::Reading if is_alone => u64::MAX,
+            Use::Reading | Use::Deleting if is_alone => u64::MAX,
             Use::LargePush | Use::Parsing if is_alone => limit.for_entries(),
             _ => limit.for_requests(),
         };

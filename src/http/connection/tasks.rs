@@ -82,7 +82,7 @@ impl Tasks {
 /// The uses that could have the connection's memory, if it is waiting for its client.
 fn held_up_by(activity: &Activity) -> &'static [Use] {
     match [&activity.awaits_reader, &activity.awaits_input].map(|it| it.load(Relaxed)) {
-        [true, _] => &[Use::Connection, Use::Reading, Use::Writing],
+        [true, _] => &[Use::Connection, Use::Reading, Use::Deleting, Use::Writing],
         [_, true] if activity.is_idle() => &[Use::Connection],
         [_, true] => &[Use::Connection, Use::SmallPush, Use::LargePush, Use::Writing],
         _ => &[],

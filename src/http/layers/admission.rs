@@ -85,12 +85,12 @@ async fn acquire(
     timeout: Duration,
 ) -> ApiResult<(OwnedSemaphorePermit, Option<Lease>, Duration)> {
     let (permit, waited) = route.state.slots.acquire(timeout).await?;
-    if !matches!(route.spec.permission, Permission::ReadGroups | Permission::DeleteSelected)
-        && route.spec.slot != Slot::Response
-    {
-        return Ok((permit, None, waited));
-    }
-    let mut lease = Lease::new(Use::Reading, 0);
+    let used_for = match (route.spec.permission, route.spec.slot) {
+        (Permission::DeleteSelected, _) => Use::Deleting,
+        (Permission::ReadGroups, _) | (_, Slot::Response) => Use::Reading,
+        _ => return Ok((permit, None, waited)),
+    };
+    let mut lease = Lease::new(used_for, 0);
     let bytes = memory_to_read(route, query.unwrap_or_default());
     lease.grow(bytes, timeout.saturating_sub(waited)).await.map_err(ApiError::Memory)?;
     Ok((permit, Some(lease), waited))

@@ -1,6 +1,6 @@
 //! Requests that need far more memory than they store.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use super::*;
@@ -239,5 +239,30 @@ fn stalled_readers_cannot_keep_the_indexes_that_deletions_copy() {
                 server.send("DELETE", &format!("/api/v1/groups?match[]=job='j{job}'"), "");
             assert!(deleted.status < 300, "{}", deleted.text());
         }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_deletion_does_not_wait_for_a_scrape_to_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start_in(dir.path(), &["--limits.memory=0"]);
+    for run in 0..500 {
+        push_run(&server, run).ok_text();
+    }
+    drop(server);
+    let server = Server::start_in(dir.path(), &[PROMISED]);
+    let mut reader = TcpStream::connect(server.addr()).unwrap();
+    reader.write_all(&http::request("GET", "/metrics", &[], b"")).unwrap();
+    assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
+    std::thread::scope(|scope| {
+        let deletion =
+            scope.spawn(|| server.send("DELETE", "/api/v1/groups?match[]=run=~'.*0'", ""));
+        // At 5 MB/s, the scrape outlasts the request timeout, but is too fast to be disconnected.
+        let mut block = vec![0; 500_000];
+        while !deletion.is_finished() && reader.read_exact(&mut block).is_ok() {
+            std::thread::park_timeout(Duration::from_millis(100));
+        }
+        deletion.join().unwrap().ok_text();
     });
 }
