@@ -266,3 +266,30 @@ fn a_deletion_does_not_wait_for_a_scrape_to_end() {
         deletion.join().unwrap().ok_text();
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_refill_counts_the_memory_that_scattered_deletions_did_not_return() {
+    let server = Server::start(&["--limits.memory=256MiB"]);
+    std::thread::scope(|scope| {
+        for client in 0..16 {
+            let server = &server;
+            scope.spawn(move || {
+                for run in (client..31_000).step_by(16) {
+                    let path = format!("/metrics/job/old/run/{run}");
+                    let body = [1, 2, 3].map(|n| format!("m{{id=\"{n}{run:0999}\"}} 1\n"));
+                    server.send("PUT", &path, &body.concat()).ok_text();
+                }
+            });
+        }
+    });
+    let push = |run: usize| {
+        let body: String = (0..500).map(|n| format!("w_{n}_{} 1\n", run / 3)).collect();
+        server.send("PUT", &format!("/metrics/job/j{}/run/{run}", run % 3), &body)
+    };
+    within(256, &[&server], || {
+        server.send("DELETE", "/api/v1/groups?match[]=run=~'.*[1-46-9]'", "").ok_text();
+        assert_rejected(&(0..5000).map(push).find(|it| it.status != 200).unwrap(), 507);
+        server.send("DELETE", "/api/v1/groups?match[]=job='j0'", "").ok_text();
+    });
+}
