@@ -39,7 +39,11 @@ impl GroupStore {
         if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {
             return Err(LoadError::Conflict(name.to_owned()));
         }
+        // A large push is loaded in pieces, but its client will send it whole again.
+        let is_of_last_push = families.iter().all(|(_, at, _)| Some(*at) == item.times.succeeded);
+        let work = if is_of_last_push { plan.size().work_kib() } else { 0 };
         self.write(plan, item.times.created, |group| {
+            group.largest_write_kib = group.largest_write_kib.saturating_add(work);
             group.times = item.times;
             group.deadlines = item.deadlines.into_stored();
             group.is_aggregated = item.is_aggregated;

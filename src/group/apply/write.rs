@@ -19,7 +19,7 @@ impl GroupStore {
         now: UnixNanos,
         change: impl FnOnce(&mut Group),
     ) {
-        let work = u32::try_from(plan.size().work().div_ceil(1024)).unwrap_or(u32::MAX);
+        let work = plan.size().work_kib();
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));

@@ -10,10 +10,14 @@ pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.
 const NAME_BYTES: u64 = 92;
 pub(crate) const LIST_BYTES: u64 = 290;
+/// For a metric name: an allowance for gaps in the heap, which measurements with glibc show.
+const NAME_GAP_BYTES: u64 = 32;
 /// For a shape: its allocation, and its entry in the table.
 pub(crate) const SHAPE_BYTES: u64 = 120;
 /// For a family of a group: its entries in the group and among the members of its name.
 const FAMILY_BYTES: u64 = 100;
+/// For a family with a short name that no other group has.
+const NEW_FAMILY_BYTES: u64 = NAME_BYTES + NAME_GAP_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
 /// For a series: its entry in a hash table that is three quarters full.
 const SERIES_BYTES: u64 = 22;
 
@@ -57,13 +61,24 @@ impl Size {
     /// The memory for parsing, replicating, applying and saving them, each of which makes copies. It
     /// was measured with three replicas.
     pub(crate) fn work(self) -> u64 {
-        self.families * 250 + self.packed * 12 + self.unpacked
+        self.families * 250 + self.renaming() + self.packed * 12 + self.unpacked
+    }
+
+    pub(crate) fn work_kib(self) -> u32 {
+        u32::try_from(self.work().div_ceil(1024)).unwrap_or(u32::MAX)
+    }
+
+    /// What they take beside the families that they replace, if all their names are new.
+    pub(crate) fn renaming(self) -> u64 {
+        self.families * NEW_FAMILY_BYTES
     }
 
     /// About what they add to an empty state.
     pub(crate) fn growth_alone(self) -> u64 {
-        let family = NAME_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
-        2 * GROUP_BYTES + self.families * family + self.series * SERIES_BYTES + self.packed
+        2 * GROUP_BYTES
+            + self.families * NEW_FAMILY_BYTES
+            + self.series * SERIES_BYTES
+            + self.packed
     }
 }
 
@@ -84,7 +99,7 @@ pub(crate) fn shared(bytes: usize) -> u64 {
 }
 
 pub(crate) fn name(name: &str) -> u64 {
-    NAME_BYTES + shared(name.len())
+    NAME_BYTES + NAME_GAP_BYTES + shared(name.len())
 }
 
 /// What a deletion copies while readers keep the state: the lists of groups, of names and of their members.

@@ -130,6 +130,20 @@ fn a_restore_holds_few_items_at_a_time() {
     }
 }
 
+#[test]
+fn a_restore_remembers_whether_a_large_group_was_pushed_at_once() {
+    let family = |n| format!("m{n}{{a=\"{}\"}} 1\n", "x".repeat(50_000));
+    let restored = |fixture: &Fixture| {
+        let mut restore = Restore::new(HASH_KEY);
+        fixture.store.view().items().for_each(|it| restore.push(&it.key, &it.value).unwrap());
+        restore.finish().unwrap().footprint().largest_write
+    };
+    let at_once = Fixture::with([put("j", &lines(60, family))]);
+    let whole = at_once.store.footprint().largest_write;
+    assert_eq!(100 * restored(&at_once) / whole, 100);
+    assert!(restored(&Fixture::with((0..60).map(|n| post("j", &family(n))))) < whole / 2);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 

@@ -1,7 +1,7 @@
 //! Estimates the memory that applying a log entry takes, and waits for it.
 
 use super::machine::Machine;
-use crate::group::{Batch, Forecast, Mutation};
+use crate::group::{Batch, Forecast, Mutation, Size};
 use crate::memory::{self, Lease};
 use crate::raft::runtime::blocking;
 
@@ -9,12 +9,13 @@ impl Machine {
     /// Leases the memory for applying a batch, unless that is plentiful.
     pub(super) fn make_room(&self, batch: &Batch) -> Option<Lease> {
         let state = self.footprint();
-        let (mut work, mut growth) = (0, 0);
+        let (mut work, mut growth, mut renaming) = (0, 0, 0);
         for Mutation { change, .. } in &batch.mutations {
             let worst = Forecast::worst(change, &state);
             // The copies for replication exist already.
             work = (worst.work / 2 + if change.is_bulk() { state.deletion } else { 0 }).max(work);
             growth += worst.growth;
+            renaming += change.size().map_or(0, Size::renaming);
         }
         let is_large = growth > memory::limit().reserve() / 8;
         if state.deletion > memory::limit().reserve() / 8 {
@@ -33,7 +34,7 @@ impl Machine {
             if is_large {
                 let _lease = memory::make_room(work);
                 let forecasts = self.forecast(batch.terms, batch.mutations.iter());
-                growth = forecasts.iter().flatten().map(|it| it.growth).sum();
+                growth = forecasts.iter().flatten().map(|it| it.growth).sum::<u64>().max(renaming);
             }
             let lease = memory::make_room(work + growth);
             memory::wait_for_readers(work + growth, || self.view().has_other_readers());

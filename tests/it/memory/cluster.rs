@@ -123,20 +123,30 @@ fn a_lowered_limit_loses_nothing() {
 
 #[test]
 #[ignore = "slow"]
-fn the_largest_push_can_be_repeated_at_all_replicas_of_a_full_cluster() {
+fn the_largest_push_can_be_repeated_with_new_labels() {
+    let text = || (0..32).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
+    repeat_largest_push(500, |_| format!("large{{id=\"{}\"}} 1\n", text()));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_largest_push_can_be_repeated_with_new_names() {
+    repeat_largest_push(6000, |n| format!("{}{n} 1\n", rand::random_range('a'..='z')));
+}
+
+/// Finds the largest push in steps of `step` lines, fills the cluster, and pushes it to all replicas at once.
+fn repeat_largest_push(step: usize, line: impl Fn(usize) -> String + Sync) {
     let cluster = Cluster::start_all(
         THREE,
         &[PROMISED, "--cluster.election-timeout=3s", "--limits.request-timeout=1m"],
     );
     let servers: Vec<_> = THREE.iter().map(|name| cluster.server(name)).collect();
     let push = |server: &Server, series| {
-        let text =
-            || (0..32).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
-        let body: String = (0..series).map(|_| format!("large{{id=\"{}\"}} 1\n", text())).collect();
+        let body: String = (0..series).map(&line).collect();
         server.send("PUT", "/metrics/job/large", &body)
     };
     within(128, &servers, || {
-        let mut sizes = (8..20).rev().map(|n| (500 * n, push(servers[0], 500 * n)));
+        let mut sizes = (8..20).rev().map(|n| (step * n, push(servers[0], step * n)));
         let (series, first) = sizes.find(|(_, response)| response.status != 413).unwrap();
         first.ok_text();
         fill(servers[0]);
