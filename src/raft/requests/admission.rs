@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
 use super::attempt::{Applied, MutationResult};
+use super::growth::{Overdraft, admit, margin};
 use super::pending::PendingChange;
 use crate::group::{
     BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
-    Update,
 };
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::raft::error::Unavailable;
@@ -102,7 +102,7 @@ impl Drop for Reservation {
 pub(in crate::raft) struct Admission {
     in_flight: Semaphore,
     /// Held while a batch is judged.
-    turn: Mutex<()>,
+    overdraft: Mutex<Overdraft>,
     unapplied: Arc<AtomicU64>,
 }
 
@@ -110,7 +110,7 @@ impl Admission {
     pub(in crate::raft) fn new() -> Admission {
         Admission {
             in_flight: Semaphore::new(SHARES as usize),
-            turn: Mutex::default(),
+            overdraft: Mutex::default(),
             unapplied: Arc::default(),
         }
     }
@@ -137,13 +137,14 @@ impl Admission {
         header: BatchHeader,
         waiting: &[&PendingChange],
     ) -> (Vec<Option<Withheld>>, Reservation) {
-        let _turn = self.turn.lock().await;
+        let mut overdraft = self.overdraft.lock().await;
         let mutations = || waiting.iter().map(|it| &it.mutation);
         let reserve = |bytes| {
             self.unapplied.fetch_add(bytes, Relaxed);
             Reservation { unapplied: Arc::clone(&self.unapplied), bytes }
         };
         let (unapplied, capacity) = (self.unapplied.load(Relaxed), core.capacity());
+        overdraft.settle(&capacity);
         let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
         let most: u64 = worst.map(|it| it.growth + it.work).sum();
         let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
@@ -166,8 +167,9 @@ impl Admission {
         let (unapplied, mut capacity) = (self.unapplied.load(Relaxed), core.capacity());
         capacity.state.groups += unapplied;
         let before = capacity.used();
-        let verdicts =
-            mutations().zip(forecasts).map(|(it, forecast)| judge(&mut capacity, it, forecast?));
+        let verdicts = mutations()
+            .zip(forecasts)
+            .map(|(it, forecast)| judge(&mut capacity, &mut overdraft, it, forecast?));
         (verdicts.collect(), reserve(capacity.used() - before))
     }
 }
@@ -178,39 +180,15 @@ fn pace(requests: usize) -> Duration {
     RECENT_SPAN / count(RECENT_REQUESTS_MIN) * count(requests)
 }
 
-/// What the largest jobs leave to smaller ones, and what updates may take beyond the capacity.
-fn margin(capacity: &Capacity) -> u64 {
-    capacity.limit.reserve() / 16
-}
-
 /// Whether the deduplication window has memory for the reasons of more rejections.
 fn keeps_reasons(capacity: &Capacity) -> bool {
     capacity.state.window_results < capacity.limit.0 / 64
 }
 
-/// Adds a change to `capacity`, if it fits.
-fn admit(capacity: &mut Capacity, forecast: &Forecast) -> bool {
-    let mut after = *capacity;
-    after.state.groups += forecast.growth;
-    let ceiling = if let Some(update) = forecast.update {
-        // Counts get longer as they rise, which no client can avoid.
-        let is_unavoidable = update == Update::Values && !forecast.adds_deadlines;
-        capacity.total() + margin(capacity) * if is_unavoidable { 2 } else { 1 }
-    } else {
-        after.state.largest_write = after.state.largest_write.max(forecast.work);
-        // A job leaves as much free as it takes, so the largest jobs stop growing first.
-        capacity.total().saturating_sub(margin(capacity).min(forecast.job_bytes + forecast.growth))
-    };
-    let fits = forecast.growth == 0 || after.used() <= ceiling;
-    if fits {
-        *capacity = after;
-    }
-    fits
-}
-
 /// Decides on one mutation, and adds what it admits to `capacity`.
 fn judge(
     capacity: &mut Capacity,
+    overdraft: &mut Overdraft,
     Mutation { id, change }: &Mutation,
     forecast: Forecast,
 ) -> Option<Withheld> {
@@ -221,13 +199,13 @@ fn judge(
         ..Forecast::worst(change, &capacity.state)
     });
     if (!is_invalid || keeps_reasons(capacity))
-        && admit(capacity, worst.as_ref().unwrap_or(&forecast))
+        && admit(capacity, overdraft, worst.as_ref().unwrap_or(&forecast))
     {
         return None;
     }
     let is_import = matches!(change, Change::Import(_));
     let is_push = !is_import && !matches!(change, Change::SharedPush { delay: Some(_), .. });
-    let record_fits = is_push && is_invalid && admit(capacity, &forecast);
+    let record_fits = is_push && is_invalid && admit(capacity, overdraft, &forecast);
     let has_record = record_fits || is_push && forecast.has_group;
     let (outcome, id, reason) = match forecast.rejection {
         // The rejection of a push is final only if the log has its id.

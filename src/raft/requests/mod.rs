@@ -9,6 +9,7 @@ pub(super) mod attempt;
 mod batch;
 pub(super) mod committer;
 pub(super) mod expiry;
+mod growth;
 pub(super) mod job_limits;
 mod older_format;
 pub(super) mod pending;
