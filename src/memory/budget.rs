@@ -19,10 +19,12 @@ pub(super) const RELIEF_TIME: Duration = Duration::from_secs(2);
 pub(super) static LIMIT: AtomicU64 = AtomicU64::new(Limit::NONE.0);
 /// The estimated memory of the state.
 pub(super) static STATE: AtomicU64 = AtomicU64::new(0);
-/// What a deletion would copy of it.
-static DELETION: AtomicU64 = AtomicU64::new(0);
+/// What deleting or replacing its groups would take for a moment.
+static WORK: AtomicU64 = AtomicU64::new(0);
 /// Whether a cache has grown since the caches were last dropped.
 pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
+/// Whether a log entry waits for all readers to finish.
+pub(super) static AWAITS_READERS: AtomicBool = AtomicBool::new(false);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
 /// The last measurement, plus all that [`is_plentiful`] has been asked for since.
 static ASSUMED: AtomicU64 = AtomicU64::new(0);
@@ -37,14 +39,14 @@ pub(crate) fn limit() -> Limit {
     Limit(LIMIT.load(Relaxed))
 }
 
-pub(crate) fn set_state(bytes: u64, deletion: u64) {
+pub(crate) fn set_state(bytes: u64, work: u64) {
     STATE.store(bytes, Relaxed);
-    DELETION.store(deletion, Relaxed);
+    WORK.store(work, Relaxed);
 }
 
-/// What a deletion needs beyond the reserve. Neither caches nor fragmentation may take it.
+/// What that work needs beyond the reserve. Neither caches nor fragmentation may take it.
 pub(super) fn kept_free() -> u64 {
-    DELETION.load(Relaxed).saturating_sub(limit().work())
+    WORK.load(Relaxed).saturating_sub(limit().work())
 }
 
 /// Measures the memory in use. Near the limit, it also keeps the allocator from holding free pages, which
@@ -198,6 +200,9 @@ impl Lease {
         let (limit, before, bytes) = (limit(), self.bytes, (bytes as u64).min(Limit::NONE.0));
         if bytes <= before {
             return Ok(());
+        }
+        if self.used_for == Use::Reading && before == 0 && AWAITS_READERS.load(Relaxed) {
+            return Err(Shortage::Busy);
         }
         // First, so that two leases cannot both get the last bytes.
         self.set(bytes);

@@ -1,15 +1,15 @@
 //! Follows the limit, and frees memory while it is short.
 
 use std::path::Path;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::budget::{
-    HAS_CACHED, LIMIT, STATE, WAKE_MONITOR, is_short, kept_free, leased, limit, resident,
+    HAS_CACHED, LIMIT, STATE, Use, WAKE_MONITOR, is_short, kept_free, leased, limit, resident,
 };
 use super::levels::Limit;
 use super::overhead::Overhead;
@@ -22,7 +22,8 @@ const PERIOD: Duration = Duration::from_secs(2);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 static SHORTAGE: Notify = Notify::const_new();
-static MEASURED_CAPACITY: AtomicU64 = AtomicU64::new(0);
+/// The state's estimate at the last measurement, and by how much it could grow.
+static MEASURED: Mutex<Option<(u64, u64)>> = Mutex::new(None);
 
 /// Completes about ten times a second while memory is short.
 pub(crate) async fn next_shortage() {
@@ -32,7 +33,8 @@ pub(crate) async fn next_shortage() {
 /// How large the state's estimate may get, if memory stays short even without caches. The estimate
 /// knows nothing of a fragmented heap.
 pub(crate) fn measured_capacity() -> Option<u64> {
-    Some(MEASURED_CAPACITY.load(Relaxed)).filter(|bytes| *bytes > 0)
+    // What has been deleted since is not known to be free.
+    MEASURED.lock().map(|(state, free)| (state.min(STATE.load(Relaxed)) + free).max(1))
 }
 
 /// Where the limit comes from.
@@ -76,11 +78,13 @@ impl Monitor {
         let mut overhead = Overhead::new();
         loop {
             let (start, used, state) = (Instant::now(), resident(), STATE.load(Relaxed));
-            let lowest = used.min(state + overhead.record(used.saturating_sub(leased()), state));
+            // Parsers and writes lease for their worst case, which would hide real overhead.
+            let held = leased().saturating_sub(Use::Parsing.leased() + Use::Writing.leased());
+            let lowest = used.min(state + overhead.record(used.saturating_sub(held), state));
             let stays_short =
                 lowest + kept_free() > limit().for_caches() && !HAS_CACHED.load(Relaxed);
-            let capacity = state + limit().for_requests().saturating_sub(lowest);
-            MEASURED_CAPACITY.store(if stays_short { capacity.max(1) } else { 0 }, Relaxed);
+            let free = limit().for_requests().saturating_sub(lowest);
+            *MEASURED.lock() = stays_short.then_some((state, free));
             if period.elapsed() >= PERIOD {
                 set_limit(self.source.read());
                 overhead.start_period();

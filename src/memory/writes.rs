@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::budget::{Lease, RELIEF_TIME, Use, is_waiting, limit, resident, wait_until};
+use super::budget::{
+    AWAITS_READERS, Lease, RELIEF_TIME, Use, is_waiting, limit, resident, wait_until,
+};
 use super::levels::Limit;
 
 /// Unlike `fits`, this omits the leases of requests: a reader keeps its lease after it has allocated.
@@ -47,13 +49,15 @@ pub(crate) fn make_room(bytes: u64) -> Lease {
 }
 
 /// Waits until there is room for leased `bytes`, or no reader keeps a copy of the state. Slowing down
-/// does not help with work that takes much memory in one step.
+/// does not help with work that takes much memory in one step. New reads wait meanwhile.
 pub(crate) fn wait_for_readers(bytes: u64, has_readers: impl Fn() -> bool) {
     /// Clients are disconnected within 3 s, but a large snapshot must be finished.
     const TIMEOUT: Duration = Duration::from_secs(30);
     let is_done = || writes_fit(Limit::for_large_entries) || !has_readers();
     if bytes > limit().reserve() / 8 && !is_done() && resident() < limit().0 {
+        AWAITS_READERS.store(true, Relaxed);
         wait_until(Use::Writing, Instant::now() + TIMEOUT, is_done);
+        AWAITS_READERS.store(false, Relaxed);
     }
 }
 

@@ -156,7 +156,8 @@ impl Machine {
 
     fn record_footprint(&self, footprint: Footprint) {
         *self.footprint.lock() = footprint;
-        memory::set_state(footprint.groups + footprint.window, footprint.deletion);
+        let Footprint { groups, window, deletion, largest_write, .. } = footprint;
+        memory::set_state(groups + window, deletion + largest_write);
     }
 
     pub(in crate::raft) fn footprint(&self) -> Footprint {
