@@ -58,7 +58,7 @@ pub(super) fn resident() -> u64 {
     if let Some(mut is_eager) = IS_EAGER.try_lock() {
         let is_near =
             used + leased() + kept_free() + limit().reserve() / if *is_eager { 2 } else { 3 }
-                > limit().for_state();
+                > limit().for_new_caches();
         let is_wanted = is_near || EAGER_GUARDS.load(Relaxed) > 0;
         if std::mem::replace(&mut *is_eager, is_wanted) != is_wanted {
             allocator::set_eager(is_wanted);
@@ -100,7 +100,7 @@ pub(crate) fn fits(bytes: u64, level: fn(Limit) -> u64) -> bool {
 pub(crate) fn is_plentiful(bytes: u64) -> bool {
     // A measurement is a system call, which every log entry would pay for.
     let assumed = ASSUMED.fetch_add(bytes, Relaxed).saturating_add(bytes + leased());
-    let is_plentiful = assumed < limit().for_state() / 2 || fits(bytes, Limit::for_caches);
+    let is_plentiful = assumed < limit().for_new_caches() / 2 || fits(bytes, Limit::for_caches);
     if !is_plentiful {
         WAKE_MONITOR.notify_one();
     }
@@ -309,7 +309,7 @@ impl Spare {
         const STEP_BYTES: usize = 128 << 10;
         if self.granted < bytes
             && !is_waiting(Use::Parsing)
-            && fits(bytes as u64 + kept_free(), Limit::for_state)
+            && fits(bytes as u64 + kept_free(), Limit::for_new_caches)
         {
             self.granted = bytes + STEP_BYTES;
             HAS_CACHED.store(true, Relaxed);

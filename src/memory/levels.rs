@@ -4,7 +4,7 @@ use std::fmt;
 
 const MIB: u64 = 1 << 20;
 
-/// A memory limit in bytes. Its methods are the levels of use at which something gives way, lowest first.
+/// A memory limit in bytes. Its methods are the levels of use at which something gives way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Limit(pub(crate) u64);
 
@@ -12,14 +12,19 @@ impl Limit {
     /// No limit: far above any machine, and far below an overflow.
     pub(crate) const NONE: Limit = Limit(1 << 56);
 
-    /// What the state leaves to the process itself, requests, log entries, fragmentation and the kernel.
+    /// The part of the limit within which caches, requests and log entries give way.
     pub(crate) fn reserve(self) -> u64 {
         (32 * MIB + self.0 / 16).clamp(self.0 / 8, self.0 / 2)
     }
 
-    /// The state and the caches may grow up to this.
-    pub(crate) fn for_state(self) -> u64 {
+    /// Caches may grow up to this.
+    pub(crate) fn for_new_caches(self) -> u64 {
         self.0 - self.reserve()
+    }
+
+    /// The state's estimate may grow up to this, if the measured use stays below [`Limit::for_requests`].
+    pub(crate) fn for_state(self) -> u64 {
+        self.0 - (22 * MIB + self.0 / 16).min(self.reserve())
     }
 
     /// Above this, caches are dropped.

@@ -74,7 +74,7 @@ fn the_smallest_voter_decides_even_while_it_is_down() {
     cluster.start("g1");
     cluster.start("g2");
     cluster.until_ready(&["g1", "g2"]);
-    assert!(fill(cluster.server("g1")) < 150);
+    assert!(fill(cluster.server("g1")) < 190);
     let large: String = (0..70_000).map(|n| format!("m{n} 1\n")).collect();
     assert_rejected(&cluster.send("g2", "PUT", "/metrics/job/large", &large), 413);
     cluster.start_with("g3", &[SMALL]);
