@@ -143,7 +143,9 @@ fn repeat_largest_push(step: usize, line: impl Fn(usize) -> String + Sync) {
     let servers: Vec<_> = THREE.iter().map(|name| cluster.server(name)).collect();
     let push = |server: &Server, series| {
         let body: String = (0..series).map(&line).collect();
-        server.send("PUT", "/metrics/job/large", &body)
+        // The pushes queue, so the client must outwait the request timeout.
+        let (path, timeout) = ("/metrics/job/large", std::time::Duration::from_secs(90));
+        crate::support::http::send(server.addr(), "PUT", path, body.as_bytes(), timeout).unwrap()
     };
     within(128, &servers, || {
         let mut sizes = (8..20).rev().map(|n| (step * n, push(servers[0], step * n)));
