@@ -144,7 +144,7 @@ fn repeat_largest_push(step: usize, line: impl Fn(usize) -> String + Sync) {
     let push = |server: &Server, series| {
         let body: String = (0..series).map(&line).collect();
         // The pushes queue, so the client must outwait the request timeout.
-        let (path, timeout) = ("/metrics/job/large", std::time::Duration::from_secs(90));
+        let (path, timeout) = ("/metrics/job/large", Duration::from_secs(90));
         crate::support::http::send(server.addr(), "PUT", path, body.as_bytes(), timeout).unwrap()
     };
     within(128, &servers, || {
