@@ -44,6 +44,8 @@ const SET_ASIDE_MAX: u32 = 10_000;
 #[derive(Debug)]
 pub(crate) struct DataDir {
     path: PathBuf,
+    /// The directory itself, to tell it from another one at the same path.
+    handle: File,
     /// The operating system releases the lock when the process exits, even after a crash.
     _lock: File,
     pub(super) metadata_lock: Mutex<()>,
@@ -76,18 +78,29 @@ impl DataDir {
             TryLockError::WouldBlock => in_use(path),
             TryLockError::Error(e) => io(e),
         })?;
-        Ok(DataDir { path: path.to_path_buf(), _lock: file, metadata_lock: Mutex::default() })
+        let handle = File::open(path).map_err(io)?;
+        Ok(DataDir {
+            path: path.to_path_buf(),
+            handle,
+            _lock: file,
+            metadata_lock: Mutex::default(),
+        })
     }
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
+    /// Fails if the path no longer names the directory that was locked.
+    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+        removal::check_same(&self.handle, &self.path)
+    }
+
     /// Fails if the directory, or a part that a running replica needs, was removed or moved. The state
     /// database is not checked, because it can be rebuilt.
     pub(crate) fn check_present(&self) -> Result<(), Error> {
-        let identity = self.path.join("IDENTITY");
-        [self.path.clone(), identity, self.raft_log(), self.high_water(), self.snapshots()]
+        self.check_in_place()?;
+        [self.path.join("IDENTITY"), self.raft_log(), self.high_water(), self.snapshots()]
             .iter()
             .try_for_each(|path| removal::check_exists(path))
     }
@@ -345,5 +358,20 @@ mod tests {
             let error = data_dir.identity().unwrap_err();
             assert_eq!((error.kind, error.subject), (Kind::Corrupt, subject), "{part}");
         }
+    }
+
+    #[test]
+    fn a_replacement_is_detected_and_keeps_its_state_database() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("data");
+        let fill = || CONTENT.map(|name| fs::create_dir_all(path.join(name)).unwrap());
+        let data_dir = DataDir::lock(&path).unwrap();
+        fill();
+        data_dir.check_present().unwrap();
+        fs::rename(&path, dir.path().join("moved")).unwrap();
+        fill();
+        assert_eq!(data_dir.check_present().unwrap_err().kind, Kind::Missing);
+        assert_eq!(crate::storage::StateDb::discard(&data_dir).unwrap_err().kind, Kind::Missing);
+        assert!(data_dir.state().exists());
     }
 }

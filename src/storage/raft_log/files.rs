@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
@@ -122,14 +122,7 @@ impl LogFileSystem {
     /// next start would not find the entries.
     pub(super) fn check_newest(&self) -> Result<(), Error> {
         let Some((file, path)) = self.newest.lock().clone() else { return Ok(()) };
-        match (file.metadata(), fs::metadata(&path)) {
-            (Ok(open), Ok(named)) if (open.dev(), open.ino()) != (named.dev(), named.ino()) => {
-                Err(removal::report(&path))
-            }
-            (_, Err(e)) if e.kind() == io::ErrorKind::NotFound => Err(removal::report(&path)),
-            // Any other error does not prove that it is gone.
-            _ => Ok(()),
-        }
+        removal::check_same(&file, &path)
     }
 
     /// Fails if any file that is still needed was removed or moved.

@@ -142,6 +142,7 @@ impl StateDb {
 
     /// Deletes the database, which must not be in use.
     pub(crate) fn discard(data_dir: &DataDir) -> Result<(), Error> {
+        data_dir.check_in_place()?;
         Files::new(data_dir).remove()
     }
 
