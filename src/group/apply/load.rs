@@ -1,9 +1,11 @@
 //! Adds groups and remembered requests that have been stored before, with their recorded times.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::group::change::PushMode;
 use crate::group::check::Plan;
+use crate::group::model::footprint::Size;
 use crate::group::model::{FamilyRef, GroupingKey, SeriesTime, Writer};
 use crate::group::state::{GroupItem, GroupStore, RecentEntry};
 use crate::time::clock::UnixNanos;
@@ -39,17 +41,34 @@ impl GroupStore {
         if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {
             return Err(LoadError::Conflict(name.to_owned()));
         }
-        // A large push is loaded in pieces, but its client will send it whole again.
-        let is_of_last_push = families.iter().all(|(_, at, _)| Some(*at) == item.times.succeeded);
-        let work = if is_of_last_push { plan.size().work_kib() } else { 0 };
+        let is_continued = plan.group.is_some() && !families.is_empty();
+        let is_mixed = families.chunk_by(|a, b| a.1 == b.1).nth(1).is_some();
         self.write(plan, item.times.created, |group| {
-            group.largest_write_kib = group.largest_write_kib.saturating_add(work);
             group.times = item.times;
             group.deadlines = item.deadlines.into_stored();
             group.is_aggregated = item.is_aggregated;
             group.failure = failure;
         });
+        if is_continued || is_mixed {
+            self.infer_largest_write(key);
+        }
         self.load_writers(key, writers, item.forgotten_until).ok_or(LoadError::Malformed)
+    }
+
+    /// A group is not loaded in the pieces that its clients will push again. The families of one push
+    /// share their push time.
+    fn infer_largest_write(&mut self, key: &GroupingKey) {
+        let slot = self.groups.get(key).map(|group| group.slot);
+        let Some(mut group) = slot.and_then(|slot| self.groups.take(slot)) else { return };
+        let mut pushes = BTreeMap::<UnixNanos, Size>::new();
+        for family in group.pushed_families() {
+            family.content.add_to(pushes.entry(family.pushed_at()).or_default(), &family.shape);
+        }
+        self.group_memory.subtract(&group);
+        Arc::make_mut(&mut group).largest_write_kib =
+            pushes.into_values().map(Size::work_kib).max().unwrap_or(0);
+        self.group_memory.add(&group);
+        self.groups.put(group);
     }
 
     /// Adds the outcomes of one log entry to the deduplication window, without evicting any.

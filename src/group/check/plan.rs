@@ -184,14 +184,10 @@ impl<'a> Plan<'a> {
 
     /// The size of the families that it stores.
     pub(crate) fn size(&self) -> Size {
-        let mut size = Size { families: self.pushed.len() as u64, ..Size::default() };
+        let mut size = Size::default();
         for planned in &self.pushed {
             let Some(shape) = self.shape(planned) else { continue };
-            let ShapeRef { name, help, labels, .. } = Shape::as_ref(shape);
-            size.series += u64::from(shape.series);
-            size.packed +=
-                (name.len() + help.len() + labels.len() + planned.content.values.len()) as u64;
-            size.unpacked += planned.content.metrics_len as u64;
+            planned.content.add_to(&mut size, shape);
         }
         size
     }

@@ -31,6 +31,16 @@ pub(crate) struct Content {
 }
 
 impl Content {
+    /// Adds the family with this content and shape to `size`.
+    #[inline]
+    pub(crate) fn add_to(&self, size: &mut footprint::Size, shape: &Shape) {
+        let ShapeRef { name, help, labels, .. } = shape.as_ref();
+        size.families += 1;
+        size.series += u64::from(shape.series);
+        size.packed += (name.len() + help.len() + labels.len() + self.values.len()) as u64;
+        size.unpacked += self.metrics_len as u64;
+    }
+
     /// The accounted size of the series: their encoded metrics and their times.
     #[inline]
     pub(crate) fn series_bytes(&self) -> usize {

@@ -140,8 +140,10 @@ fn a_restore_remembers_whether_a_large_group_was_pushed_at_once() {
     };
     let at_once = Fixture::with([put("j", &lines(60, family))]);
     let whole = at_once.store.footprint().largest_write;
-    assert_eq!(100 * restored(&at_once) / whole, 100);
-    assert!(restored(&Fixture::with((0..60).map(|n| post("j", &family(n))))) < whole / 2);
+    assert_eq!(restored(&at_once), whole);
+    let amended = Fixture::with([put("j", &lines(60, family)), post("j", "small 1\n")]);
+    assert_eq!(restored(&amended), whole);
+    assert!(restored(&Fixture::with((0..60).map(|n| post("j", &family(n))))) < whole / 50);
 }
 
 proptest! {
