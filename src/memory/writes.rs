@@ -67,17 +67,37 @@ mod tests {
 
     use super::*;
 
+    /// The budget is global, so this repeats the current test in a process of its own, unless it has one.
+    fn ran_in_own_process() -> bool {
+        if std::env::args().any(|it| it == "--exact") {
+            return false;
+        }
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        let output =
+            command.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+        true
+    }
+
+    #[test]
+    fn no_read_starts_while_a_large_entry_waits_for_readers() {
+        if ran_in_own_process() {
+            return;
+        }
+        let _entry = Lease::new(Use::Writing, usize::try_from(limit().0).unwrap());
+        let can_read = || Lease::new(Use::Reading, 0).try_grow(1).is_ok();
+        let was_rejected = std::cell::Cell::new(false);
+        wait_for_readers(limit().0, || {
+            was_rejected.set(!can_read());
+            !was_rejected.get()
+        });
+        assert!(was_rejected.get() && can_read());
+    }
+
     #[test]
     fn memory_is_running_out_only_if_writes_alone_have_no_room() {
-        // The budget is global, so the test needs a process of its own.
-        if !std::env::args().any(|it| it == "--exact") {
-            let mut command = Command::new(std::env::current_exe().unwrap());
-            let output =
-                command.args(["--exact", std::thread::current().name().unwrap()]).output().unwrap();
-            return assert!(
-                String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"),
-                "{output:?}"
-            );
+        if ran_in_own_process() {
+            return;
         }
         for used_for in [Use::Reading, Use::Writing] {
             let _lease = Lease::new(used_for, usize::try_from(limit().0).unwrap());
