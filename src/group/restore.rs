@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::group::apply::load::{LoadError, LoadedGroup};
+use crate::group::apply::load::{LoadError, LoadedGroup, infer_largest_write};
 use crate::group::model::{BatchFormat, GroupingKey, HashKey, Hashes, Writer};
 use crate::group::state::{
     DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, LoadedFamilies,
@@ -247,6 +247,7 @@ impl Restore {
         self.load_pending(true)?;
         let (store, meta) = self.loaded.ok_or(RestoreError::NoMeta)?;
         let mut store = store?;
+        store.set_largest_writes(infer_largest_write);
         if self.has_family_items && store.totals.is_packed() {
             store.dirty.mark_for_packing();
         }

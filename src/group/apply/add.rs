@@ -148,14 +148,8 @@ impl GroupStore {
     /// The accounted size of the stored families that an addition rewrites.
     pub(super) fn rewritten_bytes(&self, addition: &Addition) -> u64 {
         let Some(group) = self.groups.get(&addition.key) else { return 0 };
-        let mut next = 0;
-        let stored =
-            addition.families.list().unwrap_or_default().into_iter().filter_map(|family| {
-                let at = group.position(family.shape.name, next)?;
-                next = at + 1;
-                Some(group.families.get(at)?.state_bytes())
-            });
-        stored.sum()
+        let stored = group.families_named(addition.families.list().unwrap_or_default());
+        stored.map(|(_, family)| family.state_bytes()).sum()
     }
 }
 

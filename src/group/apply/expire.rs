@@ -15,6 +15,21 @@ impl GroupStore {
         of_groups.into_iter().chain(self.next_writer_deadline()).min()
     }
 
+    /// Lowers `most`, so that marking groups as overdue copies at most `room`, or a single group.
+    pub(crate) fn expirable(&self, until: UnixNanos, most: u32, room: u64) -> u32 {
+        let mut copies = 0;
+        let beyond = self.due(until).zip(0..most).find(|(group, _)| {
+            copies += group.deadlines().expected.map_or(0, |_| group.list_bytes());
+            copies > room
+        });
+        beyond.map_or(most, |(_, count)| count.max(1))
+    }
+
+    fn due(&self, until: UnixNanos) -> impl Iterator<Item = &Arc<Group>> {
+        let due = self.deadline_queue.iter().take_while(move |(at, _)| *at <= until);
+        due.filter_map(|(_, key)| self.groups.get(key))
+    }
+
     /// Removes or marks as overdue up to `most` groups whose deadline is at or before `until`.
     pub(super) fn expire(
         &mut self,
@@ -23,10 +38,10 @@ impl GroupStore {
         until: UnixNanos,
         most: u32,
     ) -> Outcome {
-        let due = self.deadline_queue.iter().take_while(|(at, _)| *at <= until).take(most as usize);
-        let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
-        let (expired, overdue): (Vec<_>, Vec<_>) = due
-            .into_iter()
+        let (expired, overdue): (Vec<_>, Vec<_>) = self
+            .due(until)
+            .take(most as usize)
+            .cloned()
             .partition(|group| group.deadlines().expires_at.is_some_and(|at| at <= until));
         for group in overdue {
             self.mark_overdue(group, at);

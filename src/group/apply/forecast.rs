@@ -16,6 +16,8 @@ pub(crate) struct Forecast {
     pub(crate) growth: u64,
     /// The memory for writing the families that it leaves.
     pub(crate) work: u64,
+    /// Its group's new [`Group::copy_bytes`], if that grows.
+    pub(crate) copy: u64,
     /// `None` if it adds a series or a writer, or lengthens values or labels by more than a quarter.
     pub(crate) update: Option<Update>,
     pub(crate) has_group: bool,
@@ -73,17 +75,25 @@ impl Change {
 
 impl GroupStore {
     /// Costs about as much as applying the change. `None` if it stores nothing, as is true of a retry.
+    /// A change that would copy more than `room` is not planned, and has the copies as its growth.
     pub(crate) fn forecast(
         &self,
         header: BatchHeader,
         Mutation { id, change }: &Mutation,
+        room: u64,
     ) -> Option<Forecast> {
         let key = change.key().filter(|_| change.size().is_some())?;
         if self.recent.find(&self.hashes, *id, (0, &[])).is_some() {
             return None;
         }
         let group = self.groups.get(key).map(|group| &**group);
-        let mut forecast = self.rehearse(header, change, group)?.unwrap_or_else(|outcome| {
+        let copies = (change.copies_max(&self.footprint()) > room)
+            .then(|| self.view().copies([change].into_iter()).pop());
+        let rehearsed = match copies.flatten().filter(|it| *it > room) {
+            Some(growth) => Ok(Forecast { growth, ..Forecast::default() }),
+            None => self.rehearse(header, change, group)?,
+        };
+        let mut forecast = rehearsed.unwrap_or_else(|outcome| {
             if matches!(outcome, Outcome::OverLimit(_))
                 || !self.overdue_conflicts(header.format, change).is_empty()
             {
@@ -190,9 +200,12 @@ impl GroupStore {
             && is_slight(plan.writer_bytes);
         let keeps_shapes = plan.pushed.iter().all(|it| it.new_shape.is_none());
         let growth = added.saturating_sub(removed);
+        let work = plan.work();
+        let copy = work.copy.added.saturating_sub(work.copy.removed);
         Forecast {
             growth,
-            work: plan.size().work(),
+            work: work.request,
+            copy: copy + plan.group.as_ref().filter(|_| copy > 0).map_or(0, |it| it.copy_bytes()),
             update: is_update.then_some(if keeps_shapes { Update::Values } else { Update::Labels }),
             ..Forecast::default()
         }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use crate::group::change::PushMode;
 use crate::group::check::Plan;
-use crate::group::model::footprint::Size;
-use crate::group::model::{FamilyRef, GroupingKey, SeriesTime, Writer};
+use crate::group::model::footprint::kib;
+use crate::group::model::{FamilyRef, Group, GroupingKey, SeriesTime, Writer, decode_time};
 use crate::group::state::{GroupItem, GroupStore, RecentEntry};
 use crate::time::clock::UnixNanos;
 
@@ -41,34 +41,24 @@ impl GroupStore {
         if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {
             return Err(LoadError::Conflict(name.to_owned()));
         }
-        let is_continued = plan.group.is_some() && !families.is_empty();
-        let is_mixed = families.chunk_by(|a, b| a.1 == b.1).nth(1).is_some();
         self.write(plan, item.times.created, |group| {
             group.times = item.times;
             group.deadlines = item.deadlines.into_stored();
             group.is_aggregated = item.is_aggregated;
             group.failure = failure;
         });
-        if is_continued || is_mixed {
-            self.infer_largest_write(key);
-        }
         self.load_writers(key, writers, item.forgotten_until).ok_or(LoadError::Malformed)
     }
 
-    /// A group is not loaded in the pieces that its clients will push again. The families of one push
-    /// share their push time.
-    fn infer_largest_write(&mut self, key: &GroupingKey) {
-        let slot = self.groups.get(key).map(|group| group.slot);
-        let Some(mut group) = slot.and_then(|slot| self.groups.take(slot)) else { return };
-        let mut pushes = BTreeMap::<UnixNanos, Size>::new();
-        for family in group.pushed_families() {
-            family.content.add_to(pushes.entry(family.pushed_at()).or_default(), &family.shape);
+    /// Corrects the largest writes after loading, whose pieces are not the pushes that clients will repeat.
+    pub(crate) fn set_largest_writes(&mut self, kib_of: impl Fn(&Group) -> u32) {
+        for slot in self.group_memory.slots_with_large_writes() {
+            let Some(mut group) = self.groups.take(slot) else { continue };
+            self.group_memory.subtract(&group, false);
+            Arc::make_mut(&mut group).largest_write_kib = kib_of(&group);
+            self.group_memory.add(&group, false);
+            self.groups.put(group);
         }
-        self.group_memory.subtract(&group);
-        Arc::make_mut(&mut group).largest_write_kib =
-            pushes.into_values().map(Size::work_kib).max().unwrap_or(0);
-        self.group_memory.add(&group);
-        self.groups.put(group);
     }
 
     /// Adds the outcomes of one log entry to the deduplication window, without evicting any.
@@ -77,4 +67,24 @@ impl GroupStore {
         self.recent.add(&self.hashes, recent);
         self.totals.recent_indexes = self.recent.by_index().len() as u64;
     }
+}
+
+/// Infers [`Group::largest_write_kib`]: the series of one push share their push time. Of the additions to
+/// a family, it considers the oldest and the newest.
+pub(crate) fn infer_largest_write(group: &Group) -> u32 {
+    let (mut pushes, mut largest) = (BTreeMap::<UnixNanos, u64>::new(), 0);
+    for family in group.pushed_families() {
+        let whole = family.content.size(&family.shape).work();
+        largest = whole.max(largest);
+        let times = || family.series_times().iter().copied().map(decode_time);
+        let Some(oldest) = times().min() else {
+            *pushes.entry(family.pushed_at()).or_default() += whole;
+            continue;
+        };
+        for at in times().max().filter(|at| *at != oldest).into_iter().chain([oldest]) {
+            let series = times().filter(|time| *time == at).count() as u64;
+            *pushes.entry(at).or_default() += whole.div_ceil(times().len() as u64) * series;
+        }
+    }
+    kib(pushes.into_values().fold(largest, u64::max))
 }

@@ -84,7 +84,10 @@ fn changed_groups<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &
 
 impl GroupStore {
     /// Replaces the store with its rehashed copy, which must be up to date.
-    pub fn adopt(&mut self, Rekeyed { store, .. }: Rekeyed) {
+    pub fn adopt(&mut self, Rekeyed { mut store, .. }: Rekeyed) {
+        store.set_largest_writes(|it| {
+            self.groups.get(it.key()).map_or(0, |it| it.largest_write_kib)
+        });
         // Persisted items contain no hashes, so the dirty set stays valid.
         let dirty = std::mem::take(&mut self.dirty);
         let jobs = std::mem::take(&mut self.jobs);

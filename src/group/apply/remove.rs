@@ -101,7 +101,7 @@ impl GroupStore {
     /// Removes a group from the queues, the counts and the digest, and frees its slot.
     fn subtract_group(&mut self, group: &Group) {
         self.deadline_queue.remove(group);
-        self.group_memory.subtract(group);
+        self.group_memory.subtract(group, true);
         self.free_slots.push(group.slot);
         for writer in group.writers() {
             self.writer_queue.remove(&Idle(Arc::clone(writer)));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
+use crate::group::model::footprint::kib;
 use crate::group::model::{
     Digest, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey, StoredFamily,
     TIME_FAMILIES, is_time_family,
@@ -19,13 +20,14 @@ impl GroupStore {
         now: UnixNanos,
         change: impl FnOnce(&mut Group),
     ) {
-        let work = plan.size().work_kib();
+        let work = plan.work();
+        let changes_copy = work.copy.added != work.copy.removed;
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));
         let times_before = existing.as_ref().map(|group| group.times);
         if let Some(group) = &existing {
-            self.group_memory.subtract(group);
+            self.group_memory.subtract(group, changes_copy);
         }
         let mut shared = existing.unwrap_or_else(|| Arc::new(self.new_group(key, &hasher, now)));
         let group = Arc::make_mut(&mut shared);
@@ -38,10 +40,9 @@ impl GroupStore {
         let written = pushed.len() + TIME_FAMILIES.len();
         self.write_families(group, pushed, &removed);
         self.write_times(group, &hasher, times_before);
-        let is_replaced = written == group.families.len();
-        group.largest_write_kib =
-            if is_replaced { work } else { work.max(group.largest_write_kib) };
-        self.group_memory.add(group);
+        let most = if written == group.families.len() { kib(work.whole) } else { u32::MAX };
+        group.largest_write_kib = kib(work.request).max(group.largest_write_kib).min(most);
+        self.group_memory.add(group, changes_copy);
         let digest = hasher.group(group.times, group.deadlines.as_deref(), group.is_aggregated);
         let before = std::mem::replace(&mut group.digest, digest);
         self.totals.digest = self.totals.digest.minus(before).plus(digest);

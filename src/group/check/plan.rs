@@ -5,7 +5,6 @@ use std::str::from_utf8;
 use std::sync::Arc;
 
 use crate::group::change::PushMode;
-use crate::group::model::footprint::Size;
 use crate::group::model::{
     Content, Deadlines, FamilyRef, FamilySum, Fingerprint, Group, GroupHasher, GroupingKey, Patch,
     SeriesTime, Shape, ShapeRef, StoredFamily, TIME_FAMILIES, Values, family_bytes, is_time_family,
@@ -182,14 +181,27 @@ impl<'a> Plan<'a> {
         new.or_else(|| Some(&self.stored(planned.replaced?)?.shape))
     }
 
-    /// The size of the families that it stores.
-    pub(crate) fn size(&self) -> Size {
-        let mut size = Size::default();
-        for planned in &self.pushed {
+    /// The memory that writing it takes.
+    pub(crate) fn work(&self) -> Work {
+        let (mut work, mut largest) = (Work::default(), 0);
+        let copy_bytes = |at| self.stored(at).map_or(0, |it| it.content.copy_bytes(&it.shape));
+        for planned @ PlannedFamily { family, content, replaced, .. } in &self.pushed {
             let Some(shape) = self.shape(planned) else { continue };
-            planned.content.add_to(&mut size, shape);
+            let whole = content.size(shape).work();
+            // An addition may have only some of the series.
+            let share = |part: usize, all: usize| {
+                if part < all { whole.div_ceil(all as u64) * part as u64 } else { whole }
+            };
+            work.request += share(family.shape.labels.len(), Shape::as_ref(shape).labels.len())
+                .max(share(family.values.len(), content.values.len()))
+                .min(whole);
+            work.whole += whole;
+            work.copy.added += content.copy_bytes(shape);
+            work.copy.removed += replaced.map_or(0, copy_bytes);
+            largest = whole.max(largest);
         }
-        size
+        work.copy.removed += self.removed.iter().copied().map(copy_bytes).sum::<u64>();
+        Work { request: work.request.max(largest), ..work }
     }
 
     /// How the push changes the size of the state.
@@ -337,6 +349,17 @@ pub(crate) struct Growth<'a> {
     pub(crate) groups: Delta,
     pub(crate) series: Delta,
     pub(crate) bytes: Delta,
+}
+
+/// The memory that writing a plan takes for a moment.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Work {
+    /// For the pushed series, or for the largest family, which is saved and scraped in one piece.
+    pub(crate) request: u64,
+    /// For a push with all series of the stored families.
+    pub(crate) whole: u64,
+    /// How [`Group::copy_bytes`] changes.
+    pub(crate) copy: Delta,
 }
 
 /// Amounts added and removed.

@@ -33,6 +33,8 @@ pub(crate) struct Footprint {
     pub(crate) requests: usize,
     /// What writing the largest stored push again would take.
     pub(crate) largest_write: u64,
+    /// The most that a change to one group copies, unless it grows the group.
+    pub(crate) largest_copy: u64,
     /// What a deletion of many groups would take, which copies the indexes.
     pub(crate) deletion: u64,
     /// What a list of all groups takes.
@@ -40,6 +42,11 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
+    /// What the largest copy takes beyond the half of the largest write that is for applying it.
+    pub(crate) fn further_copy(&self) -> u64 {
+        self.largest_copy.saturating_sub(self.largest_write / 2)
+    }
+
     /// What adding or removing this many families would copy: for each, a chunk of its name's members.
     pub(crate) fn copied_for(&self, families: u64) -> u64 {
         const CHUNK_BYTES: u64 = 1800;
@@ -64,10 +71,6 @@ impl Size {
         self.families * 250 + self.renaming() + self.packed * 12 + self.unpacked
     }
 
-    pub(crate) fn work_kib(self) -> u32 {
-        u32::try_from(self.work().div_ceil(1024)).unwrap_or(u32::MAX)
-    }
-
     /// What they take beside the families that they replace, if all their names are new.
     pub(crate) fn renaming(self) -> u64 {
         self.families * NEW_FAMILY_BYTES
@@ -80,6 +83,10 @@ impl Size {
             + self.series * SERIES_BYTES
             + self.packed
     }
+}
+
+pub(crate) fn kib(bytes: u64) -> u32 {
+    u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX)
 }
 
 /// The memory of one allocation: glibc adds a header, and jemalloc rounds up to a size class.

@@ -31,14 +31,30 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    /// Adds the family with this content and shape to `size`.
+    /// The size of the family with this content and shape.
     #[inline]
-    pub(crate) fn add_to(&self, size: &mut footprint::Size, shape: &Shape) {
+    pub(crate) fn size(&self, shape: &Shape) -> footprint::Size {
         let ShapeRef { name, help, labels, .. } = shape.as_ref();
-        size.families += 1;
-        size.series += u64::from(shape.series);
-        size.packed += (name.len() + help.len() + labels.len() + self.values.len()) as u64;
-        size.unpacked += self.metrics_len as u64;
+        footprint::Size {
+            families: 1,
+            series: shape.series.into(),
+            packed: (name.len() + help.len() + labels.len() + self.values.len()) as u64,
+            unpacked: self.metrics_len as u64,
+        }
+    }
+
+    /// The memory of a copy of that family, with series times, into which an addition is merged.
+    pub(crate) fn merge_bytes(&self, shape: &Shape) -> u64 {
+        let times = shape.series as usize * size_of::<SeriesTime>();
+        footprint::shared(shape.as_ref().labels.len())
+            + footprint::shared(self.values.len() + times)
+    }
+
+    /// Its share of [`Group::copy_bytes`].
+    #[inline]
+    pub(crate) fn copy_bytes(&self, shape: &Shape) -> u64 {
+        let is_added = !self.values.times().is_empty();
+        size_of::<StoredFamily>() as u64 + if is_added { self.merge_bytes(shape) } else { 0 }
     }
 
     /// The accounted size of the series: their encoded metrics and their times.
@@ -204,7 +220,7 @@ pub struct Group {
     pub(crate) digest: Digest,
     /// A short hash of the entire group: of its times and deadlines, and of all its families.
     pub(crate) stamp: u64,
-    /// The memory that its largest write since it was last replaced or loaded has taken.
+    /// The memory that its largest write since it was last replaced has taken.
     pub(crate) largest_write_kib: u32,
 }
 
@@ -279,6 +295,29 @@ impl Group {
         let failure = self.failure.as_ref().map_or(0, |reason| footprint::shared(reason.len()));
         let deadlines = self.deadlines.as_ref().map_or(0, |_| footprint::DEADLINES_BYTES);
         footprint::GROUP_BYTES + self.key.memory() + failure + deadlines
+    }
+
+    /// The memory of its list of families, which any change may copy.
+    pub(crate) fn list_bytes(&self) -> u64 {
+        size_of_val(self.families.as_slice()) as u64
+    }
+
+    /// The most that a change copies without growing the group: that list, and the families of additions.
+    pub(crate) fn copy_bytes(&self) -> u64 {
+        self.families().map(|it| it.content.copy_bytes(&it.shape)).sum()
+    }
+
+    /// Its families that have the names of the `pushed` ones, with their positions.
+    pub(crate) fn families_named<'a>(
+        &'a self,
+        pushed: Vec<FamilyRef<'a>>,
+    ) -> impl Iterator<Item = (usize, &'a StoredFamily)> {
+        let mut next = 0;
+        pushed.into_iter().filter_map(move |family| {
+            let at = self.position(family.shape.name, next)?;
+            next = at + 1;
+            Some((at, self.families.get(at)?))
+        })
     }
 
     pub(crate) fn family_bytes(&self) -> u64 {

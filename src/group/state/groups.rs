@@ -115,27 +115,45 @@ impl Groups {
     }
 }
 
-/// The memory of the groups themselves, and of their largest writes.
+/// The memory of the groups themselves, and of their largest writes and copies.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupMemory {
     pub(super) bytes: u64,
     large_writes: BTreeSet<(u32, Slot)>,
+    large_copies: BTreeSet<(u64, Slot)>,
 }
 
 impl GroupMemory {
-    /// Smaller writes count as this.
+    /// Smaller writes and copies count as these.
     const LARGE_WRITE_KIB_MIN: u32 = 256;
+    const LARGE_COPY_BYTES_MIN: u64 = 32 << 10;
 
-    pub(crate) fn add(&mut self, group: &Group) {
+    /// Only `with_copy` updates the largest copy, which takes a pass over the group's families.
+    pub(crate) fn add(&mut self, group: &Group, with_copy: bool) {
+        let copy = if with_copy { group.copy_bytes() } else { 0 };
+        if copy > Self::LARGE_COPY_BYTES_MIN {
+            self.large_copies.insert((copy, group.slot));
+        }
         self.bytes += group.memory();
         if group.largest_write_kib > Self::LARGE_WRITE_KIB_MIN {
             self.large_writes.insert((group.largest_write_kib, group.slot));
         }
     }
 
-    pub(crate) fn subtract(&mut self, group: &Group) {
+    pub(crate) fn subtract(&mut self, group: &Group, with_copy: bool) {
+        if with_copy && !self.large_copies.is_empty() {
+            self.large_copies.remove(&(group.copy_bytes(), group.slot));
+        }
         self.bytes -= group.memory();
         self.large_writes.remove(&(group.largest_write_kib, group.slot));
+    }
+
+    pub(crate) fn slots_with_large_writes(&self) -> Vec<Slot> {
+        self.large_writes.iter().map(|(_, slot)| *slot).collect()
+    }
+
+    pub(super) fn largest_copy(&self) -> u64 {
+        self.large_copies.last().map_or(Self::LARGE_COPY_BYTES_MIN, |(bytes, _)| *bytes)
     }
 
     pub(super) fn largest_write(&self) -> u64 {

@@ -1,5 +1,6 @@
 //! The data structures of the state: the store, its indexes, views and persisted items.
 
+mod copies;
 mod deadline_queue;
 mod dirty;
 mod families;

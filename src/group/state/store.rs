@@ -96,6 +96,7 @@ impl GroupStore {
                 + self.shapes.memory
                 + self.families.memory,
             largest_write: self.group_memory.largest_write(),
+            largest_copy: self.group_memory.largest_copy(),
             deletion: jobs + footprint::deletion(groups, family_items, self.families.lists),
             listing: groups * 24,
             ..self.recent.footprint()

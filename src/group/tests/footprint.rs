@@ -1,13 +1,15 @@
 //! The estimates of memory against real allocations, and the peaks of reading and loading a state.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use super::additions::add;
+use super::additions::{add, set};
 use super::generate::batches;
 use super::writers::{counters, histogram, sum};
 use super::*;
-use crate::group::{Group, Restore, Sink};
+use crate::group::{Footprint, Group, Restore, Schedule, Sink};
 use crate::instrument::peak_memory::measure;
 
 fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
@@ -130,14 +132,64 @@ fn a_restore_holds_few_items_at_a_time() {
     }
 }
 
+fn restored(fixture: &Fixture) -> Footprint {
+    let mut restore = Restore::new(HASH_KEY);
+    fixture.store.view().items().for_each(|it| restore.push(&it.key, &it.value).unwrap());
+    restore.finish().unwrap().footprint()
+}
+
+/// A counter with series of 1 KB.
+fn counter(name: usize, series: std::ops::Range<usize>) -> String {
+    let line = |n| format!("m{name}{{n=\"{:01000}\"}} 1\n", series.start + n);
+    format!("# TYPE m{name} counter\n{}", lines(series.len(), line))
+}
+
+#[test]
+fn a_small_addition_to_many_metrics_needs_one_copy_of_them() {
+    let mut fixture = Fixture::with((0..20).map(|n| add("j", &counter(n, 0..100))));
+    let before = fixture.store.footprint();
+    let change = add("j", &lines(20, |n| counter(n, 100..101)));
+    let copies = fixture.store.view().copies([&change, &change].into_iter());
+    assert_eq!(copies, [before.largest_copy; 2]);
+
+    let header = BatchHeader::new(UnixNanos(0), StateLimits::default());
+    let mutation = Mutation { id: id(0), change };
+    let forecast = |room| measure(|| fixture.store.forecast(header, &mutation, room).unwrap());
+    let [(_, planned), (refused, unplanned)] = [copies[0], copies[0] - 1].map(forecast);
+    assert!((90..110).contains(&(planned.peak as u64 * 100 / copies[0])), "{planned:?}");
+    assert!(refused.growth == copies[0] && unplanned.peak < 20_000, "{unplanned:?}");
+
+    fixture.apply(mutation.change);
+    for after in [fixture.store.footprint(), restored(&fixture)] {
+        assert_eq!(10 * after.largest_write / before.largest_write, 10);
+        assert_eq!(10 * after.largest_copy / before.largest_copy, 10);
+    }
+    fixture.apply(delete("j"));
+    assert_eq!(fixture.store.footprint().largest_copy, 32 << 10);
+}
+
+#[test]
+fn a_restore_remembers_a_large_push_of_which_a_few_series_were_set() {
+    let mut fixture = Fixture::with([put("j", &lines(4, |n| counter(n, 0..100)))]);
+    let whole = fixture.store.footprint().largest_write;
+    fixture.apply(set("j", &lines(2, |n| counter(n, 0..1))));
+    assert!(restored(&fixture).largest_write > whole / 100 * 98);
+}
+
+#[test]
+fn large_groups_become_overdue_a_few_at_a_time() {
+    let schedule = Schedule { expect_every: Some(Duration::from_secs(1)), ..Schedule::default() };
+    let body = lines(100, |n| format!("m{n} 1\n"));
+    let store = Fixture::with(["a", "b", "c"].map(|job| put(job, &body).scheduled(schedule))).store;
+    let each = store.view().group(&key("a")).unwrap().list_bytes();
+    let most = [0, 2, 3].map(|groups| store.expirable(UnixNanos(9 * SECOND), 1000, groups * each));
+    assert_eq!(most, [1, 2, 1000]);
+}
+
 #[test]
 fn a_restore_remembers_whether_a_large_group_was_pushed_at_once() {
     let family = |n| format!("m{n}{{a=\"{}\"}} 1\n", "x".repeat(50_000));
-    let restored = |fixture: &Fixture| {
-        let mut restore = Restore::new(HASH_KEY);
-        fixture.store.view().items().for_each(|it| restore.push(&it.key, &it.value).unwrap());
-        restore.finish().unwrap().footprint().largest_write
-    };
+    let restored = |fixture: &Fixture| restored(fixture).largest_write;
     let at_once = Fixture::with([put("j", &lines(60, family))]);
     let whole = at_once.store.footprint().largest_write;
     assert_eq!(restored(&at_once), whole);
@@ -159,7 +211,7 @@ proptest! {
                 continue;
             }
             let header = BatchHeader::new(UnixNanos(fixture.next.cast_signed() * SECOND), StateLimits::default());
-            let forecast = fixture.store.forecast(header, &Mutation { id: id(0), change: change.clone() });
+            let forecast = fixture.store.forecast(header, &Mutation { id: id(0), change: change.clone() }, u64::MAX);
             let before = fixture.store.footprint().groups;
             fixture.apply(change);
             let growth = fixture.store.footprint().groups.saturating_sub(before);

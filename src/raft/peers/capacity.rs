@@ -37,7 +37,8 @@ impl Capacity {
             largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
         groups
             + window.saturating_sub(self.window())
-            + (largest_write + deletion).saturating_sub(self.limit.work())
+            + (largest_write + self.state.further_copy() + deletion)
+                .saturating_sub(self.limit.work())
     }
 
     /// How large [`Capacity::used`] may get.
@@ -50,6 +51,11 @@ impl Capacity {
 
     pub(in crate::raft) fn free(&self) -> u64 {
         self.total().saturating_sub(self.used())
+    }
+
+    /// The memory for the log entries in flight.
+    pub(in crate::raft) fn for_entries(&self) -> u64 {
+        self.limit.work() / 2 + self.free() / 8
     }
 
     pub(crate) fn percent(&self) -> u64 {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 
 use super::attempt::{Applied, MutationResult};
-use super::growth::{Overdraft, admit, margin};
+use super::growth::{Overdraft, admit, margin, room_for_copies};
 use super::pending::PendingChange;
 use crate::group::{
     BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
@@ -47,6 +47,15 @@ pub(in crate::raft) fn check_size(core: &Core, change: &Change) -> Result<(), Un
             .is_some_and(|it| it.series() >= size.series && 2 * it.bytes() >= size.unpacked)
     };
     if fits || is_stored() { Ok(()) } else { Err(Unavailable::TooLarge(capacity.limit)) }
+}
+
+/// How many of these changes may share an entry, and how much stored data they would copy.
+pub(super) fn first_entry(core: &Core, waiting: &[PendingChange]) -> (usize, u64) {
+    let capacity = core.capacity();
+    let copies = core.machine.copies(waiting.iter().map(|it| &it.mutation), capacity.limit);
+    let Some(first) = copies.first() else { return (waiting.len(), 0) };
+    let count = copies.partition_point(|it| *it <= capacity.for_entries().max(*first));
+    (count, copies.get(count - 1).copied().unwrap_or(0))
 }
 
 /// A change that stays out of the log.
@@ -120,12 +129,13 @@ impl Admission {
         &self,
         core: &Core,
         waiting: &[PendingChange],
+        copies: u64,
     ) -> Option<SemaphorePermit<'_>> {
         let work: u64 =
             waiting.iter().filter_map(|it| it.mutation.change.size()).map(Size::work).sum();
+        let work = work.max(copies);
         let capacity = (work > SHARE_BYTES_MIN).then(|| core.capacity())?;
-        let shares =
-            work * u64::from(SHARES) / (capacity.limit.work() / 2 + capacity.free() / 8).max(1);
+        let shares = work * u64::from(SHARES) / capacity.for_entries().max(1);
         let shares = u32::try_from(shares).unwrap_or(SHARES).min(SHARES);
         self.in_flight.acquire_many(Some(shares).filter(|it| *it > 0)?).await.ok()
     }
@@ -146,7 +156,9 @@ impl Admission {
         let (unapplied, capacity) = (self.unapplied.load(Relaxed), core.capacity());
         overdraft.settle(&capacity);
         let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
+        let copies = core.machine.copies(mutations(), capacity.limit).pop().unwrap_or(0);
         let most: u64 = worst.map(|it| it.growth + it.work).sum();
+        let most = if most == 0 { 0 } else { most + copies };
         let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
         let is_small = most <= capacity.limit.work().max(capacity.free() / 8);
         if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
@@ -163,7 +175,12 @@ impl Admission {
             tokio::time::sleep(pace(waiting.len())).await;
         }
         let header = BatchHeader { limits: StateLimits::default(), ..header };
-        let forecasts = blocking::in_place(|| core.machine.forecast(header, mutations()));
+        let room = room_for_copies(&capacity);
+        let forecasts = blocking::in_place(|| {
+            let is_large = (margin(&capacity)..=room).contains(&copies);
+            let _lease = is_large.then(|| core.machine.lease(copies));
+            core.machine.forecast(header, mutations(), room)
+        });
         let (unapplied, mut capacity) = (self.unapplied.load(Relaxed), core.capacity());
         capacity.state.groups += unapplied;
         let before = capacity.used();

@@ -35,7 +35,7 @@ use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
 
-use super::admission::Admission;
+use super::admission::{Admission, first_entry};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::job_limits::JobLimiter;
 use super::older_format::{downgrade, import_of};
@@ -80,6 +80,11 @@ impl Committer {
                 let rewrite = |one| downgrade(one, *format, &leader, why);
                 waiting = waiting.into_iter().filter_map(rewrite).collect();
             }
+            let (count, copies) = match leader {
+                Leader::Local(_) => first_entry(&self.core, &waiting),
+                _ => (waiting.len(), 0),
+            };
+            let later = waiting.split_off(count);
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // A forwarded change is never forwarded again.
             let tried = leader.id();
@@ -88,7 +93,7 @@ impl Committer {
                 one.trace.start_attempt(&leader);
             }
             let attempt = match choice.format() {
-                Some(format) => self.attempt(leader, format, &waiting, deadline).await,
+                Some(format) => self.attempt(leader, format, &waiting, copies, deadline).await,
                 None => self.retry_after_probe(waiting.len()),
             };
             detail = attempt.detail;
@@ -103,12 +108,13 @@ impl Committer {
                     }
                 }
             }
-            if retries.is_empty() {
-                self.metrics.observe_proposal(start.elapsed());
-                return;
+            if !retries.is_empty() {
+                self.core.pause_before_retry(tried).await;
+            } else if later.is_empty() {
+                return self.metrics.observe_proposal(start.elapsed());
             }
             waiting = retries;
-            self.core.pause_before_retry(tried).await;
+            waiting.extend(later);
         }
     }
 
@@ -160,10 +166,12 @@ impl Committer {
         leader: Leader,
         format: BatchFormat,
         waiting: &[PendingChange],
+        copies: u64,
         deadline: Instant,
     ) -> Attempt {
         let count = waiting.len();
-        let Ok(_share) = timeout_at(deadline, self.admission.enter(&self.core, waiting)).await
+        let Ok(_share) =
+            timeout_at(deadline, self.admission.enter(&self.core, waiting, copies)).await
         else {
             return Attempt::retry(count, false, NO_MEMORY);
         };

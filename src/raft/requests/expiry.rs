@@ -10,6 +10,7 @@ use crate::group::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
 use crate::raft::peers::core::Core;
+use crate::raft::runtime::blocking;
 use crate::time::clock::UnixNanos;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -23,7 +24,9 @@ pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
             ticks.tick().await;
             continue;
         };
-        let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
+        let room = core.capacity().for_entries();
+        let most = || core.machine.with_store(|it| it.expirable(until, EXPIRED_AT_ONCE, room));
+        let change = Change::Expire { until, most: blocking::in_place(most).unwrap_or(1) };
         let result = proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await;
         // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
         if result.is_err() || !is_due(&core, until) {

@@ -8,6 +8,13 @@ pub(super) fn margin(capacity: &Capacity) -> u64 {
     capacity.limit.reserve() / 16
 }
 
+/// The most stored data that one change may copy. [`admit`] keeps this above the largest copy.
+pub(super) fn room_for_copies(capacity: &Capacity) -> u64 {
+    let beside_groups =
+        (capacity.total() + 2 * margin(capacity)).saturating_sub(capacity.state.groups);
+    beside_groups + capacity.limit.work()
+}
+
 /// Adds a change to `capacity`, if it fits.
 pub(super) fn admit(
     capacity: &mut Capacity,
@@ -16,6 +23,7 @@ pub(super) fn admit(
 ) -> bool {
     let mut after = *capacity;
     after.state.groups += forecast.growth;
+    after.state.largest_copy = after.state.largest_copy.max(forecast.copy);
     let is_repeat = forecast.update == Some(Update::Values)
         && forecast.work <= after.state.largest_write / 4 * 5;
     if !is_repeat {

@@ -12,8 +12,8 @@ use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::group::{
-    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, Footprint, Forecast, GroupStore,
-    HashKey, Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
+    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, Footprint, GroupStore, HashKey,
+    Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
@@ -157,7 +157,7 @@ impl Machine {
     fn record_footprint(&self, footprint: Footprint) {
         *self.footprint.lock() = footprint;
         let Footprint { groups, window, deletion, largest_write, .. } = footprint;
-        memory::set_state(groups + window, deletion + largest_write);
+        memory::set_state(groups + window, deletion + largest_write + footprint.further_copy());
     }
 
     pub(in crate::raft) fn footprint(&self) -> Footprint {
@@ -170,19 +170,13 @@ impl Machine {
         drop(old);
     }
 
-    /// See [`GroupStore::forecast`]. It blocks, and holds up applying but no reader.
-    pub(in crate::raft) fn forecast<'m>(
-        &self,
-        header: BatchHeader,
-        mutations: impl Iterator<Item = &'m Mutation>,
-    ) -> Vec<Option<Forecast>> {
+    /// Reads the store, unless it is being replaced. It blocks, and holds up applying but no reader.
+    pub(in crate::raft) fn with_store<T>(&self, read: impl FnOnce(&GroupStore) -> T) -> Option<T> {
         let _guard = self.store_lent.lock();
-        let Some(store) = self.lock().store.lend() else {
-            return mutations.map(|_| None).collect();
-        };
-        let forecasts = mutations.map(|mutation| store.forecast(header, mutation)).collect();
+        let store = self.lock().store.lend()?;
+        let result = read(&store);
         self.lock().store = Store::Present(store);
-        forecasts
+        Some(result)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

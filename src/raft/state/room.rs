@@ -1,11 +1,42 @@
 //! Estimates the memory that applying a log entry takes, and waits for it.
 
 use super::machine::Machine;
-use crate::group::{Batch, Forecast, Mutation, Size};
-use crate::memory::{self, Lease};
+use crate::group::{Batch, BatchHeader, Forecast, Mutation, Size};
+use crate::memory::{self, Lease, Limit};
 use crate::raft::runtime::blocking;
 
 impl Machine {
+    /// See [`crate::group::GroupStore::forecast`] and [`Machine::with_store`].
+    pub(in crate::raft) fn forecast<'m>(
+        &self,
+        header: BatchHeader,
+        mutations: impl Iterator<Item = &'m Mutation> + Clone,
+        room: u64,
+    ) -> Vec<Option<Forecast>> {
+        self.with_store(|store| {
+            mutations.clone().map(|it| store.forecast(header, it, room)).collect()
+        })
+        .unwrap_or_else(|| mutations.map(|_| None).collect())
+    }
+
+    /// See [`crate::group::View::copies`]. Empty if they are evidently negligible under this limit.
+    pub(in crate::raft) fn copies<'m>(
+        &self,
+        mutations: impl Iterator<Item = &'m Mutation> + Clone,
+        limit: Limit,
+    ) -> Vec<u64> {
+        let (state, changes) = (self.footprint(), mutations.map(|it| &it.change));
+        let most: u64 = changes.clone().map(|it| it.copies_max(&state)).sum();
+        if most <= limit.work() / 4 { Vec::new() } else { self.view().copies(changes) }
+    }
+
+    /// Leases memory, for which readers may first have to release older states. It blocks.
+    pub(in crate::raft) fn lease(&self, bytes: u64) -> Lease {
+        let lease = memory::make_room(bytes);
+        memory::wait_for_readers(bytes, || self.view().has_other_readers());
+        lease
+    }
+
     /// Leases the memory for applying a batch, unless that is plentiful.
     pub(super) fn make_room(&self, batch: &Batch) -> Option<Lease> {
         let state = self.footprint();
@@ -17,8 +48,9 @@ impl Machine {
             growth += worst.growth;
             renaming += change.size().map_or(0, Size::renaming);
         }
-        let is_large = growth > memory::limit().reserve() / 8;
-        if state.deletion > memory::limit().reserve() / 8 {
+        let large = memory::limit().reserve() / 8;
+        let is_large = growth > large;
+        if state.deletion > large {
             let view = self.view();
             let families = |Mutation { change, .. }: &Mutation| {
                 let group = change.key().and_then(|key| view.group(key));
@@ -27,18 +59,18 @@ impl Machine {
             };
             work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);
         }
+        let copies = self.copies(batch.mutations.iter(), memory::limit()).pop().unwrap_or(0);
+        work = work.max(copies);
         if memory::is_plentiful(work + growth) {
-            return is_large.then(|| memory::make_room(work + growth));
+            return (is_large || copies > large).then(|| memory::make_room(work + growth));
         }
         blocking::in_place(|| {
             if is_large {
-                let _lease = memory::make_room(work);
-                let forecasts = self.forecast(batch.terms, batch.mutations.iter());
+                let _lease = self.lease(work);
+                let forecasts = self.forecast(batch.terms, batch.mutations.iter(), u64::MAX);
                 growth = forecasts.iter().flatten().map(|it| it.growth).sum::<u64>().max(renaming);
             }
-            let lease = memory::make_room(work + growth);
-            memory::wait_for_readers(work + growth, || self.view().has_other_readers());
-            Some(lease)
+            Some(self.lease(work + growth))
         })
     }
 }

@@ -2,6 +2,7 @@
 //! uses real cgroups.
 
 mod cluster;
+mod copies;
 mod requests;
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

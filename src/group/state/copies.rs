@@ -1,0 +1,59 @@
+//! Bounds the stored data that applying an entry copies, however small the entry is.
+//!
+//! Readers keep the previous state until the entry is applied, so the copies of its changes add up.
+
+use std::collections::BTreeSet;
+
+use super::View;
+use crate::group::change::Change;
+use crate::group::model::footprint::Footprint;
+use crate::group::model::{Group, PUSH_OVERDUE};
+use crate::pb::client::MetricType;
+
+/// A smaller copy is counted each time, which costs less than remembering it.
+const REMEMBERED_BYTES_MIN: u64 = 1 << 10;
+
+impl Change {
+    /// The most that it copies in any state with this footprint.
+    pub(crate) fn copies_max(&self, state: &Footprint) -> u64 {
+        let is_simple = !matches!(self, Change::Addition(_)) && !self.expects_pushes();
+        if is_simple { state.largest_copy } else { state.groups }
+    }
+
+    fn expects_pushes(&self) -> bool {
+        self.schedule().is_some_and(|it| it.expect_every.is_some())
+    }
+}
+
+impl View {
+    /// The running total of what these changes copy in one entry.
+    pub(crate) fn copies<'c>(&self, changes: impl Iterator<Item = &'c Change>) -> Vec<u64> {
+        let (mut seen, mut total) = (BTreeSet::new(), 0);
+        let totals = changes.map(|change| {
+            self.each_copy(change, |group, family, bytes| {
+                if bytes < REMEMBERED_BYTES_MIN || seen.insert((group.slot, family)) {
+                    total += bytes;
+                }
+            });
+            total
+        });
+        totals.collect()
+    }
+
+    /// Reports the size of each copied list of families, and of each merged family with its position.
+    fn each_copy(&self, change: &Change, mut copy: impl FnMut(&Group, Option<usize>, u64)) {
+        // Other groups lose a `push_overdue` of the wrong type.
+        let overdue = change.expects_pushes().then(|| self.families.get(PUSH_OVERDUE)).flatten();
+        if let Some(entry) = overdue.filter(|it| it.kind != MetricType::Gauge) {
+            for group in entry.members.iter().filter_map(|it| self.groups.at(it.slot)) {
+                copy(group, None, group.list_bytes());
+            }
+        }
+        let Some(group) = change.key().and_then(|key| self.group(key)) else { return };
+        copy(group, None, group.list_bytes());
+        let Change::Addition(addition) = change else { return };
+        for (at, family) in group.families_named(addition.families.list().unwrap_or_default()) {
+            copy(group, Some(at), family.content.merge_bytes(&family.shape));
+        }
+    }
+}
