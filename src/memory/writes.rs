@@ -54,7 +54,7 @@ pub(crate) fn wait_for_readers(bytes: u64, has_readers: impl Fn() -> bool) {
     /// Clients are disconnected within 3 s, but a large snapshot must be finished.
     const TIMEOUT: Duration = Duration::from_secs(30);
     let is_done = || writes_fit(Limit::for_large_entries) || !has_readers();
-    if bytes > limit().reserve() / 8 && !is_done() && resident() < limit().0 {
+    if bytes > limit().reserve() / 32 && !is_done() && resident() < limit().0 {
         AWAITS_READERS.store(true, Relaxed);
         wait_until(Use::Writing, Instant::now() + TIMEOUT, is_done);
         AWAITS_READERS.store(false, Relaxed);

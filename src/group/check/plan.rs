@@ -189,11 +189,11 @@ impl<'a> Plan<'a> {
             let Some(shape) = self.shape(planned) else { continue };
             let whole = content.size(shape).work();
             // An addition may have only some of the series.
-            let share = |part: usize, all: usize| {
+            let portion = |part: usize, all: usize| {
                 if part < all { whole.div_ceil(all as u64) * part as u64 } else { whole }
             };
-            work.request += share(family.shape.labels.len(), Shape::as_ref(shape).labels.len())
-                .max(share(family.values.len(), content.values.len()))
+            work.request += portion(family.shape.labels.len(), Shape::as_ref(shape).labels.len())
+                .max(portion(family.values.len(), content.values.len()))
                 .min(whole);
             work.whole += whole;
             work.copy.added += content.copy_bytes(shape);

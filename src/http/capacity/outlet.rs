@@ -2,8 +2,11 @@
 //! holds no thread and no old state. Beyond that they are streamed.
 
 use std::io::{self, BufWriter};
+use std::time::{Duration, Instant};
 
+use axum::body::Body;
 use bytes::Bytes;
+use futures_util::stream;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{StatusCode, Version};
 use serde::Serialize;
@@ -15,13 +18,15 @@ use crate::group::Sink;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, JSON, Reply};
 use crate::limits::ANSWER_BYTES_FREE;
-use crate::memory::{Shortage, Spare};
+use crate::memory::{self, Shortage, Spare};
 
 /// A larger JSON document is always streamed: it shares nothing with a cache.
 const JSON_BYTES_BUFFERED: usize = 8 << 20;
 /// The size of a streamed frame, and how many are produced ahead. hyper queues 16 more.
 const FRAME_BYTES: usize = 16 << 10;
 const FRAMES_AHEAD: usize = 8;
+/// How long rendering may keep its state while memory is running out. Writes wait only a little longer.
+const OVERTIME_MAX: Duration = Duration::from_secs(3);
 
 /// Each stream occupies a blocking thread. Raft needs some of the 512 too.
 static STREAMS: Semaphore = Semaphore::const_new(128);
@@ -37,6 +42,8 @@ pub(in crate::http) struct Outlet {
     head: Option<oneshot::Sender<ApiResult<(Reply, Lease)>>>,
     mode: Mode,
     len: usize,
+    /// How long memory has been running out, and the time of the last frame if it was then.
+    overtime: (Duration, Option<Instant>),
 }
 
 enum Mode {
@@ -47,7 +54,7 @@ enum Mode {
     /// Only the length is counted, and a second pass sends the body.
     Counting,
     Streaming {
-        sender: mpsc::Sender<Bytes>,
+        sender: mpsc::Sender<io::Result<Bytes>>,
         open: Vec<u8>,
         _permit: SemaphorePermit<'static>,
     },
@@ -63,6 +70,7 @@ impl Outlet {
             head: None,
             mode: Mode::Buffering { frames: Vec::new(), unshared: 0 },
             len: 0,
+            overtime: (Duration::ZERO, None),
         }
     }
 
@@ -83,7 +91,9 @@ impl Outlet {
                 Mode::Buffering { frames, .. } => {
                     self.send_head(Ok(reply::with_frames(StatusCode::OK, None, frames)))
                 }
-                Mode::Streaming { sender, open, .. } => sender.blocking_send(open.into()).is_ok(),
+                Mode::Streaming { sender, open, .. } => {
+                    sender.blocking_send(Ok(open.into())).is_ok()
+                }
                 Mode::Counting => false,
             }
         });
@@ -114,12 +124,32 @@ impl Outlet {
         head.send(reply.map(|reply| (reply, lease))).is_ok() && is_ok
     }
 
+    /// Whether rendering must stop. A fast client is never disconnected, however long it takes.
+    fn is_overdue(&mut self) -> bool {
+        let (total, last) = &mut self.overtime;
+        let now = memory::is_running_out().then(Instant::now);
+        if let Some((now, last)) = now.zip(std::mem::replace(last, now)) {
+            *total += now - last;
+        }
+        *total > OVERTIME_MAX
+    }
+
+    /// Ends the response with an error, so that no client takes a part for the whole.
+    fn abort(&mut self) {
+        self.send_head(Err(ApiError::Memory(Shortage::Busy)));
+        if let Mode::Streaming { sender, .. } = std::mem::replace(&mut self.mode, Mode::Counting) {
+            tracing::warn!("aborted a long response: memory is running out (--limits.memory)");
+            drop(sender.blocking_send(Err(io::ErrorKind::OutOfMemory.into())));
+        }
+    }
+
     fn start_stream(&mut self) -> bool {
         let Ok(permit) = STREAMS.try_acquire() else {
             return self.send_head(Err(ApiError::Memory(Shortage::Busy)));
         };
-        let (sender, frames) = mpsc::channel(FRAMES_AHEAD);
-        let mut reply = reply::streamed(StatusCode::OK, frames);
+        let (sender, mut frames) = mpsc::channel(FRAMES_AHEAD);
+        let frames = stream::poll_fn(move |context| frames.poll_recv(context));
+        let mut reply = Reply::new(Body::from_stream(frames));
         reply.headers_mut().extend(self.needs_length.then(|| (CONTENT_LENGTH, self.len.into())));
         self.mode = Mode::Streaming { sender, open: Vec::new(), _permit: permit };
         self.send_head(Ok(reply))
@@ -128,6 +158,10 @@ impl Outlet {
 
 impl Sink for Outlet {
     fn send(&mut self, frame: Bytes, is_shared: bool) -> bool {
+        if self.is_overdue() {
+            self.abort();
+            return false;
+        }
         self.len += frame.len();
         match &mut self.mode {
             Mode::Counting => true,
@@ -136,7 +170,7 @@ impl Sink for Outlet {
                 let full =
                     is_full.then(|| std::mem::replace(open, Vec::with_capacity(FRAME_BYTES)));
                 open.extend_from_slice(part);
-                full.is_none_or(|full| sender.blocking_send(full.into()).is_ok())
+                full.is_none_or(|full| sender.blocking_send(Ok(full.into())).is_ok())
             }),
             Mode::Buffering { frames, unshared } => {
                 let more = size_of::<Bytes>() + if is_shared { 0 } else { frame.len() };
@@ -170,5 +204,30 @@ impl io::Write for Outlet {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::budget::MemoryBudget;
+    use super::*;
+    use crate::limits::Limits;
+
+    #[tokio::test]
+    async fn an_overdue_response_fails_instead_of_ending() {
+        let respond = |is_streamed| {
+            let lease = MemoryBudget::for_responses(&Limits::default()).lease();
+            Outlet::new(lease, Version::HTTP_11).respond(move |outlet| {
+                if is_streamed {
+                    outlet.start_stream();
+                }
+                outlet.send("a 1\n".into(), true);
+                outlet.overtime.0 = 2 * OVERTIME_MAX;
+                outlet.send("b 1\n".into(), true);
+            })
+        };
+        assert!(matches!(respond(false).await, Err(ApiError::Memory(Shortage::Busy))));
+        let body = respond(true).await.unwrap().0.into_body();
+        axum::body::to_bytes(body, usize::MAX).await.unwrap_err();
     }
 }
