@@ -85,6 +85,10 @@ impl Output for Body<'_, '_> {
         }
         &mut self.pending
     }
+
+    fn is_aborted(&self) -> bool {
+        self.is_aborted
+    }
 }
 
 impl<'s, 'v> Body<'s, 'v> {
@@ -125,7 +129,7 @@ impl<'s, 'v> Body<'s, 'v> {
             if is_separate {
                 self.flush_pending();
             }
-            let Some(locked) = self.caching.take() else { return };
+            let Some(locked) = self.caching.take().filter(|_| !self.is_aborted) else { return };
             locked.store(&self.pieces);
         }
         self.flush_pending();
@@ -149,8 +153,8 @@ impl<'s, 'v> Body<'s, 'v> {
 
     /// Turns the pending output into a piece.
     fn flush_pending(&mut self) {
-        if self.pending.is_empty() {
-            return;
+        if self.pending.is_empty() || self.is_aborted {
+            return self.pending.clear();
         }
         let piece = if self.is_compressed() {
             Piece::Deflated(self.deflater.get_or_insert_default().deflate(&self.pending))

@@ -222,6 +222,9 @@ impl<'v> FamilyWriter<'v> {
                 (family, implied)
             }));
             for (family, implied) in batch.drain(..) {
+                if out.is_aborted() {
+                    return;
+                }
                 let is_legacy = !family.needs_escaping();
                 for (own, value) in family.packed().series() {
                     writer.write(out, MetricRef::from_body(value), |labels| {

@@ -66,6 +66,11 @@ pub fn write_samples(
 /// A buffer that may pass on its content, and so become empty, each time that it is asked for.
 pub(crate) trait Output {
     fn buffer(&mut self) -> &mut Vec<u8>;
+
+    /// Whether further output is discarded.
+    fn is_aborted(&self) -> bool {
+        false
+    }
 }
 
 impl Output for Vec<u8> {
