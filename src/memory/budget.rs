@@ -23,8 +23,8 @@ pub(super) static STATE: AtomicU64 = AtomicU64::new(0);
 static WORK: AtomicU64 = AtomicU64::new(0);
 /// Whether a cache has grown since the caches were last dropped.
 pub(super) static HAS_CACHED: AtomicBool = AtomicBool::new(false);
-/// Whether a log entry waits for all readers to finish.
-pub(super) static AWAITS_READERS: AtomicBool = AtomicBool::new(false);
+/// How many writes wait for all readers to finish.
+pub(super) static AWAITS_READERS: AtomicU64 = AtomicU64::new(0);
 pub(super) static WAKE_MONITOR: Notify = Notify::const_new();
 /// The last measurement, plus all that [`is_plentiful`] has been asked for since.
 static ASSUMED: AtomicU64 = AtomicU64::new(0);
@@ -201,7 +201,7 @@ impl Lease {
         if bytes <= before {
             return Ok(());
         }
-        if self.used_for == Use::Reading && before == 0 && AWAITS_READERS.load(Relaxed) {
+        if self.used_for == Use::Reading && before == 0 && AWAITS_READERS.load(Relaxed) > 0 {
             return Err(Shortage::Busy);
         }
         // First, so that two leases cannot both get the last bytes.

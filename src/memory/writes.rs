@@ -55,9 +55,9 @@ pub(crate) fn wait_for_readers(bytes: u64, has_readers: impl Fn() -> bool) {
     const TIMEOUT: Duration = Duration::from_secs(30);
     let is_done = || writes_fit(Limit::for_large_entries) || !has_readers();
     if bytes > limit().reserve() / 32 && !is_done() && resident() < limit().0 {
-        AWAITS_READERS.store(true, Relaxed);
+        AWAITS_READERS.fetch_add(1, Relaxed);
         wait_until(Use::Writing, Instant::now() + TIMEOUT, is_done);
-        AWAITS_READERS.store(false, Relaxed);
+        AWAITS_READERS.fetch_sub(1, Relaxed);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Removes expired groups, marks overdue ones, and forgets idle writers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::group::apply::overdue;
@@ -15,14 +16,19 @@ impl GroupStore {
         of_groups.into_iter().chain(self.next_writer_deadline()).min()
     }
 
-    /// Lowers `most`, so that marking groups as overdue copies at most `room`, or a single group.
+    /// Lowers `most`, but not below 1, so that marking groups as overdue and forgetting writers copy at most
+    /// `room`. Writers count even if they are not due.
     pub(crate) fn expirable(&self, until: UnixNanos, most: u32, room: u64) -> u32 {
-        let mut copies = 0;
-        let beyond = self.due(until).zip(0..most).find(|(group, _)| {
-            copies += group.deadlines().expected.map_or(0, |_| group.list_bytes());
+        let (mut due, mut idle) = (self.due(until), self.writer_queue.iter());
+        let (mut seen, mut copies) = (BTreeSet::new(), 0);
+        let beyond = (0..most).find(|_| {
+            let overdue = due.next().filter(|it| it.deadlines().expected.is_some());
+            let of_writer = idle.next().and_then(|it| self.groups.get(&it.0.key));
+            let copied = overdue.into_iter().chain(of_writer).filter(|it| seen.insert(it.slot));
+            copies += copied.map(|it| it.list_bytes()).sum::<u64>();
             copies > room
         });
-        beyond.map_or(most, |(_, count)| count.max(1))
+        beyond.map_or(most, |count| count.max(1))
     }
 
     fn due(&self, until: UnixNanos) -> impl Iterator<Item = &Arc<Group>> {

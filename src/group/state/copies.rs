@@ -7,11 +7,19 @@ use std::collections::BTreeSet;
 use super::View;
 use crate::group::change::Change;
 use crate::group::model::footprint::Footprint;
-use crate::group::model::{Group, PUSH_OVERDUE};
+use crate::group::model::{Group, PUSH_OVERDUE, WriterId};
 use crate::pb::client::MetricType;
 
 /// A smaller copy is counted each time, which costs less than remembering it.
 const REMEMBERED_BYTES_MIN: u64 = 1 << 10;
+
+/// A part of a group that is copied as a whole.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    List,
+    Family(usize),
+    Baselines(WriterId),
+}
 
 impl Change {
     /// The most that it copies in any state with this footprint.
@@ -30,8 +38,8 @@ impl View {
     pub(crate) fn copies<'c>(&self, changes: impl Iterator<Item = &'c Change>) -> Vec<u64> {
         let (mut seen, mut total) = (BTreeSet::new(), 0);
         let totals = changes.map(|change| {
-            self.each_copy(change, |group, family, bytes| {
-                if bytes < REMEMBERED_BYTES_MIN || seen.insert((group.slot, family)) {
+            self.each_copy(change, |group, part, bytes| {
+                if bytes < REMEMBERED_BYTES_MIN || seen.insert((group.slot, part)) {
                     total += bytes;
                 }
             });
@@ -40,20 +48,24 @@ impl View {
         totals.collect()
     }
 
-    /// Reports the size of each copied list of families, and of each merged family with its position.
-    fn each_copy(&self, change: &Change, mut copy: impl FnMut(&Group, Option<usize>, u64)) {
+    /// Reports the size of each part that a change copies.
+    fn each_copy(&self, change: &Change, mut copy: impl FnMut(&Group, Part, u64)) {
         // Other groups lose a `push_overdue` of the wrong type.
         let overdue = change.expects_pushes().then(|| self.families.get(PUSH_OVERDUE)).flatten();
         if let Some(entry) = overdue.filter(|it| it.kind != MetricType::Gauge) {
             for group in entry.members.iter().filter_map(|it| self.groups.at(it.slot)) {
-                copy(group, None, group.list_bytes());
+                copy(group, Part::List, group.list_bytes());
             }
         }
         let Some(group) = change.key().and_then(|key| self.group(key)) else { return };
-        copy(group, None, group.list_bytes());
+        copy(group, Part::List, group.list_bytes());
         let Change::Addition(addition) = change else { return };
         for (at, family) in group.families_named(addition.families.list().unwrap_or_default()) {
-            copy(group, Some(at), family.content.merge_bytes(&family.shape));
+            copy(group, Part::Family(at), family.content.merge_bytes(&family.shape));
+        }
+        let ids = addition.sources.iter().flat_map(|it| &it.writers);
+        for writer in ids.filter_map(|id| group.writers.as_ref()?.list.get(id)) {
+            copy(group, Part::Baselines(writer.id), size_of_val(writer.baselines()) as u64);
         }
     }
 }

@@ -177,6 +177,21 @@ fn a_restore_remembers_a_large_push_of_which_a_few_series_were_set() {
 }
 
 #[test]
+fn writers_of_large_groups_are_forgotten_a_few_at_a_time() {
+    let store = Fixture::with(["a", "b", "c"].map(|job| sum(job, 1, &counters(0..1, 1)))).store;
+    let each = store.view().group(&key("a")).unwrap().list_bytes();
+    assert_eq!(store.expirable(UnixNanos(i64::MAX), 1000, 2 * each), 2);
+}
+
+#[test]
+fn a_small_push_copies_all_baselines_of_its_writer() {
+    let store = Fixture::with([1, 2].map(|writer| sum("j", writer, &counters(0..1000, 1)))).store;
+    let changes = [1, 2].map(|writer| sum("j", writer, &counters(0..1, 2)));
+    let copies = store.view().copies(changes.iter());
+    assert_eq!((copies[1] - copies[0]) / 1000, 32);
+}
+
+#[test]
 fn large_groups_become_overdue_a_few_at_a_time() {
     let schedule = Schedule { expect_every: Some(Duration::from_secs(1)), ..Schedule::default() };
     let body = lines(100, |n| format!("m{n} 1\n"));

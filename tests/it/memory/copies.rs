@@ -51,7 +51,7 @@ fn additions_reach_all_large_groups_at_once() {
     let cluster = Cluster::start_all(THREE, FLAGS);
     let servers: Vec<_> = THREE.iter().map(|name| cluster.server(name)).collect();
     let add = |n, body: String| {
-        servers[0].send("POST", &format!("/add/metrics/job/large/n/{n}"), &body).ok_text();
+        servers[0].send("POST", &format!("/add/metrics/job/large/part/{n}"), &body).ok_text();
     };
     within(128, &servers, || {
         (0..75).for_each(|n| add(n, counter(n, 100)));
