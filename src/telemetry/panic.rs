@@ -2,6 +2,9 @@
 
 use super::log::{LogLevel, Value, flush, write_line};
 
+/// How tokio ends a task that was blocking when the runtime stopped, and then polls a timer.
+const RUNTIME_STOPPED: &str = "A Tokio 1.x context was found, but it is being shutdown.";
+
 /// Installs a hook that logs a panic as one error line and aborts the process.
 ///
 /// While `tolerated` returns true, a panic is logged at debug level and unwinds instead: some
@@ -10,7 +13,7 @@ pub fn install_panic_hook(tolerated: fn() -> bool) {
     std::panic::set_hook(Box::new(move |info| {
         let message = info.payload_as_str().unwrap_or("panic without a message");
         let (location, line) = info.location().map_or(("unknown", 0), |at| (at.file(), at.line()));
-        if tolerated() {
+        if tolerated() || message == RUNTIME_STOPPED {
             tracing::debug!(panic = message, file = location, line, "panic tolerated");
             return;
         }
@@ -43,6 +46,16 @@ mod tests {
         }
         let caught = std::panic::catch_unwind(|| panic!("two\nlines"));
         assert!(caught.is_err());
+    }
+
+    #[test]
+    fn the_panic_of_a_timer_in_a_stopped_runtime_is_recognised() {
+        use futures_util::FutureExt as _;
+        let handle = tokio::runtime::Runtime::new().unwrap().handle().clone();
+        let _entered = handle.enter();
+        let poll = || tokio::time::sleep(std::time::Duration::from_secs(1)).now_or_never();
+        let panic = std::panic::catch_unwind(poll).unwrap_err();
+        assert_eq!(panic.downcast_ref::<String>().unwrap(), super::RUNTIME_STOPPED);
     }
 
     #[test]
