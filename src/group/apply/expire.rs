@@ -24,8 +24,8 @@ impl GroupStore {
         let beyond = (0..most).find(|_| {
             let overdue = due.next().filter(|it| it.deadlines().expected.is_some());
             let of_writer = idle.next().and_then(|it| self.groups.get(&it.0.key));
-            let copied = overdue.into_iter().chain(of_writer).filter(|it| seen.insert(it.slot));
-            copies += copied.map(|it| it.list_bytes()).sum::<u64>();
+            let groups = overdue.into_iter().chain(of_writer).filter(|it| seen.insert(it.slot));
+            copies += groups.map(|it| it.list_bytes()).sum::<u64>();
             copies > room
         });
         beyond.map_or(most, |count| count.max(1))
