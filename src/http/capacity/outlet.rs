@@ -124,7 +124,7 @@ impl Outlet {
         head.send(reply.map(|reply| (reply, lease))).is_ok() && is_ok
     }
 
-    /// Whether rendering must stop. A fast client is never disconnected, however long it takes.
+    /// Whether rendering must stop. Closing slow connections does not help if the server is the slow side.
     fn is_overdue(&mut self) -> bool {
         let (total, last) = &mut self.overtime;
         let now = memory::is_running_out().then(Instant::now);
