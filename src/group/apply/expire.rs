@@ -1,6 +1,5 @@
 //! Removes expired groups, marks overdue ones, and forgets idle writers.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::group::apply::overdue;
@@ -16,19 +15,18 @@ impl GroupStore {
         of_groups.into_iter().chain(self.next_writer_deadline()).min()
     }
 
-    /// Lowers `most`, but not below 1, so that marking groups as overdue and forgetting writers copy at most
-    /// `room`. Writers count even if they are not due.
+    /// The running total of what an expiry copies, for each group that is due.
+    pub(crate) fn expiry_copies(&self, until: UnixNanos) -> impl Iterator<Item = u64> {
+        self.due(until).scan(0, |total, group| {
+            *total += group.deadlines().expected.map_or(0, |_| group.list_bytes());
+            Some(*total)
+        })
+    }
+
+    /// Lowers `most`, but not below 1, so that an expiry copies at most `room`.
     pub(crate) fn expirable(&self, until: UnixNanos, most: u32, room: u64) -> u32 {
-        let (mut due, mut idle) = (self.due(until), self.writer_queue.iter());
-        let (mut seen, mut copies) = (BTreeSet::new(), 0);
-        let beyond = (0..most).find(|_| {
-            let overdue = due.next().filter(|it| it.deadlines().expected.is_some());
-            let of_writer = idle.next().and_then(|it| self.groups.get(&it.0.key));
-            let groups = overdue.into_iter().chain(of_writer).filter(|it| seen.insert(it.slot));
-            copies += groups.map(|it| it.list_bytes()).sum::<u64>();
-            copies > room
-        });
-        beyond.map_or(most, |count| count.max(1))
+        let beyond = (0..most).zip(self.expiry_copies(until)).find(|(_, copies)| *copies > room);
+        beyond.map_or(most, |(count, _)| count.max(1))
     }
 
     fn due(&self, until: UnixNanos) -> impl Iterator<Item = &Arc<Group>> {

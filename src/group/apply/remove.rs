@@ -90,7 +90,7 @@ impl GroupStore {
         self.subtract_usage(&groups);
         for group in &groups {
             self.subtract_group(group);
-            for family in &group.families {
+            for family in group.families() {
                 self.shapes.remove_user(&family.shape);
                 self.totals.subtract_family(family);
             }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
 use crate::group::model::{
-    Digest, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey, StoredFamily,
-    TIME_FAMILIES, is_time_family,
+    Digest, FamilyList, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey,
+    StoredFamily, TIME_FAMILIES, is_time_family,
 };
 use crate::group::state::{GroupStore, weight};
 use crate::time::clock::UnixNanos;
@@ -55,7 +55,7 @@ impl GroupStore {
         let next = || u32::try_from(self.groups.len()).expect("memory limits the number of groups");
         let group = Group {
             key: Arc::new(key.clone()),
-            families: Vec::new(),
+            families: FamilyList::Owned(Vec::new()),
             times: GroupTimes { created: now, succeeded: None, failed: None },
             deadlines: None,
             is_aggregated: false,
@@ -96,10 +96,11 @@ impl GroupStore {
     ) {
         let slot = group.slot;
         let mark = group.mark;
+        let list = group.families.to_mut();
         let mut added = Vec::new();
         let mut new_series = Vec::new();
         for PlannedFamily { replaced, content, new_shape, patch, .. } in pushed {
-            let old = replaced.and_then(|at| group.families.get_mut(at));
+            let old = replaced.and_then(|at| list.get_mut(at));
             let Some(NewShape { shape, fingerprints, dropped }) = new_shape else {
                 let Some(family) = old else { continue };
                 let is_same_weight = weight(&family.content.values) == weight(&content.values);
@@ -135,13 +136,13 @@ impl GroupStore {
         let mut removed = removed.iter().copied().peekable();
         let is_removed =
             |_: &mut _| positions.next().is_some_and(|at| removed.next_if_eq(&at).is_some());
-        for family in group.families.extract_if(.., is_removed) {
+        for family in list.extract_if(.., is_removed) {
             self.drop_family(&family);
         }
-        group.families.reserve_exact(added.len());
-        group.families.append(&mut added);
-        group.families.sort_by(|a, b| a.name().cmp(b.name()));
-        group.families.shrink_to_fit();
+        list.reserve_exact(added.len());
+        list.append(&mut added);
+        list.sort_by(|a, b| a.name().cmp(b.name()));
+        list.shrink_to_fit();
     }
 
     /// Removes a family from the indexes, totals and digest, but not from its group.

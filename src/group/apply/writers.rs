@@ -167,6 +167,8 @@ impl GroupStore {
         let slot = self.groups.get(key).map(|group| group.slot);
         let mut shared = slot.and_then(|slot| self.groups.take(slot)).expect("the group is stored");
         let group = Arc::make_mut(&mut shared);
+        // One entry can forget writers of all groups, and must not copy all their lists.
+        group.families.share();
         self.dirty.mark_group(group);
         let hasher = self.hashes.group(key);
         let writers = group.writers.get_or_insert_default();

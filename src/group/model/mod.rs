@@ -1,5 +1,6 @@
 //! Basic types: grouping keys, stored groups, log formats, deadlines and hashes.
 
+mod family_list;
 pub(crate) mod footprint;
 mod format;
 mod hash;
@@ -23,6 +24,7 @@ mod values;
 mod writer;
 mod writers;
 
+pub(crate) use family_list::FamilyList;
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
 pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, TimedHasher};

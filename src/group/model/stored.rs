@@ -8,8 +8,9 @@ use super::labels::compare_series;
 use super::packed::{series_len, unpack_series};
 use super::values::decode_index_entry;
 use super::{
-    Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, Note,
-    SeriesRun, SeriesTime, Shape, ShapeRef, Values, Writer, Writers, decode_time, is_time_family,
+    Deadlines, Delimited, Digest, FamilyList, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE,
+    Note, SeriesRun, SeriesTime, Shape, ShapeRef, Values, Writer, Writers, decode_time,
+    is_time_family,
 };
 use crate::exposition::wire::MetricsIter;
 use crate::pb::client::{MetricFamily, MetricType};
@@ -205,7 +206,7 @@ pub(crate) type Slot = u32;
 pub struct Group {
     pub(crate) key: Arc<GroupingKey>,
     /// Sorted by name, including the two push time families.
-    pub(crate) families: Vec<StoredFamily>,
+    pub(crate) families: FamilyList,
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) is_aggregated: bool,
@@ -299,7 +300,7 @@ impl Group {
 
     /// The memory of its list of families, which any change may copy.
     pub(crate) fn list_bytes(&self) -> u64 {
-        size_of_val(self.families.as_slice()) as u64
+        size_of_val(&*self.families) as u64
     }
 
     /// The most that a change copies without growing the group: that list, and the families of additions.

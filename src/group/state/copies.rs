@@ -57,7 +57,8 @@ impl View {
                 copy(group, Part::List, group.list_bytes());
             }
         }
-        let Some(group) = change.key().and_then(|key| self.group(key)) else { return };
+        let key = change.key().filter(|_| !matches!(change, Change::Delete { .. }));
+        let Some(group) = key.and_then(|key| self.group(key)) else { return };
         copy(group, Part::List, group.list_bytes());
         let Change::Addition(addition) = change else { return };
         for (at, family) in group.families_named(addition.families.list().unwrap_or_default()) {

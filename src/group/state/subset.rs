@@ -135,7 +135,7 @@ impl IndexedGroup {
         may_grow: impl FnOnce(usize) -> bool,
     ) -> bool {
         self.stamp = group.stamp;
-        let mut pairs = self.families.iter().zip(&group.families);
+        let mut pairs = self.families.iter().zip(group.families());
         if self.families.len() == group.families.len() && pairs.all(|(old, new)| old.is(new)) {
             return true;
         }
@@ -144,7 +144,7 @@ impl IndexedGroup {
         }
         let current = group.families.iter().map(IndexedFamily::new).collect();
         let mut before = std::mem::replace(&mut self.families, current).into_iter().peekable();
-        for family in &group.families {
+        for family in group.families() {
             while let Some(lost) = before.next_if(|old| &*old.name < family.name()) {
                 index.remove(&lost.name, &self.key);
             }

@@ -7,8 +7,9 @@ use proptest::prelude::*;
 
 use super::additions::{add, set};
 use super::generate::batches;
-use super::writers::{counters, histogram, sum};
+use super::writers::{counters, histogram, sum, sum_within};
 use super::*;
+use crate::group::change::WriterLimits;
 use crate::group::{Footprint, Group, Restore, Schedule, Sink};
 use crate::instrument::peak_memory::measure;
 
@@ -87,6 +88,34 @@ impl Sink for Counter {
 
     fn may_cache(&mut self, _: usize) -> bool {
         false
+    }
+}
+
+#[test]
+fn an_aborted_scrape_leaves_no_incomplete_rendering_in_the_cache() {
+    /// Takes this many frames.
+    struct Closing(isize);
+
+    impl Sink for Closing {
+        fn send(&mut self, _: Bytes, _: bool) -> bool {
+            self.0 -= 1;
+            self.0 >= 0
+        }
+
+        fn may_cache(&mut self, _: usize) -> bool {
+            true
+        }
+    }
+
+    let body = lines(3, |n| format!("m{n}{{a=\"{}\"}} 1\n", "x".repeat(2000)));
+    let view = Fixture::with((0..200).map(|n| put(&format!("j/i={n}"), &body))).store.view();
+    let format = Format { encoding: Encoding::Text, escaping: Escaping::Underscores };
+    let whole = view.exposition(&[], format, false).len;
+    for frames in 0..3 {
+        view.drop_caches();
+        let options = RenderOptions { gzip: false, keep: true };
+        assert!(!view.render(&[], format, options, &mut Closing(frames)));
+        assert_eq!(view.exposition(&[], format, false).len, whole);
     }
 }
 
@@ -177,10 +206,15 @@ fn a_restore_remembers_a_large_push_of_which_a_few_series_were_set() {
 }
 
 #[test]
-fn writers_of_large_groups_are_forgotten_a_few_at_a_time() {
-    let store = Fixture::with(["a", "b", "c"].map(|job| sum(job, 1, &counters(0..1, 1)))).store;
-    let each = store.view().group(&key("a")).unwrap().list_bytes();
-    assert_eq!(store.expirable(UnixNanos(i64::MAX), 1000, 2 * each), 2);
+fn forgetting_the_writers_of_large_groups_copies_none_of_their_metrics() {
+    let body = lines(200, |n| counter(n, 0..1));
+    let mut fixture = Fixture::with((0..20).map(|n| sum(&format!("j{n}"), 1, &body)));
+    let reader = fixture.store.view();
+    let limits = WriterLimits { baselines: 1, ..WriterLimits::default() };
+    let (_, memory) = measure(|| fixture.apply(sum_within("k", 1, &counters(0..1, 1), limits)));
+    assert_eq!(fixture.store.totals.writers, 1);
+    let lists: u64 = reader.groups().map(|it| it.list_bytes()).sum();
+    assert!((memory.peak as u64) < lists / 4, "{memory:?} of {lists}");
 }
 
 #[test]

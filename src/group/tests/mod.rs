@@ -174,7 +174,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
         assert!(group.families.is_sorted_by(|a, b| a.name() < b.name()));
         assert!(group.writers.iter().all(|it| it.baselines > 0 || it.forgotten_until.is_some()));
         assert!(!store.free_slots.contains(&group.slot));
-        for family in &group.families {
+        for family in group.families() {
             let entry = store.families.get(family.name()).unwrap();
             let member = entry.members.iter().find(|it| it.slot == group.slot).unwrap();
             assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));

@@ -32,7 +32,7 @@ pub(super) fn from_writer(push: &Change, rule: Rule, writer: u8, is_export: bool
     addition
 }
 
-fn sum_within(path: &str, writer: u8, body: &str, limits: WriterLimits) -> Change {
+pub(super) fn sum_within(path: &str, writer: u8, body: &str, limits: WriterLimits) -> Change {
     let mut addition = from_writer(&post(path, body), Rule::Cumulative, writer, false);
     addition.sources.as_mut().unwrap().limits = limits;
     Change::Addition(addition.into())

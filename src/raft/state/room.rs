@@ -1,7 +1,7 @@
 //! Estimates the memory that applying a log entry takes, and waits for it.
 
 use super::machine::Machine;
-use crate::group::{Batch, BatchHeader, Forecast, Mutation, Size};
+use crate::group::{Batch, BatchHeader, Change, Forecast, Mutation, Size};
 use crate::memory::{self, Lease, Limit};
 use crate::raft::runtime::blocking;
 
@@ -28,6 +28,13 @@ impl Machine {
         let (state, changes) = (self.footprint(), mutations.map(|it| &it.change));
         let most: u64 = changes.clone().map(|it| it.copies_max(&state)).sum();
         if most <= limit.work() / 4 { Vec::new() } else { self.view().copies(changes) }
+    }
+
+    fn expiry_copies(&self, change: &Change) -> Option<u64> {
+        let Change::Expire { until, most } = *change else { return None };
+        blocking::in_place(|| {
+            self.with_store(|store| store.expiry_copies(until).take(most as usize).last())?
+        })
     }
 
     /// Leases memory, for which readers may first have to release older states. It blocks.
@@ -59,7 +66,8 @@ impl Machine {
             };
             work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);
         }
-        let copies = self.copies(batch.mutations.iter(), memory::limit()).pop().unwrap_or(0);
+        let copies = self.copies(batch.mutations.iter(), memory::limit()).pop().unwrap_or(0)
+            + batch.mutations.iter().filter_map(|it| self.expiry_copies(&it.change)).sum::<u64>();
         work = work.max(copies);
         if memory::is_plentiful(work + growth) {
             return (is_large || copies > large).then(|| memory::make_room(work + growth));
