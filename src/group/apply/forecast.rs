@@ -2,8 +2,8 @@
 
 use super::push::AGGREGATED;
 use super::{overdue, shared};
-use crate::group::change::{BatchHeader, Change, Mutation, PushedFamily};
-use crate::group::check::{Delta, MergeError, Plan};
+use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushedFamily};
+use crate::group::check::{Delta, MergeError, Moves, Plan};
 use crate::group::model::footprint::{self, Footprint, Size};
 use crate::group::model::{Group, Outcome, Remarks, StoredFamily};
 use crate::group::state::GroupStore;
@@ -14,7 +14,7 @@ use crate::limits::FAILURE_REASON_BYTES_MAX;
 pub(crate) struct Forecast {
     /// The memory that the state gains.
     pub(crate) growth: u64,
-    /// The memory for writing the families that it leaves.
+    /// The memory for writing the families or the writer that it leaves.
     pub(crate) work: u64,
     /// Its group's new [`Group::copy_bytes`], if that grows.
     pub(crate) copy: u64,
@@ -71,6 +71,13 @@ impl Change {
         };
         Some(Size { packed: size.packed + key.memory(), ..size })
     }
+}
+
+/// The most work of any stored writer after its `moves`. A new writer takes no more than its push.
+fn writer_work(group: Option<&Group>, addition: &Addition, moves: &[Moves]) -> Option<u64> {
+    let stored = &group?.writers.as_ref()?.list;
+    let writers = addition.sources.as_ref()?.writers.iter().zip(moves);
+    writers.filter_map(|(id, moves)| Some(stored.get(id)?.work(&moves.baselines))).max()
 }
 
 impl GroupStore {
@@ -152,7 +159,12 @@ impl GroupStore {
             }
             Change::Addition(addition) => {
                 match self.plan_within_limits(header, addition, deadlines, gauge.as_ref()) {
-                    Ok((plan, _)) => check(plan),
+                    Ok((plan, effects)) => check(plan).map(|it| Forecast {
+                        work: it
+                            .work
+                            .max(writer_work(group, addition, &effects.moves).unwrap_or(0)),
+                        ..it
+                    }),
                     Err(MergeError::Invalid(reason)) => Err(Outcome::Rejected(reason)),
                     Err(MergeError::OverLimit(text)) => Err(Outcome::OverLimit(text)),
                     Err(MergeError::Malformed) => return None,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::group::model::{Group, Outcome, RequestId, Slot};
-use crate::group::state::{GroupStore, Idle, Removal, RemovalCause};
+use crate::group::state::{GroupStore, Removal, RemovalCause};
 
 /// Removing a family or a writer costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
@@ -104,7 +104,7 @@ impl GroupStore {
         self.group_memory.subtract(group, true);
         self.free_slots.push(group.slot);
         for writer in group.writers() {
-            self.writer_queue.remove(&Idle(Arc::clone(writer)));
+            self.writer_queue.remove(writer);
         }
         if let Some(writers) = &group.writers {
             self.totals.subtract_writers(writers);

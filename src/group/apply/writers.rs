@@ -8,7 +8,7 @@ use crate::group::check::Moves;
 use crate::group::model::{
     GroupHasher, GroupingKey, Note, Outcome, StoredFamily, Writer, Writers, clamp_future, millis,
 };
-use crate::group::state::{GroupStore, Idle};
+use crate::group::state::GroupStore;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -30,14 +30,14 @@ impl GroupStore {
         self.set_writer_retention(millis(sources.limits.retention));
         // The pushes of one entry have the same time, but must be forgotten in their order.
         let last =
-            self.writer_queue.last().map_or(now, |it| it.0.pushed_at.plus(Duration::from_nanos(1)));
+            self.writer_queue.last().map_or(now, |it| it.pushed_at.plus(Duration::from_nanos(1)));
         let pushed_at = now.max(clamp_future(last, now));
         self.change_writers(key, |store, writers, hasher, key| {
             for (id, Moves { mut baselines, has_gap }) in sources.writers.iter().zip(moves) {
-                let mut writer = match writers.take(hasher, *id).map(Idle) {
+                let mut writer = match writers.take(hasher, *id) {
                     Some(known) => {
                         store.writer_queue.remove(&known);
-                        Arc::unwrap_or_clone(known.0)
+                        Arc::unwrap_or_clone(known)
                     }
                     None if baselines.is_empty() => continue,
                     None => Writer::new(Arc::clone(key), *id, writers.may_have_forgotten(*id)),
@@ -50,7 +50,7 @@ impl GroupStore {
                 baselines.sort_by_key(|it| it.stream);
                 baselines.dedup_by_key(|it| it.stream);
                 store.dirty.mark_writer(&writer);
-                store.writer_queue.insert(Idle(writers.put(hasher, writer, baselines)));
+                store.writer_queue.insert(writers.put(hasher, writer, baselines));
             }
         });
     }
@@ -90,13 +90,10 @@ impl GroupStore {
                 if let Some(until) = forgotten_until {
                     writers.forget_until(hasher, until);
                 }
-                for source in loaded {
-                    let mut writer =
-                        Writer::new(Arc::clone(key), source.id, source.may_be_forgotten);
-                    writer.pushed_at = source.pushed_at;
-                    writer.has_gap = source.has_gap;
-                    let stored = writers.put(hasher, writer, source.baselines().to_vec());
-                    store.writer_queue.insert(Idle(stored));
+                for mut writer in loaded.into_iter().map(Arc::unwrap_or_clone) {
+                    writer.key = Arc::clone(key);
+                    let baselines = writer.take_baselines();
+                    store.writer_queue.insert(writers.put(hasher, writer, baselines));
                 }
             });
         }
@@ -112,9 +109,7 @@ impl GroupStore {
     /// When the longest idle writer is to be forgotten.
     pub(super) fn next_writer_deadline(&self) -> Option<UnixNanos> {
         let retention = Duration::from_millis(self.totals.writer_retention_ms);
-        Some(
-            self.writer_queue.first().filter(|_| !retention.is_zero())?.0.pushed_at.plus(retention),
-        )
+        Some(self.writer_queue.first().filter(|_| !retention.is_zero())?.pushed_at.plus(retention))
     }
 
     /// Enforces the limit on baselines that a cumulative push carries.
@@ -131,8 +126,7 @@ impl GroupStore {
     /// Forgets up to `most` writers, the longest idle first.
     pub(super) fn forget_writers_while(&mut self, most: usize, is_due: impl Fn(&Self) -> bool) {
         for _ in 0..most {
-            let Some(Idle(writer)) = self.writer_queue.first().filter(|_| is_due(self)).cloned()
-            else {
+            let Some(writer) = self.writer_queue.first().filter(|_| is_due(self)).cloned() else {
                 return;
             };
             let before = self.totals;
@@ -152,7 +146,7 @@ impl GroupStore {
             writers.forget_until(hasher, until);
             for writer in forgotten {
                 writers.forget(hasher, writer.id);
-                store.writer_queue.remove(&Idle(Arc::clone(writer)));
+                store.writer_queue.remove(writer);
                 store.dirty.mark_writer(writer);
             }
         });

@@ -20,6 +20,8 @@ const FAMILY_BYTES: u64 = 100;
 const NEW_FAMILY_BYTES: u64 = NAME_BYTES + NAME_GAP_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
 /// For a series: its entry in a hash table that is three quarters full.
 const SERIES_BYTES: u64 = 22;
+/// How often the data of one state item is copied while it is changed, saved and read.
+pub(super) const ITEM_COPIES: u64 = 12;
 
 /// The memory of a state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -31,7 +33,7 @@ pub(crate) struct Footprint {
     pub(crate) window_results: u64,
     /// The requests in that window.
     pub(crate) requests: usize,
-    /// What writing the largest stored push again would take.
+    /// What writing the largest stored push or writer again would take.
     pub(crate) largest_write: u64,
     /// The most that a change to one group copies, unless it grows the group.
     pub(crate) largest_copy: u64,
@@ -68,7 +70,7 @@ impl Size {
     /// The memory for parsing, replicating, applying and saving them, each of which makes copies. It
     /// was measured with three replicas.
     pub(crate) fn work(self) -> u64 {
-        self.families * 250 + self.renaming() + self.packed * 12 + self.unpacked
+        self.families * 250 + self.renaming() + self.packed * ITEM_COPIES + self.unpacked
     }
 
     /// What they take beside the families that they replace, if all their names are new.

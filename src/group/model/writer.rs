@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use siphasher::sip::SipHasher13;
 
+use super::footprint::ITEM_COPIES;
 use super::{GroupingKey, Values};
+use crate::exposition::wire::varint_len;
 use crate::time::clock::UnixNanos;
 
 /// The accounted overhead of a writer and of a baseline. Limits count them, so changing them requires a
@@ -53,6 +55,11 @@ impl Baseline {
     /// Its contribution to the size of the state.
     pub(crate) fn state_bytes(&self) -> u64 {
         BASELINE_BYTES + self.value.len() as u64
+    }
+
+    /// Its bytes in the state item of its writer.
+    pub(crate) fn encoded_len(&self) -> usize {
+        size_of_val(&self.stream) + 1 + varint_len(self.value.len()) + self.value.len()
     }
 }
 
@@ -103,16 +110,27 @@ impl Writer {
         all.get(all.binary_search_by_key(&stream, |it| it.stream).ok()?)
     }
 
+    /// The memory for changing and saving it once these baselines are set. It is saved as one item.
+    pub(crate) fn work(&self, moved: &[Baseline]) -> u64 {
+        let replaced = moved.iter().filter_map(|it| self.baseline(it.stream));
+        let all: usize = self.baselines().iter().chain(moved).map(Baseline::encoded_len).sum();
+        all.saturating_sub(replaced.map(Baseline::encoded_len).sum()) as u64 * ITEM_COPIES
+    }
+
+    pub(crate) fn take_baselines(&mut self) -> Vec<Baseline> {
+        match std::mem::replace(&mut self.baselines, Baselines::Many(Vec::new())) {
+            Baselines::One(only) => vec![only],
+            Baselines::Many(all) => all,
+        }
+    }
+
     /// Sets baselines of distinct streams, and passes those that they replace to `replaced`.
     pub(crate) fn set_baselines(
         &mut self,
         mut new: Vec<Baseline>,
         mut replaced: impl FnMut(&Baseline),
     ) {
-        let mut all = match std::mem::replace(&mut self.baselines, Baselines::Many(Vec::new())) {
-            Baselines::One(only) => vec![only],
-            Baselines::Many(all) => all,
-        };
+        let mut all = self.take_baselines();
         new.retain_mut(|new| {
             let position = all.binary_search_by_key(&new.stream, |it| it.stream);
             let Some(old) = position.ok().and_then(|at| all.get_mut(at)) else { return true };

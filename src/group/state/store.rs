@@ -95,7 +95,7 @@ impl GroupStore {
                 + self.group_memory.bytes
                 + self.shapes.memory
                 + self.families.memory,
-            largest_write: self.group_memory.largest_write(),
+            largest_write: self.group_memory.largest_write().max(self.writer_queue.largest_work()),
             largest_copy: self.group_memory.largest_copy(),
             deletion: jobs + footprint::deletion(groups, family_items, self.families.lists),
             listing: groups * 24,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use prost::Message as _;
 
 use super::additions::{add, set};
 use super::generate::batches;
@@ -12,6 +13,7 @@ use super::*;
 use crate::group::change::WriterLimits;
 use crate::group::{Footprint, Group, Restore, Schedule, Sink};
 use crate::instrument::peak_memory::measure;
+use crate::pb::internal::v1::StoredWriter;
 
 fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
     (0..count).map(line).collect::<Vec<_>>().concat()
@@ -213,8 +215,34 @@ fn forgetting_the_writers_of_large_groups_copies_none_of_their_metrics() {
     let limits = WriterLimits { baselines: 1, ..WriterLimits::default() };
     let (_, memory) = measure(|| fixture.apply(sum_within("k", 1, &counters(0..1, 1), limits)));
     assert_eq!(fixture.store.totals.writers, 1);
-    let lists: u64 = reader.groups().map(|it| it.list_bytes()).sum();
+    let lists: u64 = reader.groups().map(Group::list_bytes).sum();
     assert!((memory.peak as u64) < lists / 4, "{memory:?} of {lists}");
+}
+
+#[test]
+fn a_writer_that_small_pushes_built_counts_as_one_push() {
+    let push = |n| {
+        sum(
+            "j",
+            1,
+            &counters(0..100, 1)
+                .replace("c{", &format!("c{n}{{"))
+                .replace(" c ", &format!(" c{n} ")),
+        )
+    };
+    let mut fixture = Fixture::with((0..20).map(push));
+    let header = BatchHeader::new(UnixNanos(0), StateLimits::default());
+    let forecast =
+        fixture.store.forecast(header, &Mutation { id: id(0), change: push(20) }, u64::MAX);
+    fixture.apply(push(20));
+    let work = fixture.store.footprint().largest_write;
+    assert_eq!([forecast.unwrap().work, restored(&fixture).largest_write], [work; 2]);
+
+    let item = fixture.store.view().items().find(|it| it.key[0] == b'w').unwrap().value;
+    assert_eq!(work.div_ceil(item.len() as u64), 12);
+    assert_eq!(StoredWriter::decode(&*item).unwrap().encode_to_vec(), item);
+    fixture.apply(delete("j"));
+    assert_eq!(fixture.store.footprint().largest_write, 256 << 10);
 }
 
 #[test]

@@ -30,7 +30,7 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
-use crate::group::state::{DeadlineQueue, Idle, weight};
+use crate::group::state::{DeadlineQueue, WriterQueue, weight};
 use crate::group::{
     Batch, BatchFormat, BatchHeader, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome,
     PushMode, PushRules, RenderOptions, RequestId, StateLimits, View, prepare_push,
@@ -200,7 +200,11 @@ pub(crate) fn assert_index(store: &GroupStore) {
     let baselines = || writers.iter().flat_map(|it| it.baselines());
     bytes += writers.iter().map(|it| 96 + it.key.text_bytes() as u64).sum::<u64>()
         + baselines().map(|it| 24 + it.value.len() as u64).sum::<u64>();
-    assert_eq!(store.writer_queue, writers.iter().map(|it| Idle(Arc::clone(it))).collect());
+    let mut writer_queue = WriterQueue::default();
+    for writer in &writers {
+        writer_queue.insert(Arc::clone(writer));
+    }
+    assert_eq!(store.writer_queue, writer_queue);
     assert_eq!(
         (view.totals.writers, view.totals.baselines),
         (writers.len() as u64, baselines().count() as u64)

@@ -66,3 +66,21 @@ fn additions_reach_all_large_groups_at_once() {
         });
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_full_store_with_one_large_writer_can_be_backed_up() {
+    let server = Server::start(&[PROMISED, "--web.enable-admin-api"]);
+    let push = |name: usize, value: u8| {
+        let lines = (0..4000).map(|n| format!("m{name}{{n=\"{n}\"}} {value}\n"));
+        let body = format!("# TYPE m{name} counter\n{}", lines.collect::<String>());
+        server.send("POST", "/sum/1700000000-a/metrics/job/large", &body)
+    };
+    within(128, &[&server], || {
+        let metrics = (0..150).take_while(|name| push(*name, 1).status == 200).count();
+        assert!(metrics > 70, "{metrics}");
+        fill(&server);
+        push(0, 2).ok_text();
+        assert_eq!(server.send("GET", "/api/v1/admin/snapshot", "").status, 200);
+    });
+}
