@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
 use crate::group::model::{
-    Digest, FamilyList, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey,
+    Digest, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey, ShareableVec,
     StoredFamily, TIME_FAMILIES, is_time_family,
 };
 use crate::group::state::{GroupStore, weight};
@@ -55,7 +55,7 @@ impl GroupStore {
         let next = || u32::try_from(self.groups.len()).expect("memory limits the number of groups");
         let group = Group {
             key: Arc::new(key.clone()),
-            families: FamilyList::Owned(Vec::new()),
+            families: ShareableVec::Owned(Vec::new()),
             times: GroupTimes { created: now, succeeded: None, failed: None },
             deadlines: None,
             is_aggregated: false,

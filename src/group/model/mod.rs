@@ -1,6 +1,5 @@
 //! Basic types: grouping keys, stored groups, log formats, deadlines and hashes.
 
-mod family_list;
 pub(crate) mod footprint;
 mod format;
 mod hash;
@@ -16,6 +15,7 @@ mod request;
 mod rule;
 mod schedule;
 mod shape;
+mod shareable_vec;
 mod stored;
 mod time_families;
 mod timed;
@@ -24,7 +24,6 @@ mod values;
 mod writer;
 mod writers;
 
-pub(crate) use family_list::FamilyList;
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
 pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, TimedHasher};
@@ -44,6 +43,7 @@ pub(crate) use rule::Rule;
 pub(crate) use schedule::millis;
 pub use schedule::{Deadlines, Expected, Schedule};
 pub(crate) use shape::{Shape, is_value_of};
+pub(crate) use shareable_vec::ShareableVec;
 pub(crate) use stored::{Content, Slot, family_bytes};
 pub use stored::{Group, StoredFamily};
 pub(crate) use time_families::{GroupGauge, time_bytes};

@@ -8,8 +8,8 @@ use super::labels::compare_series;
 use super::packed::{series_len, unpack_series};
 use super::values::decode_index_entry;
 use super::{
-    Deadlines, Delimited, Digest, FamilyList, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE,
-    Note, SeriesRun, SeriesTime, Shape, ShapeRef, Values, Writer, Writers, decode_time,
+    Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, Note,
+    SeriesRun, SeriesTime, Shape, ShapeRef, ShareableVec, Values, Writer, Writers, decode_time,
     is_time_family,
 };
 use crate::exposition::wire::MetricsIter;
@@ -206,7 +206,7 @@ pub(crate) type Slot = u32;
 pub struct Group {
     pub(crate) key: Arc<GroupingKey>,
     /// Sorted by name, including the two push time families.
-    pub(crate) families: FamilyList,
+    pub(crate) families: ShareableVec<StoredFamily>,
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) is_aggregated: bool,
