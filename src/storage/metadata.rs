@@ -34,6 +34,17 @@ pub(crate) struct Lineage {
     pub(crate) name: String,
     /// False only for a standalone gateway that has never run with a peer port.
     pub(crate) settled: bool,
+    /// Set if it was recovered from a disk of its first source.
+    pub(crate) recovered: Option<RecoveryPoint>,
+}
+
+/// How much of its source's log a recovered cluster has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RecoveryPoint {
+    /// The term, the leader's node id and the index of the last entry.
+    pub(crate) last_entry: [u64; 3],
+    /// Whether the recovery compared the disks of all voters, as `ctl recover` does.
+    pub(crate) is_compared: bool,
 }
 
 impl Lineage {
@@ -43,6 +54,7 @@ impl Lineage {
         let (mut best, rest) =
             if rank(&other) > rank(&self) { (other, self) } else { (self, other) };
         best.replaces_sources |= rest.replaces_sources;
+        best.recovered = best.recovered.or(rest.recovered);
         best.unserved &= rest.unserved;
         best.overridden.extend(rest.overridden);
         best.overridden.sort_unstable();
@@ -109,6 +121,8 @@ pub(crate) struct NodeMetadata {
     pub(crate) bootstrap_expect: u64,
     /// Why the data on this disk must not be used; empty if it may be.
     pub(crate) distrust_reason: String,
+    /// Whether that reason is only that the disk is an old copy.
+    pub(crate) is_old_copy: bool,
     pub(crate) fence: Option<Fence>,
     pub(crate) lineage: Lineage,
     pub(crate) upgraded: Option<UpgradeRecord>,
@@ -225,6 +239,11 @@ fn read_newer_fields(
     let format = fields.u32();
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.memory_limits = read_list(fields, |it| it.u64().zip(it.u64())).unwrap_or_default();
+    let [is_old_copy, is_compared] = fields.array().unwrap_or_default().map(|it: u8| it == 1);
+    metadata.is_old_copy = is_old_copy;
+    let last_entry = read_list(fields, FieldReader::u64).and_then(|it| it.try_into().ok());
+    metadata.lineage.recovered =
+        last_entry.map(|last_entry| RecoveryPoint { last_entry, is_compared });
     Some(metadata)
 }
 
@@ -279,6 +298,10 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &metadata.memory_limits, |(node, limit)| {
         [*node, *limit].map(u64::to_le_bytes).concat()
     });
+    let is_compared = lineage.recovered.is_some_and(|it| it.is_compared);
+    out.extend([metadata.is_old_copy, is_compared].map(u8::from));
+    let last_entry: Vec<u64> = lineage.recovered.iter().flat_map(|it| it.last_entry).collect();
+    put_list(&mut out, &last_entry, |number| number.to_le_bytes().to_vec());
     out
 }
 
@@ -312,6 +335,7 @@ mod tests {
             groups: 12,
             name: "gate-0".to_owned(),
             settled: true,
+            recovered: Some(RecoveryPoint { last_entry: [2, 8, 40], is_compared: true }),
         };
         let [name, address, label] = ["gate-1", "gate-1:9092", "prod"].map(str::to_owned);
         let by = ReplicaRef { cluster: [4; 16], name, address, label };
@@ -319,6 +343,7 @@ mod tests {
             incarnation: 3,
             bootstrap_expect: 5,
             distrust_reason: "an old copy".to_owned(),
+            is_old_copy: true,
             fence: Some(Fence { kind: FenceKind::Yielded, by }),
             lineage,
             upgraded: Some(UpgradeRecord { format: 4, at_nanos: 1 << 60, term: 7 }),
@@ -359,9 +384,12 @@ mod tests {
 
     #[test]
     fn a_rollback_drops_only_the_newer_fields() {
-        let older = NodeMetadata { memory_limits: Vec::new(), ..metadata() };
+        let mut older =
+            NodeMetadata { memory_limits: Vec::new(), is_old_copy: false, ..metadata() };
+        older.lineage.recovered = None;
         let mut rewritten = encode(&identity(), &older);
-        rewritten.truncate(rewritten.len() - size_of::<u16>());
+        // Two empty lists and two flags.
+        rewritten.truncate(rewritten.len() - 2 * size_of::<u16>() - 2);
         let mut of_0_4_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_4_0);
         assert_eq!(parse(&of_0_4_0, &identity()), Some(older.clone()));

@@ -71,7 +71,8 @@ pub(crate) use error::{Error, Kind};
 pub(crate) use fsutil::replace_file;
 pub(crate) use identity::{Identity, NO_CLUSTER};
 pub(crate) use metadata::{
-    Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, ReplicaRef, UpgradeRecord,
+    Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, RecoveryPoint, ReplicaRef,
+    UpgradeRecord,
 };
 pub(crate) use panics::is_panic_tolerated;
 pub(crate) use peer_indexes::PeerDurableIndexes;

@@ -12,6 +12,8 @@ use super::fsutil;
 
 /// Marks a directory whose content the cluster holds in full.
 const REDUNDANT: &str = "REDUNDANT";
+/// Marks a directory that may hold acknowledged pushes that the cluster lacks.
+const DIVERGED: &str = "DIVERGED";
 /// The data from before the last removal from the cluster.
 const REMOVED: &str = "set-aside-removed";
 
@@ -19,6 +21,8 @@ const REMOVED: &str = "set-aside-removed";
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct SetAsideUsage {
     pub(crate) directories: u64,
+    /// How many of them may hold acknowledged pushes that the cluster lacks.
+    pub(crate) diverged: u64,
     pub(crate) bytes: u64,
 }
 
@@ -30,6 +34,11 @@ impl DataDir {
         }
         fsutil::replace_file(&set_aside_dir.join(REDUNDANT), b"")
             .map_err(write_error(set_aside_dir))
+    }
+
+    /// Marks a set-aside directory as one that an operator must look at.
+    pub(crate) fn keep_as_diverged(set_aside_dir: &Path) -> Result<(), Error> {
+        fsutil::replace_file(&set_aside_dir.join(DIVERGED), b"").map_err(write_error(set_aside_dir))
     }
 
     /// Renames a set-aside directory to `set-aside-removed`, replacing that of the previous removal.
@@ -49,7 +58,8 @@ impl DataDir {
     pub(crate) fn set_aside_usage(&self) -> SetAsideUsage {
         let all = self.set_aside_directories();
         let bytes = all.iter().map(|path| fsutil::bytes_on_disk(path).unwrap_or(0)).sum();
-        SetAsideUsage { directories: all.len() as u64, bytes }
+        let diverged = all.iter().filter(|path| path.join(DIVERGED).exists()).count() as u64;
+        SetAsideUsage { directories: all.len() as u64, diverged, bytes }
     }
 
     fn set_aside_directories(&self) -> Vec<PathBuf> {
@@ -93,7 +103,7 @@ mod tests {
             fs::write(data_dir.raft_log().join("log"), content).unwrap();
             data_dir.set_aside().unwrap()
         };
-        set_aside("diverged");
+        DataDir::keep_as_diverged(&set_aside("diverged")).unwrap();
         data_dir.keep_as_removed(&set_aside("removed")).unwrap();
         let renamed = set_aside("renamed");
         data_dir.keep_as_redundant(&renamed).unwrap();
@@ -107,6 +117,6 @@ mod tests {
         assert_eq!(kept, ["diverged", "removed", "renamed", "third"]);
         assert_eq!(data_dir.irreplaceable_directories(), 2);
         let usage = data_dir.set_aside_usage();
-        assert!(usage.directories == 4 && usage.bytes > 0, "{usage:?}");
+        assert!(usage.directories == 4 && usage.diverged == 1 && usage.bytes > 0, "{usage:?}");
     }
 }

@@ -271,6 +271,19 @@ QuorumgateReplicasDisagree:
     series:
       quorumgate_replicas_disagree{@a}: 0 1 1 0+0x20
 
+QuorumgateDataSetAside:
+  - when: a directory has diverged
+    at: 2m
+    series:
+      quorumgate_set_aside_diverged_directories{@a}: 0 1 1
+    fires: a has set aside data that may exist nowhere else.
+    labels: {job: quorumgate, instance: a}
+  - when: the cluster has all data of a directory
+    at: 2m
+    series:
+      quorumgate_set_aside_directories{@a}: 1x2
+      quorumgate_set_aside_diverged_directories{@a}: 0+0x2
+
 QuorumgateForeignReplica:
   - when: the contact lasts
     at: 6m

@@ -152,6 +152,14 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: QuorumgateDataSetAside
+      annotations:
+        description: '{{ $labels.instance }} has set aside data that may exist nowhere else.'
+        runbook_url: docs/runbooks.md#quorumgatedatasetaside
+        summary: The cluster may lack acknowledged pushes.
+      expr: quorumgate_set_aside_diverged_directories{job="monitoring/pushgateway"} > 0
+      labels:
+        severity: warning
     - alert: QuorumgateLeaderFlaps
       annotations:
         description: '{{ $labels.job }} had more than 10 leaders in 15 minutes.'

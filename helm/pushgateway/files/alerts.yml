@@ -151,6 +151,14 @@ groups:
           description: '{{ $labels.instance }} rejects a replica of another cluster. If clients reach both clusters, this is a split brain.'
           runbook_url: docs/runbooks.md#quorumgateforeignreplica
 
+      - alert: QuorumgateDataSetAside
+        expr: quorumgate_set_aside_diverged_directories{job="quorumgate"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster may lack acknowledged pushes.
+          description: '{{ $labels.instance }} has set aside data that may exist nowhere else.'
+          runbook_url: docs/runbooks.md#quorumgatedatasetaside
+
       # More than a rolling restart of seven replicas causes.
       - alert: QuorumgateLeaderFlaps
         expr: max by (namespace, job) (increase(quorumgate_leader_changes_total{job="quorumgate"}[15m])) > 10

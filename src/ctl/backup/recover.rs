@@ -22,8 +22,8 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 - The other old members cannot join the new cluster with their data. Move their
   data directories away before they start again, and keep them: they may hold
   pushes that this disk lacks.
-- Run this on ONE replica: the one with the highest term below or, if terms are
-  equal, the highest index.
+- Run this on ONE replica: the one with the highest term below, then the highest
+  last leader, then the highest index.
 - Back up this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
 ";
 
@@ -77,7 +77,7 @@ pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Ans
     } else {
         format!(
             "recovered: {replica} is the only member of a new cluster\n\
-             Replicas with empty disks now join it; check with `quorumgate ctl status`.\n"
+             Replicas with empty or older disks now join it; check with `quorumgate ctl status`.\n"
         )
     };
     Ok(if dry_run && !args.dry_run {
@@ -89,6 +89,7 @@ pub(in crate::ctl) async fn recover_running(args: &RecoverRunning) -> Result<Ans
 
 fn render_plan(args: &Recover, replica: &OfflineReplica) -> String {
     let OfflineReplica { identity, summary, committed, term, .. } = replica;
+    let last_leader = format!("{:016x}", replica.last_leader());
     let others = summary.members.iter().filter(|member| member.id != identity.node);
     let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
     if args.output.json {
@@ -96,6 +97,7 @@ fn render_plan(args: &Recover, replica: &OfflineReplica) -> String {
             ("name", json!(identity.name)),
             ("node", json!(format!("{:016x}", identity.node))),
             ("committed_index", json!(committed)),
+            ("last_leader", json!(last_leader)),
             ("voted_term", json!(term)),
             ("plan", json!({ "keep": [identity.name], "remove": others })),
         ];
@@ -106,6 +108,7 @@ fn render_plan(args: &Recover, replica: &OfflineReplica) -> String {
         ("replica", format!("{} (node {:016x})", identity.name, identity.node)),
     ];
     rows.extend(summary_rows(summary));
+    rows.push(("last leader", last_leader));
     rows.push(("known committed", committed.to_string()));
     rows.push(("voted term", term.to_string()));
     let mut plan =

@@ -25,9 +25,10 @@ impl NodeState {
         let distrusted = match (&self.phase, &self.disk) {
             (Phase::Fenced { .. }, _) => self.wait_reason(),
             (_, Disk::Corrupt(why)) => why.clone(),
-            _ => String::new(),
+            _ => self.metadata.distrust_reason.clone(),
         };
         let persisted = self.persisted();
+        let last_leader = persisted.and_then(|persisted| persisted.last_leader);
         let committed = persisted.and_then(|persisted| persisted.committed);
         v1::IdentifyResponse {
             node_id: self.identity.node,
@@ -56,7 +57,8 @@ impl NodeState {
             initialized: persisted.is_some(),
             members: persisted.map(|persisted| convert::membership_to_pb(&persisted.membership)),
             last_log_index: persisted.map_or(0, |persisted| persisted.last_index),
-            last_log_term: persisted.and_then(|persisted| persisted.last_term),
+            last_log_term: last_leader.map(|it| it.term),
+            last_log_leader: last_leader.map(|it| it.node_id),
             durable_index: persisted.map_or(0, |persisted| persisted.durable_index),
             committed: committed.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: committed.map_or(0, |sample| sample.crc),
@@ -70,6 +72,7 @@ impl NodeState {
         let table = &running.peer_table;
         let membership = metrics.membership_config.membership();
         let (applied_index, digest) = running.machine.digest();
+        let last_leader = running.last_log().map(|id| id.leader_id);
         let history = running.machine.history().merge(&self.metadata.memberships);
         v1::IdentifyResponse {
             cluster_id: running.identity.cluster.to_vec().into(),
@@ -87,7 +90,8 @@ impl NodeState {
             clock_nanos: Some(running.clock.now().0),
             upgraded_at_nanos: running.formats.window.upgraded_at().map(|at| at.0),
             last_log_index: running.last_index(),
-            last_log_term: running.last_log().map(|id| id.leader_id.term),
+            last_log_term: last_leader.map(|it| it.term),
+            last_log_leader: last_leader.map(|it| it.node_id),
             durable_index: running.durable_index(),
             applied_index,
             digest: digest.to_be_bytes().to_vec().into(),

@@ -50,6 +50,9 @@ impl NodeState {
             ),
             Reason::ServedCopy(by) => self.served_copy(by),
             Reason::ServedClone(by) => self.served_clone(by),
+            Reason::Recovered(peer) => {
+                format!("{peer} has recovered this cluster; waiting to join it")
+            }
             Reason::Contender(by) => format!(
                 "{} belongs to another cluster, which takes precedence if it elects a leader. If \
                  both wait, give each a --cluster.join that lists the other; to continue with this disk instead, stop it or run {UNFENCE}",
@@ -319,6 +322,7 @@ impl fmt::Display for Reset {
         match self {
             Reset::Untrusted { why, .. } => write!(f, "its disk cannot be trusted: {why}"),
             Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
+            Reset::Recovered(peer) => write!(f, "{peer} has recovered its cluster"),
             Reset::KnownNodeId => {
                 f.write_str("its node id may already be in use, and it holds no log")
             }
@@ -331,11 +335,19 @@ impl fmt::Display for Reset {
 
 impl fmt::Display for RecoveryCandidate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RecoveryCandidate { replica, last_index } = self;
+        let RecoveryCandidate { replica, last_index, unknown } = self;
+        if !unknown.is_empty() {
+            write!(
+                f,
+                "The log of {} is unknown and may be the newest: first start that replica, or \
+                 compare the disks with `quorumgate recover --dry-run`. ",
+                unknown.join(" and ")
+            )?;
+        }
         write!(
             f,
             "Too few disks are usable to elect a leader: run `quorumgate ctl recover \
-             --force-new-cluster` on {replica}, whose entry {last_index} is the newest; or stop all \
+             --force-new-cluster` on {replica}, whose entry {last_index} is the newest known; or stop all \
              replicas, run `quorumgate recover --force-new-cluster` on the disk of {replica}, and \
              start that one first"
         )

@@ -2,7 +2,7 @@
 
 use crate::raft::peers::round::SilentAddress;
 use crate::raft::types::Member;
-use crate::storage::{Fence, ReplicaRef};
+use crate::storage::{Fence, NodeMetadata, ReplicaRef};
 
 /// Why a replica is not running Raft. A `String` is the name of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +17,8 @@ pub(in crate::raft) enum Reason {
     ServedCopy(ReplicaRef),
     /// A moved or cloned instance of this cluster has accepted pushes, and lists this replica.
     ServedClone(ReplicaRef),
+    /// The named peer has recovered this cluster from a disk that has all of this one's pushes.
+    Recovered(String),
     /// Another cluster takes precedence if it elects a leader.
     Contender(ReplicaRef),
     /// A replica of another cluster has not probed this one yet.
@@ -71,6 +73,18 @@ pub(in crate::raft) enum Distrust {
     Stored(String),
 }
 
+impl Distrust {
+    /// Records the finding, which must outlast the peer that had the evidence. A corrupt disk is its own
+    /// evidence, and an operator may repair it.
+    pub(in crate::raft) fn store(&self, metadata: &mut NodeMetadata) {
+        if !matches!(self, Distrust::Corrupt(_) | Distrust::Stored(_)) {
+            metadata.distrust_reason = self.to_string();
+            metadata.is_old_copy =
+                matches!(self, Distrust::Outdated { .. } | Distrust::Superseded(_));
+        }
+    }
+}
+
 /// Why a replica with an untrusted disk does not rejoin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum RejoinBlocker {
@@ -88,6 +102,8 @@ pub(in crate::raft) enum RejoinBlocker {
 pub(in crate::raft) struct RecoveryCandidate {
     pub(in crate::raft) replica: String,
     pub(in crate::raft) last_index: u64,
+    /// The voters whose logs could not be compared, because they are down or corrupt.
+    pub(in crate::raft) unknown: Vec<String>,
 }
 
 /// How many voters have confirmed a disk, how many must, and why the others have not.
@@ -129,6 +145,8 @@ pub(in crate::raft) enum Reset {
     Untrusted { why: Distrust, is_redundant: bool },
     /// The named peer reports that this replica was removed.
     Removed(String),
+    /// See [`Reason::Recovered`].
+    Recovered(String),
     /// The replica holds no log, but peers may know its node id.
     KnownNodeId,
     /// The replica formed a cluster that never served, next to the one that it is configured for.

@@ -53,5 +53,12 @@ pub(super) fn initial_state(contents: FileContents, identity: &Identity) -> Init
     drop(store.take_dirty());
     let leader = LeaderId::new(TERM, identity.node);
     let applied = LogId::new(leader.to_committed(), last);
-    InitialState { store, applied, term: TERM, sources: None, replaces_sources: false }
+    InitialState {
+        store,
+        applied,
+        term: TERM,
+        sources: None,
+        replaces_sources: false,
+        recovered: None,
+    }
 }

@@ -15,7 +15,7 @@ use crate::raft::state::snapshots::Snapshots;
 use crate::raft::types::{LeaderId, LogId, Member, Membership, StoredMembership, Vote, convert};
 use crate::storage::{
     DataDir, Identity, Lineage, NodeMetadata, OnDurable, Options as LogOptions, RaftLog,
-    SnapshotFile, Snapshots as SnapshotDir,
+    RecoveryPoint, SnapshotFile, Snapshots as SnapshotDir,
 };
 
 use super::error::Error;
@@ -33,6 +33,7 @@ pub(super) struct InitialState {
     pub(super) sources: Option<Vec<[u8; 16]>>,
     /// Whether the new cluster replaces its sources. Otherwise it is a copy.
     pub(super) replaces_sources: bool,
+    pub(super) recovered: Option<RecoveryPoint>,
 }
 
 /// What to do with the existing content of the data directory.
@@ -78,7 +79,7 @@ pub(super) fn write(
     identity: &Identity,
     start: InitialState,
 ) -> Result<StateSummary, Error> {
-    let InitialState { store, applied, term, sources, replaces_sources } = start;
+    let InitialState { store, applied, term, sources, replaces_sources, recovered } = start;
     new.prepare()?;
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
@@ -97,6 +98,7 @@ pub(super) fn write(
         unserved: sources.is_some(),
         sources: sources.unwrap_or_default(),
         replaces_sources,
+        recovered,
         overridden: Vec::new(),
         groups: view.group_count(),
         name: identity.name.clone(),

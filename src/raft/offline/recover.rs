@@ -11,7 +11,9 @@ use crate::raft::recovery::recovered::for_each_record;
 use crate::raft::replica::export::SnapshotExport;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{LogId, convert};
-use crate::storage::{DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog};
+use crate::storage::{
+    DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog, RecoveryPoint,
+};
 use crate::telemetry::Metrics;
 
 use super::error::Error;
@@ -75,6 +77,11 @@ impl OfflineReplica {
         Ok(OfflineReplica { data_dir, identity, summary, committed, term, machine, applied })
     }
 
+    /// The node id of the leader that wrote the last entry.
+    pub(crate) fn last_leader(&self) -> u64 {
+        self.applied.leader_id.node_id
+    }
+
     pub(super) fn view(&self) -> View {
         self.machine.view()
     }
@@ -89,19 +96,19 @@ impl OfflineReplica {
     pub(crate) fn force_new_cluster(self) -> Result<NewReplica, Error> {
         let data_dir = Arc::clone(&self.data_dir);
         let _owner = ChownGuard::new(data_dir.path());
-        let (identity, start) = self.into_successor()?;
+        let (identity, start) = self.into_successor(false)?;
         rebuild(&data_dir, ExistingData::SetAside, identity, start)
     }
 
     /// Writes the same new cluster to the staging directory, and leaves the old data in place.
     pub(in crate::raft) fn stage_new_cluster(self) -> Result<(DataDir, Identity), Error> {
         let staged = self.data_dir.create_staging()?;
-        let (identity, start) = self.into_successor()?;
+        let (identity, start) = self.into_successor(true)?;
         write(&staged, &identity, start)?;
         Ok((staged, identity))
     }
 
-    fn into_successor(self) -> Result<(Identity, InitialState), Error> {
+    fn into_successor(self, is_compared: bool) -> Result<(Identity, InitialState), Error> {
         let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
         let sources = Some(clusters_of(&data_dir, &identity)?);
         let identity = new_identity(&identity.name);
@@ -113,7 +120,12 @@ impl OfflineReplica {
         drop(machine);
         view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        Ok((identity, InitialState { store, applied, term, sources, replaces_sources: true }))
+        let last_entry = [applied.leader_id.term, applied.leader_id.node_id, applied.index];
+        let recovered = Some(RecoveryPoint { last_entry, is_compared });
+        Ok((
+            identity,
+            InitialState { store, applied, term, sources, replaces_sources: true, recovered },
+        ))
     }
 }
 

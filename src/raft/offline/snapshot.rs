@@ -74,7 +74,7 @@ pub(super) fn read_state(source: &Path, identity: &Identity) -> Result<InitialSt
         // The source cluster's replicas may return with their old disks.
         let sources = Some(summary.cluster.into_iter().collect());
         let term = applied.leader_id.term;
-        Ok(InitialState { store, applied, term, sources, replaces_sources: false })
+        Ok(InitialState { store, applied, term, sources, replaces_sources: false, recovered: None })
     })
 }
 

@@ -93,8 +93,13 @@ impl ElectionTimer {
 
     /// Restarts the pause, because another candidate may win.
     pub(in crate::raft) fn on_other_candidate(&self) {
+        self.postpone(Duration::ZERO);
+    }
+
+    /// Starts no election for `time`, unless a leader calls and fails meanwhile.
+    pub(in crate::raft) fn postpone(&self, time: Duration) {
         let mut state = self.state.lock();
-        state.until = state.until.max(Instant::now());
+        state.until = state.until.max(Instant::now() + time);
     }
 
     /// Skips the timeout and starts the pause after `delay`, because the leader's successor may fail.
@@ -123,7 +128,8 @@ impl ElectionTimer {
     pub(in crate::raft) async fn until_due(&self) {
         let jitter = random();
         while Instant::now() < self.due(jitter) {
-            tokio::time::sleep_until(self.due(jitter)).await;
+            // A call from a leader can end a postponement.
+            tokio::time::sleep_until(self.due(jitter).min(Instant::now() + 2 * self.timeout)).await;
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership, convert, is_majority};
-use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef};
+use crate::storage::{Lineage, NO_CLUSTER, RecoveryPoint, ReplicaRef};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +79,8 @@ pub(in crate::raft) struct PeerInfo {
     pub(in crate::raft) last_index: u64,
     /// The term of its last log entry; `None` for older versions.
     pub(in crate::raft) last_term: Option<u64>,
+    /// The leader that wrote that entry; `None` for older versions. One term can have several.
+    pub(in crate::raft) last_leader: Option<u64>,
     /// A sample of the newest entry with changes that it knows to be committed.
     pub(in crate::raft) committed: Option<Sample>,
     /// The incarnation of its running Raft; 0 if Raft is not running.
@@ -146,6 +148,7 @@ impl PeerInfo {
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
             last_index: pb.last_log_index,
             last_term: pb.last_log_term,
+            last_leader: pb.last_log_leader,
             committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
             incarnation: pb.incarnation,
             last_incarnation: pb.lives,
@@ -229,6 +232,11 @@ impl PeerInfo {
         members.map(|(node, it)| (*node, it.address.as_str())).filter(|it| !it.1.is_empty())
     }
 
+    /// The id of its last entry, which orders logs as an election does.
+    pub(in crate::raft) fn last_entry(&self) -> Option<[u64; 3]> {
+        Some([self.last_term?, self.last_leader?, self.last_index])
+    }
+
     pub(in crate::raft) fn is_leader(&self) -> bool {
         self.leader == Some(self.node)
     }
@@ -283,11 +291,14 @@ pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
         settled: lineage.settled,
         served: Some(!lineage.unserved),
         overridden: bytes(&lineage.overridden),
+        recovered_at: lineage.recovered.iter().flat_map(|it| it.last_entry).collect(),
+        compared: lineage.recovered.is_some_and(|it| it.is_compared),
     }
 }
 
 /// Older versions do not distinguish `recover` from a plain restore, so both count as copies.
 fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
+    let last_entry = pb.recovered_at.as_slice().try_into().ok();
     let never_started = last_incarnation == 0 && !pb.replaces.is_empty();
     Lineage {
         sources: [cluster_ids(&pb.replaces), cluster_ids(&pb.copy_of)].concat(),
@@ -297,6 +308,8 @@ fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
         groups: pb.groups,
         name: pb.name.clone(),
         settled: pb.settled,
+        recovered: last_entry
+            .map(|last_entry| RecoveryPoint { last_entry, is_compared: pb.compared }),
     }
 }
 

@@ -4,7 +4,7 @@ use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::log::store::{known_committed, last_log_id};
 use crate::raft::state::history::History;
-use crate::raft::types::Membership;
+use crate::raft::types::{LeaderId, Membership};
 use crate::storage::PeerDurableIndexes;
 
 use super::recovered::{Recovered, unreadable_entry};
@@ -13,8 +13,8 @@ use super::recovered::{Recovered, unreadable_entry};
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct PersistedMemberState {
     pub(in crate::raft) last_index: u64,
-    /// The term of the entry at `last_index`.
-    pub(in crate::raft) last_term: Option<u64>,
+    /// The leader that wrote the entry at `last_index`.
+    pub(in crate::raft) last_leader: Option<LeaderId>,
     /// The last applied index, capped at `last_index`. Later entries may be committed too.
     pub(in crate::raft) durable_index: u64,
     pub(in crate::raft) membership: Membership,
@@ -43,7 +43,7 @@ impl PersistedMemberState {
         let (_, membership) = memberships.pop().expect("the first is the applied membership");
         Ok(PersistedMemberState {
             last_index,
-            last_term: last_id.max(last_applied.log_id).map(|id| id.leader_id.term),
+            last_leader: last_id.max(last_applied.log_id).map(|id| id.leader_id),
             durable_index: last_applied.index().unwrap_or(0).min(last_index),
             membership,
             was_member,

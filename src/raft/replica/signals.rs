@@ -87,9 +87,12 @@ impl Replica {
                 return gauges;
             }
             let usage = self.local().data_dir.set_aside_usage();
-            let set_aside_directories = usage.directories;
-            let set_aside_bytes = usage.bytes;
-            StateGauges { set_aside_directories, set_aside_bytes, ..gauges }
+            StateGauges {
+                set_aside_directories: usage.directories,
+                set_aside_bytes: usage.bytes,
+                set_aside_diverged: usage.diverged,
+                ..gauges
+            }
         })
     }
 

@@ -16,6 +16,7 @@ use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking::{in_place, spawn_blocking};
+use crate::raft::timings::CALL_WAIT;
 use crate::raft::transport::Route;
 use crate::raft::types::Member;
 use crate::storage::{DataDir, Identity, NO_CLUSTER, NodeMetadata};
@@ -31,6 +32,8 @@ const SPACE_CHECKS_MAX: u32 = 20;
 /// What Raft does first after it starts.
 pub(super) enum FirstAction {
     Follow,
+    /// Leaves the first elections to a voter with a newer log.
+    AwaitCandidate,
     /// Starts an election at once, as the only voter.
     LeadAlone,
     /// Forms a new cluster of these members.
@@ -148,6 +151,7 @@ impl Starting {
             let running = Running::start(recovered, run, route, table).await?;
             match first {
                 FirstAction::Follow => {}
+                FirstAction::AwaitCandidate => running.election_timer.postpone(CALL_WAIT),
                 FirstAction::LeadAlone => running.lead_alone().await?,
                 FirstAction::Form(members) => running.form(members).await?,
             }

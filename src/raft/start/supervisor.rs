@@ -20,11 +20,11 @@ use crate::raft::replica::local::RecoveryRequest;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
-use crate::storage::{Lineage, NO_CLUSTER, PeerDurableIndexes};
+use crate::storage::{DataDir, Lineage, NO_CLUSTER, PeerDurableIndexes};
 
 use super::join;
 use super::monitor::Monitor;
-use super::rules::{Action, check_recovery, decide};
+use super::rules::{Action, check_recovery, decide, has_newer_candidate};
 use super::starting::{DISK_FULL, FirstAction, Starting, close};
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
@@ -117,10 +117,13 @@ impl Supervisor {
                         }
                     })?;
                 }
+                if let Reason::Untrusted(why, _) = &reason {
+                    replica.local().update_metadata(|meta| why.store(meta))?;
+                }
                 self.wait_in(Phase::Fenced { reason, confirmed: round.started_at }).await
             }
             Action::Distrust(why) => {
-                replica.local().update_metadata(|meta| meta.distrust_reason = why.to_string())?;
+                replica.local().update_metadata(|meta| why.store(meta))?;
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
@@ -221,8 +224,8 @@ impl Supervisor {
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
             Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
-            Reset::Untrusted { is_redundant: false, .. } => Ok(()),
-            Reset::Untrusted { .. } | Reset::KnownNodeId | Reset::Unused => {
+            Reset::Untrusted { is_redundant: false, .. } => DataDir::keep_as_diverged(&moved_to),
+            Reset::Untrusted { .. } | Reset::Recovered(_) | Reset::KnownNodeId | Reset::Unused => {
                 data_dir.keep_as_redundant(&moved_to)
             }
         })?;
@@ -263,7 +266,11 @@ impl Supervisor {
             return Err(Error::Untrusted(why.to_owned()));
         };
         let is_alone = persisted.is_only_voter(state.identity.node);
-        let first = if is_alone { FirstAction::LeadAlone } else { FirstAction::Follow };
+        let first = match (is_alone, has_newer_candidate(round)) {
+            (true, _) => FirstAction::LeadAlone,
+            (false, true) => FirstAction::AwaitCandidate,
+            (false, false) => FirstAction::Follow,
+        };
         self.start(recovered, first, persisted.was_member).await
     }
 

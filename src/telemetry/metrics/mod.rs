@@ -101,6 +101,8 @@ pub(crate) struct StateGauges {
     /// The number and total size of `set-aside-*` directories.
     pub(crate) set_aside_directories: u64,
     pub(crate) set_aside_bytes: u64,
+    /// How many of them may hold acknowledged pushes that the cluster lacks.
+    pub(crate) set_aside_diverged: u64,
 }
 
 /// The resource usage of one job.

@@ -192,6 +192,8 @@ static TABLE: &[Family] = &[
         .help("Bytes of quarantined data in set-aside-* directories."),
     gauge("quorumgate_set_aside_directories", |s| int(s.state.set_aside_directories))
         .help("Number of set-aside-* directories, which hold quarantined data."),
+    gauge("quorumgate_set_aside_diverged_directories", |s| int(s.state.set_aside_diverged))
+        .help("Number of set-aside-* directories that may hold pushes that the cluster lacks."),
     gauge("quorumgate_snapshot_age_seconds", |s| seconds(s.state.snapshot_age))
         .help("Time in seconds since the latest snapshot was completed."),
     gauge("quorumgate_snapshot_last_bytes", |s| int(s.state.snapshot_last_bytes))

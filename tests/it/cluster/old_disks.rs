@@ -1,7 +1,8 @@
-//! A replica returns on a copy of its disk from before a membership change.
+//! Replicas return on old copies of their disks.
 
 use std::path::PathBuf;
 
+use crate::ctl::ctl_ok;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
@@ -33,12 +34,17 @@ fn has_quarantined_data(cluster: &Cluster, name: &str) -> bool {
     files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("set-aside"))
 }
 
+fn has_diverged(cluster: &Cluster, name: &str) -> bool {
+    cluster.server(name).metric("quorumgate_set_aside_diverged_directories").unwrap() > 0.0
+}
+
 /// Waits until `old` has quarantined its data, and checks that the other replicas have kept theirs.
 fn assert_intact_side_wins(cluster: &Cluster, old: &str, intact: &[&str]) {
     eventually(WAIT_TIMEOUT, "a replica to quarantine its data", || {
         intact.iter().chain([&old]).any(|name| has_quarantined_data(cluster, name)).then_some(())
     });
     cluster.until_ready(intact);
+    eventually(WAIT_TIMEOUT, "the alert", || has_diverged(cluster, old).then_some(()));
     for name in intact {
         assert!(!has_quarantined_data(cluster, name), "{name}");
         let scrape = cluster.scrape(name);
@@ -112,4 +118,63 @@ fn a_removed_member_and_an_old_copy_yield_to_the_remaining_voter() {
     push(&cluster, "g2", "copy", 20);
     cluster.start("g1");
     assert_intact_side_wins(&cluster, "g2", &["g1"]);
+}
+
+fn assert_all_serve(cluster: &Cluster, job: &str) {
+    cluster.until_ready(THREE);
+    for name in THREE {
+        assert!(cluster.scrape(name).contains(job) && !has_diverged(cluster, name), "{name}");
+    }
+}
+
+/// Copies the disks of g1 and g2, pushes the job `newest`, and later puts the copies back.
+fn roll_back_two(cluster: &mut Cluster) {
+    let copies = ["g1", "g2"].map(|name| {
+        let copy = stop_and_copy(cluster, name);
+        cluster.start(name);
+        cluster.until_ready(THREE);
+        (name, copy)
+    });
+    push(cluster, "g3", "newest", 3);
+    cluster.assert_converged(THREE);
+    for (name, copy) in copies {
+        cluster.kill(name);
+        restore_copy(cluster, name, copy);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn old_copies_stay_fenced_without_their_witness_and_join_its_recovery() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    roll_back_two(&mut cluster);
+    for name in ["g1", "g2"] {
+        cluster.start(name);
+        cluster.server(name).wait_for_log("fenced");
+    }
+    for name in THREE {
+        cluster.kill(name);
+    }
+    cluster.start("g1");
+    cluster.start("g2");
+    cluster.server("g1").wait_for_log("The log of g3 is unknown");
+    cluster.start("g3");
+    cluster.server("g3").wait_for_log("ctl recover --force-new-cluster` on g3");
+    ctl_ok(&["recover", "--force-new-cluster", "--endpoint", &cluster.web_address("g3")]);
+    assert_all_serve(&cluster, "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_newest_disk_wins_although_it_starts_last_and_cannot_tell_that_the_others_are_old() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    roll_back_two(&mut cluster);
+    cluster.kill("g3");
+    for name in THREE {
+        // As if the copies were less than 5 s apart.
+        drop(std::fs::remove_file(cluster.data_dir(name).join("WITNESS")));
+        cluster.start(name);
+        std::thread::sleep(std::time::Duration::from_millis(700));
+    }
+    assert_all_serve(&cluster, "newest");
 }

@@ -14,15 +14,40 @@ use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
 use crate::raft::types::is_majority;
 use crate::storage::{Fence, FenceKind, NO_CLUSTER};
 
-use super::identity::{has_member_named, is_configured_for};
+use super::disk::is_redundant;
+use super::identity::{has_member_named, is_configured_for, is_linked_to};
 use super::{Action, Input};
 
 /// Fences an old member, across restarts, if a successor cluster has served and lists it.
 pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
-    stored_fence(input, FenceKind::Replaced).or_else(|| {
+    join_successor(input).or_else(|| stored_fence(input, FenceKind::Replaced)).or_else(|| {
         let mut successors = descendants(input).filter(|peer| peer.lineage.replaces_sources);
         let successor = successors.find(|peer| !peer.lineage.unserved && peer.lists_me)?;
         Some(store_fence(FenceKind::Replaced, successor))
+    })
+}
+
+/// Needs no operator if the successor has all pushes of this disk, and the disk cannot be needed to
+/// undo the recovery: it is an old copy, or the recovery has proved that the quorum is lost.
+fn join_successor(input: &Input<'_>) -> Option<Action> {
+    let me = input.me;
+    let last_entry = me.last_entry()?;
+    let has_all = |peer: &&PeerInfo| {
+        let point = peer.lineage.recovered.filter(|it| last_entry <= it.last_entry);
+        point.is_some_and(|it| it.is_compared || input.state.metadata.is_old_copy)
+            && peer.lineage.sources.first() == Some(&me.cluster)
+            && !peer.is_fenced
+            && is_linked_to(input, peer.cluster)
+    };
+    let successor = descendants(input).filter(has_all).max_by_key(|peer| input.is_live(peer))?;
+    let has_leader = input.round.in_cluster(me.cluster).chain([me]).any(PeerInfo::has_live_leader);
+    (!has_leader && is_redundant(input) && !input.state.options.join.is_empty()).then(|| {
+        let name = successor.member.name.clone();
+        if input.is_live(successor) && !input.is_running() {
+            Action::Reset(Reset::Recovered(name))
+        } else {
+            Action::Fence(Reason::Recovered(name))
+        }
     })
 }
 

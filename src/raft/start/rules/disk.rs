@@ -11,7 +11,9 @@ use crate::raft::node::reason::{
     Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
 };
 use crate::raft::peers::info::{Contact, PeerInfo};
+use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::member_state::PersistedMemberState;
+use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
 use crate::raft::types::{Membership, is_majority};
 
 use super::identity::is_linked_to;
@@ -77,10 +79,11 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
 }
 
 /// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
-fn is_redundant(input: &Input<'_>) -> bool {
+pub(super) fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
     let conflicts = |peer: &PeerInfo| peer.contradicts || peer.has_diverged_from(me);
-    input.state.metadata.distrust_reason.is_empty()
+    let metadata = &input.state.metadata;
+    (metadata.distrust_reason.is_empty() || metadata.is_old_copy)
         && !me.is_only_voter()
         && !input.round.responding_members().any(conflicts)
 }
@@ -144,9 +147,18 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     // A peer that is fenced or has a conflicting log may be an old copy, which cannot confirm anything.
     let trusted = round.responding_members().filter(|peer| !peer.is_fenced && !peer.contradicts);
     let present: BTreeSet<u64> = trusted.map(|peer| peer.node).collect();
+    // If no member runs Raft, all disks may be restored copies, and the last to respond the newest.
+    let has_read = |id| {
+        round.responding_members().any(|it| it.node == id && (it.initialized || !it.is_loading))
+    };
+    let patience = |id| if round.peers.contains_key(&id) { SILENCE_WAIT } else { CALL_WAIT };
+    let is_awaited = |id| id != me.node && !has_read(id) && input.elapsed() < patience(id);
+    let needs_all = !round.responding_members().any(PeerInfo::is_running)
+        && membership.voter_ids().any(is_awaited);
     let count = |voters: &BTreeSet<u64>| {
-        let needed = voters.len() / 2 + usize::from(!voters.contains(&me.node));
-        (voters.intersection(&present).count(), needed)
+        let needed = if needs_all { voters.len() } else { voters.len() / 2 + 1 };
+        let confirmed = voters.intersection(&present).filter(|id| !needs_all || has_read(**id));
+        (confirmed.count(), needed - usize::from(voters.contains(&me.node)))
     };
     let mut configs = membership.get_joint_config().iter().map(count);
     let (confirmed, needed) = configs.find(|(confirmed, needed)| confirmed < needed)?;
@@ -156,6 +168,15 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let silent = round.silent.clone();
     let recovery = recovery_candidate(input);
     Some(Unconfirmed { confirmed, needed, silent, foreign, recovery })
+}
+
+/// Whether the cluster has no leader, and another voter has a newer log. If the disks are copies from
+/// different times, an older one could win the election and discard acknowledged pushes.
+pub(in crate::raft::start) fn has_newer_candidate(round: &ProbeRound) -> bool {
+    let is_voter = |peer: &&PeerInfo| peer.membership.voter_ids().any(|id| id == peer.node);
+    let mut voters = round.responding_members().filter(is_voter);
+    !voters.clone().any(PeerInfo::has_live_leader)
+        && voters.any(|peer| !peer.is_fenced && peer.last_entry() > round.me.last_entry())
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.
@@ -179,16 +200,28 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
         Some(peer) => !peer.is_fenced,
         None => !has_new_disk(id),
     };
-    if is_majority(membership, is_usable) {
+    let is_successor = |it: &PeerInfo| {
+        it.lineage.replaces_sources && it.lineage.sources.contains(&me.cluster) && !it.is_fenced
+    };
+    if is_majority(membership, is_usable) || input.round.peers.values().any(is_successor) {
         return None;
     }
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
-    // The term comes first, as in an election: a deposed leader's log may be longer and still lack
+    // The leader comes first, as in an election: a deposed leader's log may be longer and still lack
     // acknowledged pushes. The name breaks a tie, so that all replicas choose the same disk.
     let has_terms = disks.clone().all(|peer| peer.last_term.is_some());
-    let best = disks.max_by_key(|&it| {
-        let term = it.last_term.filter(|_| has_terms);
-        (term, it.last_index, !it.is_fenced, Reverse(&it.member.name))
+    let has_leaders = disks.clone().all(|peer| peer.last_leader.is_some());
+    let best = disks.clone().max_by_key(|&it| {
+        let leader = (it.last_term.filter(|_| has_terms), it.last_leader.filter(|_| has_leaders));
+        (leader, it.last_index, !it.is_fenced, Reverse(&it.member.name))
     })?;
-    Some(RecoveryCandidate { replica: best.member.name.clone(), last_index: best.last_index })
+    let is_unknown = |id: &u64| !has_new_disk(*id) && disks.clone().all(|disk| disk.node != *id);
+    let unknown =
+        membership.voter_ids().filter(is_unknown).filter_map(|id| membership.get_node(&id));
+    let unknown = unknown.map(|voter| voter.name.clone()).collect();
+    Some(RecoveryCandidate {
+        replica: best.member.name.clone(),
+        last_index: best.last_index,
+        unknown,
+    })
 }

@@ -26,6 +26,7 @@ use crate::raft::peers::round::ProbeRound;
 use crate::raft::timings::SILENCE_WAIT;
 use crate::raft::types::Member;
 
+pub(super) use disk::has_newer_candidate;
 pub(super) use recover::check_recovery;
 
 /// What the supervisor does next.
@@ -35,7 +36,7 @@ pub(super) enum Action {
     Hold,
     /// Do not run Raft yet. Peers may still rely on the disk.
     Wait(Reason),
-    /// Do not run Raft, and report that peers must not rely on the disk. Persists `Reason::Stored`.
+    /// Do not run Raft, and report that peers must not rely on the disk. Persists a lasting reason.
     Fence(Reason),
     /// Persist that the disk must not be used again, and stop Raft.
     Distrust(Distrust),

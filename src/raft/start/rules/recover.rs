@@ -27,6 +27,7 @@ pub(in crate::raft::start) fn check_recovery(
     let is_usable = match action {
         Action::Continue(watchdog) => me.initialized && !watchdog.is_suspect,
         Action::Wait(Reason::Unconfirmed(_)) => true,
+        Action::Fence(Reason::Untrusted(..)) => me.initialized && state.metadata.is_old_copy,
         _ => false,
     };
     if !is_usable {

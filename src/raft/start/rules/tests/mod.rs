@@ -19,7 +19,7 @@ use crate::raft::peers::round::{Cause, ProbeRound, SilentAddress};
 use crate::raft::peers::table::PeerTable;
 use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Member, Membership};
+use crate::raft::types::{LeaderId, Member, Membership};
 use crate::storage::{Identity, Lineage, NO_CLUSTER, NodeMetadata};
 
 /// The cluster id of nodes 1, 2 and 3.
@@ -67,7 +67,7 @@ fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
     let membership = membership(voters);
     let persisted = PersistedMemberState {
         last_index: 50,
-        last_term: Some(2),
+        last_leader: Some(LeaderId { term: 2, node_id: 1 }),
         membership,
         was_member: true,
         ..PersistedMemberState::default()

@@ -2,6 +2,8 @@
 
 use super::super::check_recovery;
 use super::*;
+use crate::raft::node::reason::{Distrust, Reset};
+use crate::storage::RecoveryPoint;
 
 const FIVE: &[u64] = &[1, 2, 3, 4, 5];
 
@@ -56,9 +58,46 @@ fn only_one_of_two_survivors_may_recover() {
     assert_eq!(beside(&two, &one), "");
     assert!(beside(&one, &two).starts_with("gate-2 has the newest log"));
     // The longer log ends with entries of a deposed leader.
-    change_log(&mut one, |log| log.last_term = Some(3));
-    assert_eq!(beside(&one, &two), "");
-    assert!(beside(&two, &one).starts_with("gate-1 has the newest log"));
-    change_log(&mut one, |log| log.last_term = None);
+    for (term, node_id) in [(3, 1), (2, 2)] {
+        change_log(&mut one, |log| log.last_leader = Some(LeaderId { term, node_id }));
+        assert_eq!(beside(&one, &two), "");
+        assert!(beside(&two, &one).starts_with("gate-1 has the newest log"));
+    }
+    change_log(&mut one, |log| log.last_leader = None);
     assert!(beside(&two, &one).starts_with("gate-1 runs an older version"));
+}
+
+fn old_copy(node: u64) -> NodeState {
+    let mut state = stopped(node, OLD, THREE);
+    Distrust::Superseded("gate-3".to_owned()).store(&mut state.metadata);
+    state
+}
+
+#[test]
+fn an_old_copy_is_recovered_only_if_no_newer_disk_is_left() {
+    let (me, other) = (old_copy(1), info(&old_copy(2)));
+    waits(&me, action(&me, std::slice::from_ref(&other), &[3], LATE), "gate-3 is unknown");
+    assert_eq!(rejection(&me, &[other.clone(), info(&empty(13))], &[]), "");
+    let newer = PeerInfo { last_index: 51, ..info(&stopped(3, OLD, THREE)) };
+    assert!(rejection(&me, &[other, newer], &[]).starts_with("gate-3 has the newest log"));
+}
+
+#[test]
+fn a_disk_joins_a_recovered_cluster_only_if_that_has_its_pushes() {
+    let mut diverged = stopped(1, OLD, THREE);
+    Distrust::Outvoted("gate-3".to_owned()).store(&mut diverged.metadata);
+    for (me, index, is_compared, joins) in [
+        (old_copy(1), 50, false, true),
+        (old_copy(1), 49, true, false),
+        (stopped(1, OLD, THREE), 50, true, true),
+        (stopped(1, OLD, THREE), 50, false, false),
+        (diverged, 50, true, false),
+    ] {
+        let mut successor = restored(13, true);
+        successor.metadata.lineage.recovered =
+            Some(RecoveryPoint { last_entry: [2, 1, index], is_compared });
+        let action = action(&me, &[led(successor), info(&old_copy(2))], &[], LATE);
+        assert_eq!(matches!(action, Action::Reset(Reset::Recovered(_))), joins, "{action:?}");
+        assert!(!format!("{action:?}").contains("RecoveryCandidate"), "{action:?}");
+    }
 }
