@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
 use crate::raft::log::store::known_committed;
-use crate::raft::recovery::content::{Checkpoint, DiskContent, repair_point};
+use crate::raft::recovery::content::{Checkpoint, DiskContent};
 use crate::raft::recovery::recovered::for_each_record;
 use crate::raft::replica::export::SnapshotExport;
 use crate::raft::state::machine::Machine;
@@ -53,19 +53,28 @@ impl OfflineReplica {
             return Err(nothing("belongs to a replica that never had a cluster: just start it"));
         }
         let content = DiskContent::read(&data_dir, &identity, LogOptions::default())?;
-        let repair_point = repair_point(&content.report, &content.checkpoint, &path)?;
-        let lost_tail = content.report.lost_tail.is_some();
+        match content.loss().filter(|_| content.may_be_copy()) {
+            Some(detail) => tracing::warn!(
+                detail,
+                "the newest pushes are missing, as in a copy of a running replica; using the rest"
+            ),
+            None => content.check_complete(&path)?,
+        }
+        let log_continues = content.log_continues();
         let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
         let term = vote_term(&log)?;
         // If the entry is corrupt, the commit index is unknown.
         let hint = known_committed(&log).ok().flatten().map_or(0, |id| id.index);
         let certain = machine.last_applied().index().unwrap_or(0).max(hint);
-        // Entries that follow a lost tail are older than the lost ones.
-        if repair_point.is_none() || !lost_tail {
+        if log_continues {
             let next = machine.last_applied().index().map_or(0, |index| index + 1);
             for_each_record(&log, next, |record| {
                 let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
+                // The log may be older than the state, and end with entries of a deposed leader.
+                if Some(entry.log_id) < machine.last_applied().log_id {
+                    return Ok(());
+                }
                 machine.apply(&entry).map(drop).map_err(unreadable)
             })?;
         }

@@ -11,7 +11,7 @@ use crate::raft::error::Error;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::pieces::LAST_APPLIED_KEY;
 use crate::raft::state::snapshots;
-use crate::raft::types::{LogId, convert};
+use crate::raft::types::convert;
 use crate::storage::{
     self, CorruptEntries, DataDir, Identity, Kind, LostTail, NewestSnapshot, OpenOutcome,
     Options as LogOptions, RaftLog, Snapshots as SnapshotDir, StateDb,
@@ -20,6 +20,8 @@ use crate::storage::{
 /// The last-resort advice for a corrupt disk. A new data directory imports `--persistence.file`,
 /// which may be long outdated.
 const START_EMPTY: &str = "move it away, and any --persistence.file with it, to start empty";
+
+const RECOVER_COPY: &str = "if this is a copy of a running replica and no newer disk is left, `quorumgate recover` keeps what it holds; otherwise ";
 
 /// A verified state and the log position that it reflects.
 pub(in crate::raft) struct Checkpoint {
@@ -51,7 +53,7 @@ impl DiskContent {
         log_options: LogOptions,
     ) -> Result<DiskContent, Error> {
         let snapshots = SnapshotDir::open(&data_dir.snapshots())?;
-        let NewestSnapshot { file: newest, skipped: mut unusable } = snapshots.newest()?;
+        let NewestSnapshot { file: newest, skipped: unusable } = snapshots.newest()?;
         for err in &unusable {
             tracing::warn!(err = %err, "skipping an unusable snapshot; trying the other data on this disk");
         }
@@ -91,17 +93,55 @@ impl DiskContent {
                 (Checkpoint { store, last_applied: LastApplied::default() }, db)
             }
         };
-        let is_too_old = checkpoint.last_applied.index() < purged;
+        let mut content =
+            DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable };
         // A snapshot that could not be read may hold what is missing.
-        if (is_too_old || repair_point(&report, &checkpoint, data_dir.path()).is_err())
-            && let Some(at) = unusable.iter().position(|err| err.kind == Kind::Io)
+        if content.loss().is_some()
+            && let Some(at) = content.unusable.iter().position(|err| err.kind == Kind::Io)
         {
-            return Err(unusable.swap_remove(at).into());
+            return Err(content.unusable.swap_remove(at).into());
         }
-        if is_too_old {
-            return Err(checkpoint_too_old(data_dir.path(), &checkpoint, purged));
+        Ok(content)
+    }
+
+    /// Describes the entries that had been durable, and that neither the log nor the checkpoint has.
+    pub(in crate::raft) fn loss(&self) -> Option<String> {
+        let applied = self.checkpoint.last_applied.index();
+        let reached = applied.unwrap_or(0);
+        if let Some(purged) = self.purged.filter(|_| applied < self.purged) {
+            return Some(format!(
+                "the log begins after entry {purged}, but the state database and the snapshots are \
+                 corrupt or missing and reach entry {reached} only"
+            ));
         }
-        Ok(DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable })
+        let corrupt = self.report.corruption.as_ref().map(|entries| entries.last);
+        let lost = self.report.lost_tail.as_ref().map(|tail| tail.mark_next.saturating_sub(1));
+        let what = describe_corruption(&self.report);
+        (applied < corrupt.max(lost))
+            .then(|| format!("{what}; the state reaches entry {reached} only"))
+    }
+
+    /// Whether the log has the entries that follow the checkpoint, up to its end.
+    pub(in crate::raft) fn log_continues(&self) -> bool {
+        let unreadable = self.report.corruption.as_ref().map(|entries| entries.last);
+        self.checkpoint.last_applied.index() >= self.purged.max(unreadable)
+    }
+
+    /// Whether there is data, and a loss can be explained by files that were copied at different times.
+    pub(in crate::raft) fn may_be_copy(&self) -> bool {
+        let is_corrupt = self.report.corruption.as_ref().is_some_and(|it| !it.are_missing);
+        let has_state = self.checkpoint.last_applied.index().is_some();
+        self.log_continues() || has_state && !is_corrupt && self.unusable.is_empty()
+    }
+
+    /// Fails if there is a loss.
+    pub(in crate::raft) fn check_complete(&self, path: &Path) -> Result<(), Error> {
+        let Some(loss) = self.loss() else { return Ok(()) };
+        let copy = if self.may_be_copy() { RECOVER_COPY } else { "" };
+        Err(Error::Untrusted(format!(
+            "{loss}, so acknowledged pushes would be lost: {copy}restore {} from a backup, or {START_EMPTY}",
+            path.display(),
+        )))
     }
 }
 
@@ -156,31 +196,9 @@ fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
     Ok(id.index)
 }
 
-/// For a corrupt or truncated log, returns the checkpoint's log id, from which the log can restart.
-/// Fails if the checkpoint does not cover all affected entries. `None` if the log is intact.
-pub(in crate::raft) fn repair_point(
-    report: &storage::Recovered,
-    checkpoint: &Checkpoint,
-    path: &Path,
-) -> Result<Option<LogId>, Error> {
-    let corrupt = report.corruption.as_ref().map(|entries| entries.last);
-    let lost = report.lost_tail.as_ref().map(|tail| tail.mark_next.saturating_sub(1));
-    let Some(needed) = corrupt.max(lost) else { return Ok(None) };
-    let covered = checkpoint.last_applied.log_id.filter(|applied| applied.index >= needed);
-    covered.map(Some).ok_or_else(|| {
-        Error::Untrusted(format!(
-            "{}; the state reaches entry {} only, so acknowledged pushes would be lost: restore \
-             {} from a backup, or {START_EMPTY}",
-            describe_corruption(report),
-            checkpoint.last_applied.index().unwrap_or(0),
-            path.display(),
-        ))
-    })
-}
-
 pub(super) fn describe_corruption(report: &storage::Recovered) -> String {
     let mut parts = Vec::new();
-    if let Some(CorruptEntries { first, last, detail }) = &report.corruption {
+    if let Some(CorruptEntries { first, last, detail, .. }) = &report.corruption {
         parts.push(format!("the raft log is corrupt at entries {first} to {last}: {detail}"));
     }
     if let Some(LostTail { mark_next, next, batches }) = &report.lost_tail {
@@ -191,14 +209,4 @@ pub(super) fn describe_corruption(report: &storage::Recovered) -> String {
         ));
     }
     parts.join("; ")
-}
-
-fn checkpoint_too_old(path: &Path, checkpoint: &Checkpoint, purged: Option<u64>) -> Error {
-    Error::Untrusted(format!(
-        "the log begins after entry {}, but the state database and the snapshots are corrupt or \
-         missing and reach entry {} only: restore {} from a backup, or {START_EMPTY}",
-        purged.unwrap_or(0),
-        checkpoint.last_applied.index().unwrap_or(0),
-        path.display(),
-    ))
 }

@@ -21,7 +21,7 @@ use crate::raft::types::{Membership, convert};
 use crate::storage::{self, DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
 use crate::telemetry::Metrics;
 
-use super::content::{Checkpoint, DiskContent, describe_corruption, repair_point};
+use super::content::{Checkpoint, DiskContent, describe_corruption};
 use super::data_dir::Options;
 
 /// A replica's recovered state, with its open log, snapshots and state database.
@@ -54,6 +54,7 @@ impl Recovered {
             ..observed_log(Arc::clone(&logged), metrics.clone())
         };
         let content = DiskContent::read(&data_dir, &identity, log_options)?;
+        content.check_complete(&options.path)?;
         let DiskContent { log, report, checkpoint, purged, db, snapshots, newest, unusable } =
             content;
         let snapshots = Arc::new(Snapshots::new(snapshots, identity.cluster, newest));
@@ -206,7 +207,7 @@ pub(in crate::raft) fn for_each_record(
     Ok(())
 }
 
-/// Cuts off a corrupt or truncated log, if the checkpoint covers all affected entries. Fails if the
+/// Cuts off a corrupt or truncated log, whose affected entries the checkpoint covers. Fails if the
 /// cluster has several voters, because the last vote may be lost too.
 fn repair_log(
     log: &RaftLog,
@@ -215,7 +216,10 @@ fn repair_log(
     snapshots: &Snapshots,
     path: &Path,
 ) -> Result<(), Error> {
-    let Some(applied) = repair_point(report, checkpoint, path)? else { return Ok(()) };
+    let is_intact = report.corruption.is_none() && report.lost_tail.is_none();
+    let Some(applied) = checkpoint.last_applied.log_id.filter(|_| !is_intact) else {
+        return Ok(());
+    };
     let what = describe_corruption(report);
     // The last vote may be lost as well. That is harmless for the only voter, but any other could
     // vote twice in one term.

@@ -182,6 +182,10 @@ impl LogEngine {
         }
     }
 
+    pub(super) fn begins_after(&self, index: u64) -> bool {
+        self.engine.first_index(REGION).is_none_or(|first| first > index)
+    }
+
     /// Writes a batch; with `sync` it is durable when this returns.
     pub(super) fn write(&self, batch: &mut Batch, sync: bool) -> Result<(), Failure> {
         let large = batch.bytes > BUFFER_REUSE_MAX;

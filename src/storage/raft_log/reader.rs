@@ -66,9 +66,10 @@ impl Reader {
                     Ok(_) => {}
                     Err(why) if why.kind == Kind::Io => return Err(in_entry(index, why)),
                     Err(Error { detail, .. }) => {
-                        found
-                            .get_or_insert(CorruptEntries { first: index, last: index, detail })
-                            .last = index;
+                        let (first, detail) = found
+                            .map_or((index, detail), |it: CorruptEntries| (it.first, it.detail));
+                        let are_missing = engine.begins_after(index);
+                        found = Some(CorruptEntries { first, last: index, are_missing, detail });
                     }
                 }
             }

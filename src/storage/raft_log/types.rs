@@ -40,6 +40,8 @@ pub(crate) struct CorruptEntries {
     pub(crate) first: u64,
     /// The highest index affected. A reset to this index or later repairs the log.
     pub(crate) last: u64,
+    /// Whether the log's files merely begin after these entries.
+    pub(crate) are_missing: bool,
     /// The error of the first unreadable entry.
     pub(crate) detail: String,
 }

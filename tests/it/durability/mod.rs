@@ -3,6 +3,7 @@
 //! After each fault, either all acknowledged pushes are present, or startup fails with one error
 //! that names what is corrupt.
 
+mod copies;
 mod corruption;
 pub(crate) mod disk;
 mod frozen_disk;
