@@ -130,7 +130,8 @@ backup:
   volume: {}
   # Uploads each verified backup to this rclone path, such as ":s3:backups/pushgateway". A volume is then optional.
   bucket: ""
-  # How many backups to keep in the bucket; 0 keeps all. Backups that are still on the volume are never deleted.
+  # How many backups to keep in the bucket; 0 keeps all. Backups that are still on the volume are never deleted,
+  # nor is the last backup of each cluster id. Finding that needs read access.
   # A backup without groups is stored as empty.snapshot. It never displaces another backup, and is restored only
   # if there is no other.
   bucketKeep: 0

@@ -251,8 +251,8 @@ pub(super) struct Save {
     /// Name a snapshot without groups `empty.snapshot`, and delete no backup for it
     #[arg(long, requires = "keep")]
     pub(super) separate_empty: bool,
-    /// Replace a Pushgateway persistence file, and let an empty snapshot replace or delete a backup
-    /// that holds groups of another cluster
+    /// Replace a Pushgateway persistence file, let an empty snapshot replace a backup of another
+    /// cluster, and let --keep delete the last backup of another cluster
     #[arg(long)]
     pub(super) force: bool,
     #[command(flatten)]

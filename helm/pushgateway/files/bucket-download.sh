@@ -20,3 +20,23 @@ if [ ! -f "$BACKUP_DIR/$name" ]; then
     exit 1
 fi
 echo "downloaded $name"
+
+# Prints the cluster id of a stored snapshot: the last 16 bytes of the metadata, whose length is at byte 24.
+cluster_of() {
+    rclone cat "$BUCKET/$1" --head 65536 >"$header" || return
+    length=$(od -An -tu4 -j24 -N4 "$header" 2>/dev/null) || return 0
+    od -An -tx1 -j$((length + 12)) -N16 "$header" 2>/dev/null | tr -d ' '
+}
+header=$(mktemp)
+trap 'rm "$header"' EXIT
+
+# After a reinstallation, the newest backup may be nearly empty. The limit bounds the delay of a restore.
+seen=
+for other in $(echo "${stored:-}" | grep '^quorumgate-' | sort -r | head -n 200); do
+    cluster=$(cluster_of "$other") || break
+    case $seen in
+    '' | *"$cluster"*) ;;
+    *) echo "$other is the last backup of another cluster; restore.file selects it" ;;
+    esac
+    seen="$seen $cluster"
+done

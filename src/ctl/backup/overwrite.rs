@@ -16,8 +16,8 @@ pub(in crate::ctl) struct Overwrite {
     replace: Option<PathBuf>,
     /// Old backups that `--keep` deletes.
     delete: Vec<PathBuf>,
-    /// How many backups `--keep` does not delete, because they are protected.
-    spared: usize,
+    /// The backups that `--keep` does not delete, because they are protected.
+    spared: Vec<PathBuf>,
 }
 
 impl Overwrite {
@@ -30,7 +30,11 @@ impl Overwrite {
             Some((dir, count)) => timestamped::surplus(dir, target, count)?,
             None => Vec::new(),
         };
-        Ok(Overwrite { replace: target.exists().then(|| target.to_path_buf()), delete, spared: 0 })
+        Ok(Overwrite {
+            replace: target.exists().then(|| target.to_path_buf()),
+            delete,
+            spared: Vec::new(),
+        })
     }
 
     /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
@@ -47,9 +51,15 @@ impl Overwrite {
                 "it holds groups of another cluster, and the new snapshot is empty",
             ));
         }
-        let planned = self.delete.len();
-        self.delete.retain(|path| !is_protected(path));
-        self.spared = planned - self.delete.len();
+        self.spared.extend(self.delete.extract_if(.., |path| is_protected(path)));
+        Ok(())
+    }
+
+    /// Exempts the last backup of each cluster from `--keep`, except for the cluster of the file `current`.
+    pub(super) fn spare_other_clusters(&mut self, current: &Path) -> io::Result<()> {
+        let Some(dir) = self.delete.first().and_then(|path| path.parent()) else { return Ok(()) };
+        let last = timestamped::last_of_other_clusters(dir, current)?;
+        self.spared.extend(self.delete.extract_if(.., |path| last.contains(path)));
         Ok(())
     }
 
@@ -81,14 +91,13 @@ impl Overwrite {
             let gap = if lines.is_empty() { "" } else { "\n" };
             format!("{}{gap}{lines}", snapshot::file_table(target, new))
         };
-        if self.spared == 0 {
+        if self.spared.is_empty() {
             return Answer::ok(out);
         }
-        let count = self.spared;
-        let noun = if self.spared == 1 { "backup" } else { "backups" };
+        let names: Vec<_> = self.spared.iter().map(|path| path.display().to_string()).collect();
         let why = format!(
-            "the new snapshot is empty, so --keep did not delete {count} {noun} with groups of \
-             another cluster; --force deletes them"
+            "--keep did not delete the backups of another cluster ({}); --force deletes them",
+            names.join(", ")
         );
         Answer::with_notice(out, 0, &why)
     }

@@ -47,7 +47,13 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     };
     let plan = || Overwrite::plan(args, &target, dir).map_err(path_error);
     if args.dry_run {
-        return Ok(plan()?.dry_run(args, &target));
+        let mut plan = plan()?;
+        // A dry run fetches nothing, so it assumes that the newest backup is of the same cluster.
+        let newest = dir.filter(|_| !args.force).map(timestamped::newest).transpose();
+        if let Some(newest) = newest.map_err(path_error)?.flatten() {
+            plan.spare_other_clusters(&newest).map_err(path_error)?;
+        }
+        return Ok(plan.dry_run(args, &target));
     }
     let progress = Progress::new(args.output);
     let mut source = open(args, &progress).await?;
@@ -66,6 +72,7 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     };
     if !args.force {
         overwrite.protect_backups(&inspected).map_err(path_error)?;
+        overwrite.spare_other_clusters(&part.path).map_err(path_error)?;
     }
     part.publish(&target).map_err(path_error)?;
     overwrite.delete_old().map_err(path_error)?;

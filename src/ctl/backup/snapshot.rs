@@ -74,8 +74,6 @@ pub(super) fn summary_json(summary: &StateSummary) -> Value {
 }
 
 pub(in crate::ctl) fn restore(args: &Restore) -> Result<Answer, Failure> {
-    let given_name = args.name.as_deref().filter(|name| !name.is_empty());
-    let name = given_name.map_or_else(host_name, str::to_owned);
     let is_used = |path| {
         if args.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
     };
@@ -84,13 +82,30 @@ pub(in crate::ctl) fn restore(args: &Restore) -> Result<Answer, Failure> {
         return Ok(Answer::with_notice(String::new(), 0, &notice));
     }
     let file = source_file(args)?;
+    let mut answer = restore_file(args, &file)?;
+    // This finds nothing unless the operand is a directory.
+    for other in
+        timestamped::last_of_other_clusters(Path::new(&args.file), &file).unwrap_or_default()
+    {
+        let why = format!(
+            "{} is the last backup of another cluster; to restore it, name that file",
+            other.display()
+        );
+        answer.err += &Answer::with_notice(String::new(), 0, &why).err;
+    }
+    Ok(answer)
+}
+
+fn restore_file(args: &Restore, file: &Path) -> Result<Answer, Failure> {
+    let given_name = args.name.as_deref().filter(|name| !name.is_empty());
+    let name = given_name.map_or_else(host_name, str::to_owned);
     if args.dry_run {
-        return plan_restore(args, &file, &name);
+        return plan_restore(args, file, &name);
     }
     let _progress = Progress::start(args.output, &format!("Restoring {}", file.display()));
     let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
-    let new = offline::restore(&file, &args.storage_path, &name, options)?;
-    let out = render_new_replica(args.output, &args.storage_path, &new, Some(&file));
+    let new = offline::restore(file, &args.storage_path, &name, options)?;
+    let out = render_new_replica(args.output, &args.storage_path, &new, Some(file));
     if args.output.json || given_name.is_some() {
         return Ok(Answer::ok(out));
     }

@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::raft::offline::inspect;
+use crate::raft::offline::{cluster_of, inspect};
 use crate::time::clock::{Clock, timestamp};
 
 /// The file of `--separate-empty`.
@@ -54,6 +54,20 @@ pub(in crate::ctl) fn newest(dir: &Path) -> io::Result<Option<PathBuf>> {
         }
     }
     Ok(Some(last))
+}
+
+/// For each cluster but that of the file `current`, its newest snapshot in `dir` that has client data.
+pub(super) fn last_of_other_clusters(dir: &Path, current: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut seen = vec![cluster_of(current)];
+    let mut found = Vec::new();
+    for path in all(dir)?.into_iter().rev() {
+        let cluster = cluster_of(&path);
+        if !seen.contains(&cluster) && inspect(&path).is_ok_and(|it| it.has_client_data) {
+            seen.push(cluster);
+            found.push(path);
+        }
+    }
+    Ok(found)
 }
 
 /// The oldest snapshots to delete so that `count` remain, including `new`. Never returns `new`, even

@@ -24,8 +24,8 @@ pub(crate) use file_kind::is_pushgateway_file;
 pub(crate) use read_only::ReadOnlyDataDir;
 pub(crate) use recover::OfflineReplica;
 pub(crate) use snapshot::{
-    InspectedSnapshot, RestoreOptions, import_persistence_file, inspect, is_used, restore,
-    would_set_aside,
+    InspectedSnapshot, RestoreOptions, cluster_of, import_persistence_file, inspect, is_used,
+    restore, would_set_aside,
 };
 pub(crate) use stored::StoredGroups;
 pub(crate) use summary::{NewReplica, StateSummary};

@@ -31,6 +31,11 @@ pub(crate) fn inspect(path: &Path) -> Result<InspectedSnapshot, Error> {
     pipe::as_file(path, inspect_file)
 }
 
+/// The cluster id of an intact snapshot file. Unlike [`inspect`], this needs little memory.
+pub(crate) fn cluster_of(path: &Path) -> Option<[u8; 16]> {
+    LastApplied::decode_cluster(&SnapshotFile::verify(path).ok()?.meta)
+}
+
 fn inspect_file(path: &Path) -> Result<InspectedSnapshot, Error> {
     FileKind::Snapshot.check(path)?;
     let file = SnapshotFile::verify(path).map_err(Error::Snapshot)?;

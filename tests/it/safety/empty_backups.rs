@@ -52,7 +52,7 @@ fn rclone_dir() -> Option<PathBuf> {
 }
 
 /// Runs one of the chart's scripts, with local directories as the bucket and the pod's volume.
-fn transfer(rclone: &Path, direction: &str, bucket: &SecretsDir, volume: &SecretsDir) {
+fn transfer(rclone: &Path, direction: &str, bucket: &SecretsDir, volume: &SecretsDir) -> String {
     let output = Command::new("sh")
         .arg(root().join(format!("helm/pushgateway/files/bucket-{direction}.sh")))
         .env("PATH", format!("{}:/usr/bin:/bin", rclone.display()))
@@ -61,6 +61,7 @@ fn transfer(rclone: &Path, direction: &str, bucket: &SecretsDir, volume: &Secret
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
@@ -81,4 +82,44 @@ fn a_bucket_keeps_and_restores_the_backup_with_groups() {
     assert_shows(&back_up_and_restore(&empty), &[OLD]);
     assert_shows(&back_up_and_restore(&used), &["quorumgate-2"]);
     assert!(!fs::exists(bucket.path(OLD)).unwrap());
+}
+
+/// Two backups of a lost cluster, of which `OLD` is the newer, and the cluster that has replaced it.
+fn reinstalled(home: &SecretsDir) -> Server {
+    let [lost, new] = used_and_empty(home);
+    save(home, &lost, &OLD.replace("2020", "2019"));
+    save(home, &lost, OLD);
+    assert_eq!(new.send("PUT", "/metrics/job/other", "m 1\n").status, 200);
+    new
+}
+
+fn assert_only_the_last_backup_stays(home: &SecretsDir) {
+    assert!(fs::exists(home.path(OLD)).unwrap());
+    assert!(!fs::exists(home.path(&OLD.replace("2020", "2019"))).unwrap());
+}
+
+#[test]
+fn retention_keeps_the_last_backup_of_a_lost_cluster_and_a_restore_names_it() {
+    let home = SecretsDir::new();
+    save(&home, &reinstalled(&home), ". --keep 1");
+    assert_only_the_last_backup_stays(&home);
+    let restored = crate::ctl::ctl(&[
+        "snapshot",
+        "restore",
+        &home.path(""),
+        "--storage.path",
+        &home.path("new"),
+    ]);
+    assert_shows(&String::from_utf8_lossy(&restored.stderr), &[OLD]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_bucket_keeps_the_last_backup_of_a_lost_cluster_and_a_restore_names_it() {
+    let Some(rclone) = rclone_dir() else { return crate::harness::skip("rclone is missing") };
+    let [bucket, volume] = [(); 2].map(|()| SecretsDir::new());
+    save(&volume, &reinstalled(&bucket), ". --keep 1");
+    transfer(&rclone, "upload", &bucket, &volume);
+    assert_only_the_last_backup_stays(&bucket);
+    assert_shows(&transfer(&rclone, "download", &bucket, &volume), &[OLD]);
 }
