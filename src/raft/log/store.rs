@@ -85,13 +85,6 @@ impl LogStore {
         result.await.unwrap_or_else(|_| Err(io::Error::other("the log thread has stopped")))
     }
 
-    /// The entry that is twice as far from the end of the log as `index`, if the log still has it.
-    pub(in crate::raft) fn step_back(&self, index: u64) -> Option<LogId> {
-        let distance = self.log.last_index()?.saturating_sub(index);
-        let earlier = index.checked_sub(distance.max(1))?;
-        Some(self.read(earlier, earlier + 1, read_bytes_max()).ok()?.first()?.log_id)
-    }
-
     /// Completes an entry from [`RaftLogReader::entries_stream`], which omits large batches.
     pub(in crate::raft) async fn with_batch(&mut self, entry: Entry) -> io::Result<Entry> {
         if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {

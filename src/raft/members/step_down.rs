@@ -22,7 +22,6 @@ pub(in crate::raft) async fn run(members: Arc<Members>) {
     let mut waited = Duration::ZERO;
     loop {
         ticks.tick().await;
-        transfer.step_down_if_removed().await;
         let fault = transfer.leader_fault();
         waited = if fault.is_some() { waited + MONITOR_INTERVAL } else { Duration::ZERO };
         let due = fault.filter(|_| waited > REPORT_DELAY);

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
@@ -97,18 +96,6 @@ impl LeaderTransfer {
         let links = has(Fault::Link).filter(|_| linked < faults.len().div_ceil(2));
         let lag = has(Fault::Lag).filter(|_| !faults.contains(&None));
         self.core.disk.fault().or(links).or(lag)
-    }
-
-    /// Ends the leadership of a replica that was elected during its own removal, once that is committed.
-    pub(super) async fn step_down_if_removed(&self) {
-        let server = self.core.raft.server_metrics().borrow_watched().clone();
-        let members = &server.membership_config;
-        let is_removed = members.get_node(&self.core.me).is_none()
-            && *members == server.committed_membership_config;
-        if is_removed && server.state.is_leader() {
-            // This fails only if Raft has stopped.
-            drop(self.core.raft.trigger().refresh_server_state(None, *members.log_id()).await);
-        }
     }
 
     /// The most up-to-date other voter that can exchange log entries with a quorum.

@@ -61,8 +61,7 @@ fn config(timing: Timing) -> Config {
         api_channel_size: Some(8192),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
-        // `members::step_down` does this. openraft's task for it would wake with every entry.
-        removed_leader_step_down: StepDownPolicy::Never,
+        removed_leader_step_down: StepDownPolicy::After(0),
         ..Config::default()
     }
 }

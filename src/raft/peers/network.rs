@@ -11,8 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendError, ConflictHint, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{Instant as _, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use prost::Message as _;
@@ -160,17 +159,6 @@ impl Connection {
         Ok(decode_with_timeout(responses, pending, call.route).boxed())
     }
 
-    /// Tells openraft where to try next if the target lacks the entry that a request follows. Without a
-    /// hint, openraft bisects the whole log, and several steps wait for an fsync. The response has no
-    /// field for the target's position, so this is a guess. One that is too high is rejected again, and
-    /// one that is too low resends fewer entries than the target lacks.
-    fn with_hint(&self, result: AppendResult) -> AppendResult {
-        let Err(AppendError::Conflict { log_id, .. }) = result else { return result };
-        let Network { log, followers, .. } = &self.network;
-        let guess = log.step_back(log_id.index).filter(|id| !followers.needs_snapshot(id.index));
-        Err(AppendError::Conflict { log_id, hint: guess.map(|id| ConflictHint::new(vec![id])) })
-    }
-
     /// A leader without a quorum alternates between sending its heartbeats and pausing them. The voters
     /// that it still reaches can then elect a leader that reaches a quorum. It sends first, because
     /// after a short delay only a heartbeat can renew its lease.
@@ -255,8 +243,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
                 return Ok(stream::iter([result]).boxed());
             }
             let requests = commit_notices::coalesce(first, input).boxed();
-            let responses = self.open_append_stream(requests).await?;
-            Ok(responses.map_ok(|result| self.with_hint(result)).boxed())
+            self.open_append_stream(requests).await
         });
         Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }

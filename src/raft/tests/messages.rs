@@ -174,7 +174,8 @@ fn messages_of_version_0_1_decode() {
         ("conflict", Appended::Conflict(log_id(6).unwrap())),
         ("higher-vote", Appended::HigherVote(vote().unwrap())),
     ] {
-        stored.assert_decodes(name, &v1::AppendResponse { result: Some(result) });
+        let response = v1::AppendResponse { result: Some(result), conflict_hint: Vec::new() };
+        stored.assert_decodes(name, &response);
     }
     let header = Some(v1::SnapshotHeader { vote: vote(), bytes: 1000 });
     let data = Bytes::from_static(b"data");

@@ -69,21 +69,6 @@ async fn entries_after_a_purged_range_are_not_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_search_for_a_follower_steps_back_from_the_end_of_the_log() {
-    let (_folder, mut log, _) = Stores.build().await.unwrap();
-    let id = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
-    let blank = |index| Entry { log_id: id(index), payload: EntryPayload::Blank };
-    log.blocking_append((0..=100).map(blank).collect::<Vec<Entry>>()).await.unwrap();
-    let steps = |log: &LogStore| -> Vec<u64> {
-        std::iter::successors(Some(99), |index| Some(log.step_back(*index)?.index)).collect()
-    };
-    assert_eq!(steps(&log), [99, 98, 96, 92, 84, 68, 36]);
-    log.purge(id(70)).await.unwrap();
-    log.save_vote(&Vote::new(1, 1)).await.unwrap();
-    assert_eq!(steps(&log), [99, 98, 96, 92, 84]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn large_batches_wait_in_the_log_until_they_are_applied() {
     let (_folder, mut log, _) = Stores.build().await.unwrap();
     let entry = |(index, bytes)| Entry {

@@ -4,8 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use openraft::raft::{
-    AppendError, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
+    AppendError, ConflictHint, TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 
 use crate::pb::internal::v1;
@@ -84,12 +84,16 @@ pub(in crate::raft) fn append_from_pb(pb: v1::AppendRequest) -> io::Result<Appen
 
 pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendResponse {
     use v1::append_response::Result as Pb;
+    let mut conflict_hint = Vec::new();
     let result = match result {
         Ok(matched) => Pb::Matched(v1::Matched { log_id: matched.as_ref().map(log_id_to_pb) }),
-        Err(AppendError::Conflict { log_id, .. }) => Pb::Conflict(log_id_to_pb(log_id)),
+        Err(AppendError::Conflict { log_id, hint }) => {
+            conflict_hint.extend(hint.iter().flat_map(|it| &it.log_ids).map(log_id_to_pb));
+            Pb::Conflict(log_id_to_pb(log_id))
+        }
         Err(AppendError::HigherVote(vote)) => Pb::HigherVote(vote_to_pb(vote)),
     };
-    v1::AppendResponse { result: Some(result) }
+    v1::AppendResponse { result: Some(result), conflict_hint }
 }
 
 pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
@@ -97,7 +101,9 @@ pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Res
     Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
         Pb::Matched(matched) => Ok(matched.log_id.as_ref().map(log_id_from_pb)),
         Pb::Conflict(log_id) => {
-            Err(AppendError::Conflict { log_id: log_id_from_pb(log_id), hint: None })
+            let ids: Vec<_> = pb.conflict_hint.iter().map(log_id_from_pb).collect();
+            let hint = (!ids.is_empty()).then(|| ConflictHint::new(ids));
+            Err(AppendError::Conflict { log_id: log_id_from_pb(log_id), hint })
         }
         Pb::HigherVote(vote) => Err(AppendError::HigherVote(vote_from_pb(vote))),
     })
