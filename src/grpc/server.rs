@@ -31,16 +31,23 @@ use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Grace period for calls in flight at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_millis(500);
+/// Heartbeats share the link's queue with a catch-up. The flow control window keeps that queue shorter
+/// than the election timeout, down to this rate of 16 Mbit/s.
+const LINK_BYTES_PER_MS_MIN: u128 = 2 << 10;
 
 /// Serves peers and command-line tools on the peer port until `stop` is cancelled.
 pub(crate) async fn serve(
     listener: TcpListener,
     security: PeerSecurity,
+    election_timeout: Duration,
     service: Service,
     stop: CancellationToken,
 ) {
     let connections = security.secure_incoming(limit_connections(connections(listener)));
-    serve_all(connections, service, stop).await;
+    let window = election_timeout.as_millis().saturating_mul(LINK_BYTES_PER_MS_MIN);
+    let window =
+        u32::try_from(window).unwrap_or(u32::MAX).clamp(PEER_WINDOW_BYTES / 16, PEER_WINDOW_BYTES);
+    serve_all(connections, window, service, stop).await;
 }
 
 /// Serves local command-line tools on a Unix socket until `stop` is cancelled.
@@ -52,11 +59,12 @@ pub(crate) async fn serve_unix(socket: UnixListener, service: Service, stop: Can
         }
         Some((accepted, socket))
     });
-    serve_all(limit_connections(connections), service, stop).await;
+    serve_all(limit_connections(connections), PEER_WINDOW_BYTES, service, stop).await;
 }
 
 async fn serve_all<C, I>(
     connections: impl Stream<Item = std::io::Result<AcceptedConnection<C, I>>>,
+    window: u32,
     service: Service,
     stop: CancellationToken,
 ) where
@@ -83,8 +91,8 @@ async fn serve_all<C, I>(
         // Use the longer timeout, because only the client knows the connection's lane.
         .http2_keepalive_timeout(Some(PEER_BULK_PING_TIMEOUT))
         .max_concurrent_streams(Some(PEER_STREAMS_MAX))
-        .initial_stream_window_size(memory::limit().share(128, PEER_WINDOW_BYTES))
-        .initial_connection_window_size(memory::limit().share(128, PEER_WINDOW_BYTES))
+        .initial_stream_window_size(memory::limit().share(128, window))
+        .initial_connection_window_size(memory::limit().share(128, window))
         .serve_with_incoming_shutdown(grpc_only, connections, stop.clone().cancelled_owned());
     let stopped = async {
         stop.cancelled().await;

@@ -66,7 +66,7 @@ pub const PEER_BULK_PING_TIMEOUT: Duration = Duration::from_secs(30);
 pub const PEER_UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(5);
 /// Concurrent calls on one peer connection.
 pub const PEER_STREAMS_MAX: u32 = 256;
-/// The HTTP/2 flow control window between replicas.
+/// The largest HTTP/2 flow control window between replicas.
 pub const PEER_WINDOW_BYTES: u32 = 4 << 20;
 /// Replicas of one cluster, learners included.
 pub const MEMBERS_MAX: usize = 15;

@@ -75,4 +75,9 @@ impl Timing {
     pub(super) fn lease(self) -> Duration {
         self.election * 7 / 5
     }
+
+    /// How long the response to a heartbeat still counts.
+    pub(super) fn heartbeat_timeout(self) -> Duration {
+        self.election * 4
+    }
 }

@@ -114,11 +114,13 @@ impl PeerServer {
     fn serve_tcp(
         (listener, address): (TcpListener, SocketAddr),
         security: grpc::PeerSecurity,
+        election_timeout: Duration,
         service: raft::Service,
     ) -> Self {
         tracing::info!(address = %address, "listening for other replicas");
         let stop = CancellationToken::new();
-        let serving = tokio::spawn(grpc::serve(listener, security, service, stop.clone()));
+        let serving =
+            tokio::spawn(grpc::serve(listener, security, election_timeout, service, stop.clone()));
         PeerServer { serving, stop, socket: None }
     }
 
@@ -198,7 +200,12 @@ impl Server {
         }
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
-            Some(listener) => Some(PeerServer::serve_tcp(listener, security, service)),
+            Some(listener) => Some(PeerServer::serve_tcp(
+                listener,
+                security,
+                settings.cluster_election_timeout,
+                service,
+            )),
             None => PeerServer::serve_unix(&settings.storage_path, service),
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());

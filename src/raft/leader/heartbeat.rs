@@ -1,9 +1,7 @@
 //! The leader's heartbeat timer.
 //!
-//! openraft uses its heartbeat interval as the response timeout too, so a leader with distant followers
-//! would consider its quorum lost. openraft is therefore given the timeout, and the interval is kept here.
-//!
 //! Heartbeats are most of the CPU time of an idle cluster, so an idle leader sends only every second one.
+//! openraft's own timer cannot do that, and would wake the followers as well.
 
 use std::sync::Arc;
 use std::time::Duration;

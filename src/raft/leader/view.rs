@@ -8,7 +8,6 @@ use tokio::time::Instant;
 
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::core::Core;
-use crate::raft::peers::followers::has_quorum;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{Member, Metrics};
 
@@ -42,7 +41,7 @@ impl Leader {
 impl Core {
     /// Whether this replica is a leader with a quorum, as far as it knows.
     pub(in crate::raft) fn has_quorum(&self) -> bool {
-        has_quorum(&self.raft.metrics().borrow_watched(), self.timing.lease())
+        self.followers.has_quorum(&self.raft.metrics().borrow_watched(), self.timing.lease())
     }
 
     /// Records that this leader has begun a transfer, and must resign unless it is replaced within `delay`.

@@ -46,7 +46,7 @@ fn config(timing: Timing) -> Config {
     Config {
         cluster_name: "quorumgate".to_owned(),
         // `leader::{heartbeat, campaign}` trigger heartbeats and elections. The three times below only
-        // set the heartbeat RPC timeout, the vote RPC timeout and openraft's leader lease. That lease
+        // set when a heartbeat is late, the vote RPC timeout and openraft's leader lease. That lease
         // must exceed the vote timeout, which would delay failover, so `Timing::lease` replaces it.
         enable_elect: false,
         enable_heartbeat: false,

@@ -151,7 +151,7 @@ impl Running {
         let window = blocking::in_place(read_window)?;
         let store = recovered.log_store();
         let peers = PeerPool::new(Arc::clone(&options.transport), route);
-        let network = Network::new(peers, store.clone(), options.timing.lease());
+        let network = Network::new(peers, store.clone(), options.timing);
         let core = start_core(&recovered, &options, &network, peer_table).await?;
         let Recovered { identity, log, logged, snapshots, writer, data_dir, .. } = recovered;
         let formats = Arc::new(FormatSelector::new(core.clone(), window, identity.cluster));

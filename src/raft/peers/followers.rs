@@ -3,12 +3,14 @@
 //! openraft delays a purge for as long as the entries are being sent to a member, however slow.
 //! [`Followers::set_purged_index`] switches such members to a snapshot.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::Instant as _;
+use parking_lot::Mutex;
 
-use crate::raft::types::{LogId, Metrics};
+use crate::raft::types::{LogId, Metrics, is_majority};
 
 /// A member that has responded to a heartbeat within this time is alive.
 pub(in crate::raft) const ALIVE_FOR: Duration = Duration::from_secs(2);
@@ -22,9 +24,26 @@ pub(in crate::raft) struct Followers {
     purged: AtomicU64,
     /// The size of the largest append since [`Followers::take_largest_append`].
     largest_append: AtomicU64,
+    /// How long each member's latest heartbeat took.
+    round_trips: Mutex<BTreeMap<u64, Duration>>,
 }
 
 impl Followers {
+    pub(super) fn record_round_trip(&self, id: u64, time: Duration) {
+        self.round_trips.lock().insert(id, time);
+    }
+
+    /// Whether this replica is a leader that a quorum has acknowledged within `lease`. An acknowledgement
+    /// is one round trip old when it arrives, and the next one takes another, so these do not count.
+    pub(in crate::raft) fn has_quorum(&self, metrics: &Metrics, lease: Duration) -> bool {
+        let limit = |id| lease + 2 * self.round_trips.lock().get(&id).copied().unwrap_or_default();
+        let is_timely =
+            |id| id == metrics.id || time_since_ack(metrics, id).is_some_and(|age| age < limit(id));
+        quorum_age(metrics).is_some_and(|age| {
+            age < lease || is_majority(metrics.membership_config.membership(), is_timely)
+        })
+    }
+
     pub(super) fn record_append(&self, bytes: u64) {
         self.largest_append.fetch_max(bytes, Ordering::Relaxed);
     }
@@ -49,11 +68,6 @@ pub(in crate::raft) fn quorum_age(metrics: &Metrics) -> Option<Duration> {
     let acked = metrics.last_quorum_acked?;
     let is_alone = metrics.membership_config.voter_ids().eq([metrics.id]);
     Some(if is_alone { Duration::ZERO } else { acked.elapsed() })
-}
-
-/// Whether this replica is a leader that a quorum has acknowledged within `lease`.
-pub(in crate::raft) fn has_quorum(metrics: &Metrics, lease: Duration) -> bool {
-    quorum_age(metrics).is_some_and(|age| age < lease)
 }
 
 /// Whether a member has recently responded to this leader's heartbeats.

@@ -18,44 +18,52 @@ const LIFETIME: Duration = Duration::from_secs(2);
 
 pub(super) type Responses = BoxStream<'static, RpcResult<AppendResult>>;
 
-/// Sends heartbeats to one peer, one at a time.
+/// Sends heartbeats to one peer.
 #[derive(Default)]
 pub(super) struct Heartbeats {
-    /// A stream on which every request has had its response.
     idle: Option<OpenStream>,
 }
 
 struct OpenStream {
     requests: mpsc::Sender<AppendRequest>,
     responses: Responses,
+    /// How many requests have no response yet.
+    pending: usize,
     expires: Instant,
 }
 
 impl Heartbeats {
     /// Sends a heartbeat and returns its response. `open` opens a stream with the given requests.
     ///
-    /// Cancelling the call closes the stream, so that a late response cannot count for a later request.
-    pub(super) async fn send<F: Future<Output = RpcResult<Responses>>>(
+    /// openraft has no next heartbeat until this one ends, so it is repeated at each `interval` meanwhile.
+    /// Cancelling the call closes the stream.
+    pub(super) async fn send(
         &mut self,
         request: AppendRequest,
-        open: impl FnOnce(BoxStream<'static, AppendRequest>) -> F,
+        interval: Duration,
+        open: impl FnOnce(BoxStream<'static, AppendRequest>) -> Responses,
     ) -> RpcResult<AppendResult> {
-        let closed = || protocol_error(&"the peer closed the heartbeat stream");
         // An expired stream closes last, or the peer would suspect that this process has exited.
         let mut previous = self.idle.take();
-        let mut stream = if let Some(stream) = previous.take_if(|it| it.is_usable()) {
-            stream.requests.try_send(request).map_err(|_| closed())?;
-            stream
-        } else {
-            let (requests, later) = mpsc::channel(1);
-            let responses = open(stream::iter([request]).chain(received(later)).boxed()).await?;
-            OpenStream { requests, responses, expires: Instant::now() + LIFETIME }
+        let mut stream = previous.take_if(|it| it.is_usable()).unwrap_or_else(|| {
+            let (requests, queue) = mpsc::channel(1);
+            let responses = open(received(queue).boxed());
+            OpenStream { requests, responses, pending: 0, expires: Instant::now() + LIFETIME }
+        });
+        // A read relies on this heartbeat, so a response to an earlier one must not count for it.
+        let earlier = std::mem::take(&mut stream.pending);
+        let mut responses = stream.responses.by_ref().skip(earlier);
+        let response = loop {
+            stream.pending += usize::from(stream.requests.try_send(request.clone()).is_ok());
+            if let Ok(response) = tokio::time::timeout(interval, responses.next()).await {
+                break response;
+            }
         };
-        let result = stream.responses.next().await.ok_or_else(closed)??;
+        let result =
+            response.ok_or_else(|| protocol_error(&"the peer closed the heartbeat stream"))??;
+        stream.pending = stream.pending.saturating_sub(1);
         // The peer ends the stream after a rejection.
-        if result.is_ok() {
-            self.idle = Some(stream);
-        }
+        self.idle = result.is_ok().then_some(stream);
         Ok(result)
     }
 }
@@ -93,9 +101,10 @@ mod tests {
         };
         let open = |requests: BoxStream<'static, _>| {
             opened.set(opened.get() + 1);
-            std::future::ready(Ok(requests.then(respond).boxed()))
+            requests.then(respond).boxed()
         };
-        heartbeats.send(request, open).await.unwrap().is_ok()
+        // Each heartbeat is late, and is repeated.
+        heartbeats.send(request, DELAY * 3 / 4, open).await.unwrap().is_ok()
     }
 
     #[tokio::test(start_paused = true)]

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use crate::pb::internal::v1;
 use crate::raft::log::store::{LogStore, read_bytes_max};
 use crate::raft::state::snapshots::SnapshotData;
-use crate::raft::timings::DISK_TIMEOUT;
+use crate::raft::timings::{DISK_TIMEOUT, Timing};
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{
     AppendRequest, AppendResult, Member, Membership, Metrics, TypeConfig, convert,
@@ -31,7 +31,7 @@ use crate::telemetry::trace::{Span, key};
 use super::appends::{PendingAppends, decode_with_timeout, start_replication_spans};
 use super::connections::PeerPool;
 use super::elections::ElectionTracer;
-use super::followers::{Followers, QUORUM_AGE_UNKNOWN, has_quorum, quorum_age};
+use super::followers::{Followers, QUORUM_AGE_UNKNOWN, quorum_age};
 use super::heartbeats::{Heartbeats, Responses};
 use super::rpc_errors::{RpcResult, protocol_error, rpc_error};
 use super::{commit_notices, snapshot_transfer};
@@ -47,14 +47,14 @@ pub(in crate::raft) struct Network {
     pub(in crate::raft) metrics: Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>,
     pub(in crate::raft) followers: Arc<Followers>,
     pub(in crate::raft) log: LogStore,
-    lease: Duration,
+    timing: Timing,
     elections: ElectionTracer,
 }
 
 impl Network {
-    pub(in crate::raft) fn new(peers: PeerPool, log: LogStore, lease: Duration) -> Self {
+    pub(in crate::raft) fn new(peers: PeerPool, log: LogStore, timing: Timing) -> Self {
         let (metrics, followers, elections) = Default::default();
-        Self { peers: Arc::new(peers), metrics, followers, log, lease, elections }
+        Self { peers: Arc::new(peers), metrics, followers, log, timing, elections }
     }
 
     /// Sends a vote request to the other voters, and ignores their responses.
@@ -163,29 +163,32 @@ impl Connection {
     /// that it still reaches can then elect a leader that reaches a quorum. It sends first, because
     /// after a short delay only a heartbeat can renew its lease.
     fn is_pausing(&self) -> bool {
-        let Network { metrics, lease, .. } = &self.network;
+        let Network { metrics, timing, followers, .. } = &self.network;
+        let lease = timing.lease();
         let Some(metrics) = metrics.get().map(WatchReceiver::borrow_watched) else { return false };
         let silence =
             metrics.last_quorum_acked.map_or_else(|| self.created_at.elapsed(), |at| at.elapsed());
         let phase = silence.as_micros() / (3 * lease.as_micros());
-        !has_quorum(&metrics, *lease) && phase % 2 == 1
+        !followers.has_quorum(&metrics, lease) && phase % 2 == 1
     }
 
-    /// openraft sends the next heartbeat only once this one has ended, so it needs a timeout.
-    async fn send_heartbeat(
-        &self,
-        request: AppendRequest,
-        timeout: Duration,
-    ) -> RpcResult<AppendResult> {
+    async fn send_heartbeat(&mut self, request: AppendRequest) -> RpcResult<AppendResult> {
         if self.is_pausing() {
             return Err(protocol_error(&"the leader has no quorum"));
         }
-        let open = |requests| self.open_append_stream(requests);
-        let mut heartbeats = self.heartbeats.lock().await;
-        let response = tokio::time::timeout(timeout, heartbeats.send(request, open)).await;
-        response.map_err(|_| {
+        let Network { timing, followers, .. } = &self.network;
+        let open = |requests| {
+            let connection = self.network.connection(self.target, &self.member, self.lane);
+            stream::once(async move { connection.open_append_stream(requests).await })
+                .try_flatten()
+                .boxed()
+        };
+        let (start, timeout) = (Instant::now(), timing.heartbeat_timeout());
+        let sending = self.heartbeats.get_mut().send(request, timing.heartbeat, open);
+        let response = tokio::time::timeout(timeout, sending).await.map_err(|_| {
             rpc_error(CallError::Timeout, RPCTypes::AppendEntries, self.call(timeout))
-        })?
+        });
+        response?.inspect(|_| followers.record_round_trip(self.target, start.elapsed()))
     }
 
     async fn request_vote(
@@ -228,7 +231,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     fn stream_append<S>(
         &mut self,
         mut input: S,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult>>>>
     where
         S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
@@ -239,7 +242,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             };
             if self.lane == Lane::Control {
                 // openraft passes each heartbeat as a stream of one request.
-                let result = self.send_heartbeat(first, option.hard_ttl()).await;
+                let result = self.send_heartbeat(first).await;
                 return Ok(stream::iter([result]).boxed());
             }
             let requests = commit_notices::coalesce(first, input).boxed();
@@ -262,7 +265,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         _option: RPCOption,
     ) -> RpcResult<VoteResponse<TypeConfig>> {
         // A pre-vote waits for no disk, and a late one may predate a new leader.
-        self.request_vote(request, self.network.lease, true).await
+        self.request_vote(request, self.network.timing.lease(), true).await
     }
 
     async fn full_snapshot(

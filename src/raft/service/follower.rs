@@ -26,7 +26,7 @@ use crate::raft::log::backpressure::{
 };
 use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
-use crate::raft::peers::followers::{QUORUM_AGE_UNKNOWN, has_quorum};
+use crate::raft::peers::followers::QUORUM_AGE_UNKNOWN;
 use crate::raft::runtime::pipeline::pipelined;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::{CallError, ResponseStream, Route};
@@ -87,7 +87,7 @@ async fn has_leader(running: &Running) -> bool {
         Some(leader) => running.exits.has_exited(leader).await.then_some(leader),
         None => None,
     };
-    heard().is_some_and(|it| Some(it) != exited) || has_quorum(&running.metrics(), lease)
+    heard().is_some_and(|it| Some(it) != exited) || running.has_quorum()
 }
 
 /// Lets a successor that has the leader's last entry campaign before that is durable. Its vote is
