@@ -765,7 +765,7 @@ paths:
     put:
       operationId: promoteMember
       summary: Promote a learner to voter
-      parameters: &member
+      parameters:
         - {name: member, in: query, required: true, description: A name or node id., schema: {type: string}}
       responses: *admin-responses
 
@@ -773,7 +773,9 @@ paths:
     put:
       operationId: removeMember
       summary: Remove a member
-      parameters: *member
+      parameters:
+        - {name: member, in: query, required: true, description: A name or node id., schema: {type: string}}
+        - {name: force, in: query, description: Remove it even if pushes may stop., schema: {type: boolean}}
       responses: *admin-responses
 
   /api/v1/admin/leader/transfer:
@@ -1285,6 +1287,16 @@ components:
         cause: {enum: [unreachable, dns, link, lag, disk, space, stopped], description: Why the member does not count as up.}
         detail: {type: string, description: "Why the member is unreachable, does not replicate, or does not vote."}
         since: *time
+        evidence:
+          type: object
+          description: What decides whether the member counts for a quorum. Later versions may add faults.
+          required: [links, disk_full, stopping, unsteady]
+          properties:
+            fault: {type: string, description: "Its own fault, such as `disk_writes`."}
+            links: {type: object, additionalProperties: {type: string}, description: "The faults of its links, by the other member's id."}
+            disk_full: {type: boolean, description: It has too little space to accept pushes as the leader.}
+            stopping: {type: boolean}
+            unsteady: {type: boolean, description: "It has failed repeatedly, and has not been up for 10 s."}
         match_index: *count
         lag: *count
         applied_index: *count

@@ -17,6 +17,7 @@ mod otlp;
 pub mod persistence;
 
 mod memory;
+mod quorum;
 mod storage;
 
 pub mod telemetry;

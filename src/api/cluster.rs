@@ -1,5 +1,7 @@
 //! `GET /api/v1/cluster`: the members and their health.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 pub(crate) const CLUSTER_PATH: &str = "/api/v1/cluster";
@@ -141,13 +143,21 @@ pub(crate) struct Member {
     #[serde(flatten)]
     pub(crate) applied: Option<StateDigest>,
     pub(crate) version: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) evidence: Option<Evidence>,
 }
 
-impl Member {
-    /// Whether a voter responds and replicates. Older servers report only a `detail`.
-    pub(crate) fn is_up(&self) -> bool {
-        self.reachable && self.cause.is_none() && self.detail.is_none()
-    }
+/// What decides whether a member counts for a quorum: see `quorum::Evidence`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Evidence {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fault: Option<String>,
+    /// By the other member's id.
+    pub(crate) links: BTreeMap<String, String>,
+    pub(crate) disk_full: bool,
+    pub(crate) stopping: bool,
+    pub(crate) unsteady: bool,
 }
 
 /// The progress of a rolling upgrade to a newer log format.

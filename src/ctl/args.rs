@@ -82,8 +82,8 @@ pub(super) struct Remove {
     /// Print and check the plan, and remove nothing
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Remove a reachable voter while another voter is down, even if one more failure would then
-    /// lose the quorum
+    /// Remove a healthy voter while another has a fault, even if pushes may stop or one more failure
+    /// would lose the quorum
     #[arg(long)]
     pub(super) force: bool,
     #[command(flatten)]
@@ -108,7 +108,8 @@ pub(super) struct Keep {
     /// Print and check the plan, and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Remove a reachable voter even if fewer than a majority of the names are members
+    /// Remove a reachable voter even if fewer than a majority of the names are members, or if pushes
+    /// may stop
     #[arg(long)]
     pub(super) force: bool,
     #[command(flatten)]

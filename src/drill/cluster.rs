@@ -63,6 +63,10 @@ pub(super) fn check_healthy(statuses: &[ClusterInfo]) -> Result<HealthyCluster, 
         if let Some(down) = info.members.iter().find(|member| !member.reachable) {
             return Err(Error::Unreachable { name, member: down.name.clone() });
         }
+        if let Some(down) = info.voters_down().next() {
+            let why = down.detail.as_ref().map(|detail| format!("{}: {detail}", down.name));
+            return Err(Error::UnhealthyStatus { name, why });
+        }
         if info.cluster_id != first.cluster_id {
             return Err(Error::OtherCluster(name));
         }

@@ -276,7 +276,7 @@ impl Peer for Connection {
                 // The link to an older version cannot be checked.
                 Err(status) if status.code() == Code::Unimplemented => Ok(Response::from_parts(
                     status.metadata().clone(),
-                    CheckResponse {},
+                    CheckResponse::default(),
                     tonic::Extensions::new(),
                 )),
                 response => response,

@@ -28,7 +28,6 @@
 //! ```
 
 mod error;
-mod fault;
 mod health;
 mod leader;
 mod log;
@@ -51,7 +50,6 @@ mod transport;
 mod types;
 
 pub(crate) use error::{Error, Unavailable};
-pub(crate) use fault::Fault;
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
 pub(crate) use leader::upgrade::{UpgradePhase, UpgradeStatus};

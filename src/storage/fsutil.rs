@@ -112,10 +112,14 @@ pub(crate) fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     sync_dir(path.parent().unwrap_or_else(|| Path::new(".")))
 }
 
-/// Bytes that an unprivileged process can still write to the file system that holds `path`.
+/// Bytes that an unprivileged process can still write to the file system that holds `path`. None count
+/// if it has too few free inodes for new log files and a snapshot.
 pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
+    const INODES_MIN: u64 = 16;
     let stat = rustix::fs::statvfs(path)?;
-    Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
+    // File systems without a limit report no inodes at all.
+    let lacks_inodes = stat.f_files > 0 && stat.f_ffree < INODES_MIN;
+    Ok(if lacks_inodes { 0 } else { stat.f_bavail.saturating_mul(stat.f_frsize) })
 }
 
 /// Disk usage of the files under `path`. Files that are deleted during the scan count as 0.

@@ -20,7 +20,10 @@ pub(in crate::ctl) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone, Copy)]
 pub(in crate::ctl) enum Change<'a> {
     Add(&'a str),
-    Remove(&'a str),
+    Remove {
+        member: &'a str,
+        force: bool,
+    },
     Promote(&'a str),
     /// Without a member, to any other voter.
     TransferLeader(Option<&'a str>),
@@ -34,7 +37,7 @@ impl Change<'_> {
     pub(super) fn step(self) -> String {
         match self {
             Change::Add(address) => format!("Adding {address}"),
-            Change::Remove(member) => format!("Removing {member}"),
+            Change::Remove { member, .. } => format!("Removing {member}"),
             Change::Promote(member) => format!("Promoting {member}"),
             Change::TransferLeader(None) => "Transferring leadership".to_owned(),
             Change::TransferLeader(Some(member)) => format!("Transferring leadership to {member}"),
@@ -49,7 +52,7 @@ impl Change<'_> {
             Change::Add(address) => {
                 format!("added {address}: it becomes a voter once it has caught up")
             }
-            Change::Remove(member) => format!("removed {member}"),
+            Change::Remove { member, .. } => format!("removed {member}"),
             Change::Promote(member) => format!("{member} is a voter"),
             Change::TransferLeader(member) => {
                 format!("{} leads", member.unwrap_or("another voter"))
@@ -79,7 +82,9 @@ impl Change<'_> {
     async fn over_peer_port(self, cluster: &Cluster) -> Result<(), Failure> {
         let change = match self {
             Change::Add(address) => MemberChange::Join(identify_joiner(cluster, address).await?),
-            Change::Remove(member) => MemberChange::Remove(cluster.member(member)?.id),
+            Change::Remove { member, force } => {
+                return remove(cluster, cluster.member(member)?.id, force).await;
+            }
             Change::Promote(member) => MemberChange::Promote(cluster.member(member)?.id),
             Change::TransferLeader(None) => MemberChange::TransferLeader(0),
             Change::TransferLeader(Some(member)) => {
@@ -97,7 +102,11 @@ impl Change<'_> {
         let encode = |operand| utf8_percent_encode(operand, NON_ALPHANUMERIC);
         match self {
             Change::Add(address) => format!("member/add?address={}", encode(address)),
-            Change::Remove(member) => format!("member/remove?member={}", encode(member)),
+            Change::Remove { member, force } => format!(
+                "member/remove?member={}{}",
+                encode(member),
+                if force { "&force=true" } else { "" }
+            ),
             Change::Promote(member) => format!("member/promote?member={}", encode(member)),
             Change::TransferLeader(None) => "leader/transfer".to_owned(),
             Change::TransferLeader(Some(member)) => {
@@ -133,6 +142,11 @@ async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member,
 pub(in crate::ctl) async fn submit(cluster: &Cluster, change: MemberChange) -> Result<(), Failure> {
     let request = v1::ChangeMembersRequest { change: Some(change), ..Default::default() };
     submit_request(cluster, &request).await
+}
+
+pub(super) async fn remove(cluster: &Cluster, id: u64, force: bool) -> Result<(), Failure> {
+    let change = Some(MemberChange::Remove(id));
+    submit_request(cluster, &v1::ChangeMembersRequest { change, force, ..Default::default() }).await
 }
 
 /// Like [`submit`], but takes a complete request.

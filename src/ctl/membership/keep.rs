@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::change::{RETRY_PAUSE, submit, submit_request};
+use super::change::{RETRY_PAUSE, remove, submit, submit_request};
 use super::removal::RemovalPlan;
 use crate::api::cluster::Member;
 use crate::ctl::args::Keep;
@@ -33,9 +33,10 @@ pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Ans
     };
     let names = args.names.split(',').map(str::trim).filter(|name| !name.is_empty());
     let names: BTreeSet<&str> = names.collect();
-    let plan = RemovalPlan::for_all_except(&cluster, &names);
+    let plan = |cluster: &Cluster| RemovalPlan::for_all_except(cluster, &names);
+    let plan = RemovalPlan::settled(&mut cluster, plan, |it| it.check_quorum(args.force)).await;
     plan.print(args.output, out);
-    plan.check_quorum()?;
+    plan.check_quorum(args.force)?;
     if !args.force {
         plan.check_names()?;
     }
@@ -54,7 +55,7 @@ pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Ans
     let text = if removed.is_empty() {
         "no members to remove".to_owned()
     } else {
-        drain_and_remove(&cluster, &plan, args.drain, &progress).await?;
+        drain_and_remove(&cluster, &plan, args, &progress).await?;
         format!("removed {}", removed.join(", "))
     };
     let answer = plan.done(args.output, &text, json!({ "removed": removed }));
@@ -67,7 +68,7 @@ pub(in crate::ctl) async fn keep(args: &Keep, out: &mut dyn Write) -> Result<Ans
 async fn drain_and_remove(
     cluster: &Cluster,
     plan: &RemovalPlan,
-    drain: Duration,
+    &Keep { drain, force, .. }: &Keep,
     progress: &Progress,
 ) -> Result<(), Failure> {
     progress.step(&format!("Draining for {drain:?}: {}", plan.removed_names().join(", ")));
@@ -77,7 +78,7 @@ async fn drain_and_remove(
     }
     for (member, number) in plan.remove.iter().zip(1..) {
         progress.step(&format!("Removing {} ({number} of {})", member.name, plan.remove.len()));
-        if let Err(failure) = submit(cluster, MemberChange::Remove(member.id)).await {
+        if let Err(failure) = remove(cluster, member.id, force).await {
             // The members that were not removed must serve again.
             set_draining(cluster, &plan.remove, Duration::ZERO).await;
             return Err(failure);
@@ -92,8 +93,8 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
     let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
     let request = v1::ChangeMembersRequest {
         change: Some(MemberChange::WantVoters(voters)),
-        label: String::new(),
         keep: names.iter().map(|name| (*name).to_owned()).collect(),
+        ..Default::default()
     };
     let why = match submit_request(cluster, &request).await {
         Ok(()) => return None,

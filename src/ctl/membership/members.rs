@@ -32,22 +32,22 @@ pub(in crate::ctl) async fn change(args: &Online, change: Change<'_>) -> Result<
 /// Prints the plan, checks it, and removes one member.
 pub(in crate::ctl) async fn remove(args: &Remove, out: &mut dyn Write) -> Result<Answer, Failure> {
     let progress = Progress::start(args.output, CONNECTING);
-    let cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
+    let mut cluster = Cluster::find(&args.remote.endpoints, args.remote.timeout).await?;
+    let id = cluster.member(&args.member)?.id;
+    let check = |plan: &RemovalPlan| {
+        plan.check_quorum(args.force)?;
+        if args.force { Ok(()) } else { plan.check_not_the_wrong_voter() }
+    };
+    let plan =
+        RemovalPlan::settled(&mut cluster, |it| RemovalPlan::for_member(it, id), check).await;
     drop(progress);
-    let plan = RemovalPlan::for_member(&cluster, cluster.member(&args.member)?.id);
     plan.print(args.output, out);
-    if args.dry_run {
-        // A real run leaves this check to the leader, whose view is newer.
-        plan.check_quorum()?;
-    }
-    if !args.force {
-        plan.check_not_the_wrong_voter()?;
-    }
+    check(&plan)?;
     if args.dry_run {
         return Ok(plan.dry_run(args.output));
     }
     let progress = Progress::after_output(args.output);
-    let change = Change::Remove(&args.member);
+    let change = Change::Remove { member: &args.member, force: args.force };
     progress.step(&change.step());
     let endpoint = change.execute(&cluster).await?;
     let text = change.done();

@@ -4,16 +4,20 @@ use std::collections::BTreeSet;
 use std::io::Write;
 
 use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
 
+use super::change::RETRY_PAUSE;
 use crate::api::cluster::Member;
 use crate::ctl::args::Format;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, table};
+use crate::quorum::{ALIVE_FOR, Quorum, majority};
 
 /// Which members stay and which are removed, according to one replica's view of the cluster.
 pub(in crate::ctl) struct RemovalPlan {
     cluster_id: String,
     endpoint: String,
+    quorum: Quorum,
     pub(in crate::ctl) keep: Vec<Member>,
     /// In the order of removal.
     pub(in crate::ctl) remove: Vec<Member>,
@@ -40,11 +44,12 @@ impl RemovalPlan {
     fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> RemovalPlan {
         let (keep, mut remove): (Vec<_>, Vec<_>) =
             cluster.info.members.iter().cloned().partition(stays);
-        // Unreachable members and learners first: each removal makes the next one safer.
-        remove.sort_by_key(|member| (member.reachable, member.voter));
+        // Healthy voters last: each removal makes the next one safer.
+        remove.sort_by_key(|member| (member.reachable, member.voter, member.cause.is_none()));
         RemovalPlan {
             cluster_id: cluster.info.cluster_id.clone(),
             endpoint: cluster.endpoint.clone(),
+            quorum: cluster.info.quorum(),
             keep,
             remove,
             unknown: Vec::new(),
@@ -56,10 +61,23 @@ impl RemovalPlan {
         names(&self.remove, |_| true)
     }
 
-    /// The voters that stay: how many are reachable, and how many there are.
-    fn voters_left(&self) -> (usize, usize) {
-        let voters = self.keep.iter().filter(|member| member.voter);
-        (voters.clone().filter(|member| member.reachable).count(), voters.count())
+    /// Plans again for a moment while `check` fails: the status may predate a restart or an election.
+    pub(super) async fn settled(
+        cluster: &mut Cluster,
+        plan: impl Fn(&Cluster) -> RemovalPlan,
+        check: impl Fn(&RemovalPlan) -> Result<(), Failure>,
+    ) -> RemovalPlan {
+        let deadline = Instant::now() + ALIVE_FOR.min(cluster.timeout);
+        while check(&plan(cluster)).is_err() && Instant::now() < deadline {
+            sleep(RETRY_PAUSE).await;
+            let Ok(newer) = Cluster::find(&cluster.endpoints, cluster.timeout).await else { break };
+            *cluster = newer;
+        }
+        plan(cluster)
+    }
+
+    fn voters_left(&self) -> Vec<u64> {
+        self.keep.iter().filter(|member| member.voter).map(|member| member.id).collect()
     }
 
     fn reachable_voters_removed(&self) -> Vec<&str> {
@@ -70,25 +88,22 @@ impl RemovalPlan {
         Err(Failure::rejected(&self.endpoint, text))
     }
 
-    /// Rejects a removal that would leave the cluster without a quorum.
-    pub(super) fn check_quorum(&self) -> Result<(), Failure> {
-        match self.voters_left() {
-            _ if self.remove.is_empty() => Ok(()),
-            (_, 0) => self.reject(
-                "none of the remaining members is a voter; keep at least one voter".to_owned(),
-            ),
-            (up, all) if up > all / 2 => Ok(()),
-            (up, all) => self.reject(format!(
-                "only {up} of the {all} remaining voters are reachable, so the cluster would lose its quorum; start the others first"
-            )),
+    /// Rejects a removal that the leader would reject.
+    pub(super) fn check_quorum(&self, force: bool) -> Result<(), Failure> {
+        let removed: Vec<u64> = self.remove.iter().map(|member| member.id).collect();
+        let mut steps = self.quorum.check_removals(&removed, force);
+        if steps.is_err() {
+            // An objection to the result is easier to understand than one to a step.
+            steps = self.quorum.check_change(&self.voters_left(), force).and(steps);
         }
+        steps.or_else(|why| self.reject(why.to_string()))
     }
 
     /// Rejects removing reachable voters if the list of names looks mistyped.
     pub(super) fn check_names(&self) -> Result<(), Failure> {
         let known = self.target_voters - self.unknown.len();
         let removed = self.reachable_voters_removed();
-        if removed.is_empty() || known > self.target_voters / 2 {
+        if removed.is_empty() || known >= majority(self.target_voters) {
             return Ok(());
         }
         self.reject(format!(
@@ -103,9 +118,11 @@ impl RemovalPlan {
     /// Rejects using up the failure tolerance on a reachable voter while another voter is down: the
     /// operator probably meant the one that is down.
     pub(super) fn check_not_the_wrong_voter(&self) -> Result<(), Failure> {
-        let ((up, all), removed) = (self.voters_left(), self.reachable_voters_removed());
-        let down = names(&self.keep, |member| member.voter && !member.reachable);
-        if removed.is_empty() || down.is_empty() || up != all / 2 + 1 {
+        let is_up = |it: &Member| self.quorum.member(it.id).is_some_and(|it| self.quorum.is_up(it));
+        let removed = names(&self.remove, |member| member.voter && is_up(member));
+        let down = names(&self.keep, |member| member.voter && !is_up(member));
+        let tolerance = self.quorum.with_voters(&self.voters_left()).failure_tolerance();
+        if removed.is_empty() || down.is_empty() || tolerance > 0 {
             return Ok(());
         }
         self.reject(format!(
@@ -129,7 +146,7 @@ impl RemovalPlan {
         rows.extend(self.keep.iter().map(|member| ("keep", describe_member(member))));
         rows.extend(self.remove.iter().map(|member| ("remove", describe_member(member))));
         rows.extend(self.unknown.iter().map(|name| ("not a member", name.clone())));
-        let (_, voters) = self.voters_left();
+        let voters = self.voters_left().len();
         rows.push((
             "voters afterwards",
             crate::ctl::status::cluster::format_voters(voters, self.target_voters),
@@ -156,7 +173,7 @@ impl RemovalPlan {
             "keep": names(&self.keep, |_| true),
             "remove": self.removed_names(),
             "not_members": self.unknown,
-            "voters": self.voters_left().1,
+            "voters": self.voters_left().len(),
             "voters_wanted": self.target_voters,
         });
         Answer::formatted(output, &table::with_fields(document, [("plan", plan)]), text)
@@ -170,25 +187,35 @@ fn names(members: &[Member], selects: impl Fn(&Member) -> bool) -> Vec<&str> {
 fn describe_member(member: &Member) -> String {
     let role = if member.voter { "voter" } else { "learner" };
     let state = if member.reachable { "reachable" } else { "unreachable" };
-    format!("{} ({role}, {state})", member.name)
+    let cause = member
+        .cause
+        .iter()
+        .filter(|_| member.reachable)
+        .flat_map(|it| [", cause: ", it])
+        .collect::<String>();
+    format!("{} ({role}, {state}{cause})", member.name)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::cluster::ClusterInfo;
 
     /// `+` is a reachable voter, `-` an unreachable one, `l` a reachable learner.
     fn plan(keep: &str, remove: &str, unknown: usize) -> RemovalPlan {
-        let members = |kinds: &str| {
-            let member =
-                |kind| Member { voter: kind != 'l', reachable: kind != '-', ..Member::default() };
-            kinds.chars().map(member).collect()
+        let member = |(kind, id)| Member {
+            id,
+            voter: kind != 'l',
+            reachable: kind != '-',
+            ..Member::default()
         };
+        let members: Vec<_> = keep.chars().chain(remove.chars()).zip(0..).map(member).collect();
         RemovalPlan {
             cluster_id: String::new(),
             endpoint: String::new(),
-            keep: members(keep),
-            remove: members(remove),
+            keep: members[..keep.len()].to_vec(),
+            remove: members[keep.len()..].to_vec(),
+            quorum: ClusterInfo { members, ..ClusterInfo::default() }.quorum(),
             unknown: vec![String::new(); unknown],
             target_voters: keep.len() + unknown,
         }

@@ -12,10 +12,11 @@ use super::change::RETRY_PAUSE;
 use crate::api::cluster::{ClusterInfo, Member};
 use crate::ctl::args::Rollout;
 use crate::ctl::progress::Progress;
+use crate::ctl::status::cluster::describe_unsteady;
 use crate::ctl::status::survey::{STRAGGLER_WAIT, Survey, survey};
 use crate::ctl::table::cell;
 use crate::ctl::{Answer, Failure};
-use crate::raft::Fault;
+use crate::quorum::{Ability, Fault, STEADY_AFTER, majority};
 
 /// Makes `ctl rollout check` a deployment hook. Its value is the advice that follows a rejection.
 ///
@@ -51,6 +52,7 @@ async fn repeat<F: Future<Output = Result<Verdict, Failure>>>(
     let start = Instant::now();
     let mut rejection = None;
     let mut outage_since = start;
+    let mut rejected_at = None;
     let failure = loop {
         let verdict = attempt().await;
         let now = Instant::now();
@@ -60,6 +62,13 @@ async fn repeat<F: Future<Output = Result<Verdict, Failure>>>(
             outage_since = now;
         }
         let has_lasted = is_outage && now - outage_since >= FAILOVER_MAX.min(limit);
+        if !matches!(verdict, Ok(Verdict::Allowed(_))) {
+            rejected_at = (verdict.is_ok() || rejected_at.is_some()).then_some(now);
+        } else if rejected_at.is_some_and(|at| now - at < STEADY_AFTER) {
+            // A voter whose health alternates must not pass on one good sample.
+            sleep(RETRY_PAUSE).await;
+            continue;
+        }
         let mut reject = |why: String| Failure::Local(rejection.insert(why).clone());
         let failure = match verdict {
             Ok(Verdict::Allowed(text)) => return Ok(Answer::ok(format!("{text}\n"))),
@@ -131,7 +140,7 @@ async fn shows_outage(Survey { best, others, silent }: &Survey<'_>, named: usize
     }
     let has_view = |voter: &&Member| views().any(|view| view.replica == voter.name);
     let leaderless = best.info.voters().filter(has_view).count();
-    let needed = best.info.voter_count().div_ceil(2);
+    let needed = best.info.voter_count() + 1 - majority(best.info.voter_count());
     // The names behind silent endpoints are unknown, so these count only if no voter is left out.
     let silent: BTreeSet<&str> = silent.iter().map(|it| it.authority.as_str()).collect();
     leaderless >= needed
@@ -168,40 +177,52 @@ fn check_spelling(names: &[&str], members: &[Member]) -> Result<(), Failure> {
     })
 }
 
-/// Judges a cluster that has a leader. Each voter is up before the next one in `order` restarts, so a
-/// rollout that begins with the voters that are down repairs the cluster.
+/// Judges a cluster that has a leader. Each voter is up before the next one in `order` restarts.
 fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
+    let quorum = info.quorum();
     // Once pushes are rejected, only scrapes and deletes can be lost, and full disks still serve those.
     let is_full = info.has_issue("no_room");
-    let is_up = |voter: &&Member| {
-        voter.is_up() || (is_full && voter.cause.as_deref() == Some(Fault::Space.name()))
-    };
-    let spare = info.voters().filter(is_up).count().checked_sub(info.voter_count() / 2 + 1);
-    // Broken links lower the tolerance. What remains of it may depend on voters that do not stay.
-    let needed = if order.len() < info.voter_count() { usize::MAX } else { 1 };
-    if spare.is_none_or(|spare| info.healthy && info.failure_tolerance < spare.min(needed) as u64) {
-        let why = info.troubles.iter().flat_map(|issue| ["; ", &issue.text]).collect::<String>();
-        return Verdict::Rejected(format!("the cluster may not survive a restart{why}."));
+    let needed = if is_full { Ability::Commit } else { Ability::AcceptPushes };
+    // An older server shows broken links only in its tolerance, which may rest on voters that do not stay.
+    let enough = if order.len() < info.voter_count() { usize::MAX } else { 1 };
+    let has_hidden_fault =
+        info.healthy && info.failure_tolerance < quorum.failure_tolerance().min(enough) as u64;
+    let issues =
+        info.troubles.iter().map(|issue| issue.text.clone()).chain(describe_unsteady(info));
+    let why: String = issues.flat_map(|text| ["; ".to_owned(), text]).collect();
+    let unsafe_now = Verdict::Rejected(format!("the cluster may not survive a restart{why}."));
+    if has_hidden_fault || quorum.reliable().ability() < needed {
+        return unsafe_now;
     }
-    let quorum = order.len() / 2 + 1;
-    if order.len() == quorum && order.iter().all(is_up) {
-        return Verdict::Allowed("with fewer than 3 voters, each restart interrupts the service");
-    }
-    let mut remaining = order.iter().skip_while(|voter| !is_up(voter));
-    let first = remaining.next().map_or("", |voter| voter.name.as_str());
-    let down: Vec<&str> = remaining.filter(|it| !is_up(it)).map(|it| it.name.as_str()).collect();
-    if down.is_empty() || order.len() - down.len() > quorum {
+    let ids: Vec<u64> = order.iter().map(|voter| voter.id).collect();
+    let Some(first) = quorum.first_unsafe_restart(&ids) else {
         return Verdict::Allowed(if is_full {
             "the cluster keeps its quorum for scrapes and deletes, but has no disk space for pushes"
         } else {
             "the cluster keeps its quorum during the rollout"
         });
+    };
+    let mut remaining = order.iter().skip_while(|voter| voter.id != first);
+    let first = remaining.next().map_or("", |voter| voter.name.as_str());
+    let is_down = |id| {
+        quorum
+            .member(id)
+            .and_then(|it| quorum.fault_of(it))
+            .is_some_and(|it| !is_full || it != Fault::Space)
+    };
+    let down: Vec<&str> =
+        remaining.filter(|it| is_down(it.id)).map(|it| it.name.as_str()).collect();
+    match (down.is_empty(), order.len()) {
+        (true, ..3) => {
+            Verdict::Allowed("with fewer than 3 voters, each restart interrupts the service")
+        }
+        (true, _) => unsafe_now,
+        (false, voters) => Verdict::Rejected(format!(
+            "restarting {first} would lose the quorum of {} voters; first repair the voters that are down ({}).",
+            majority(voters),
+            down.join(", ")
+        )),
     }
-    Verdict::Rejected(format!(
-        "restarting {first} would lose the quorum of {quorum} voters; first repair the voters that \
-         are down ({}).",
-        down.join(", ")
-    ))
 }
 
 #[cfg(test)]
@@ -212,7 +233,8 @@ mod tests {
     /// In the order of restarts: `+` is up, `-` unreachable, `!` not replicating, and `f` full.
     /// Without a tolerance, the cluster has no space for pushes.
     fn allows(kinds: &str, tolerance: Option<u64>) -> bool {
-        let voter = |kind| Member {
+        let voter = |(kind, id)| Member {
+            id,
             voter: true,
             reachable: kind != '-',
             detail: (kind == '!').then(String::new),
@@ -222,7 +244,7 @@ mod tests {
         // Low memory must not affect the verdict: the rollout may raise the limit.
         let reason = if tolerance.is_some() { "memory_low" } else { "no_room" };
         let info = ClusterInfo {
-            members: kinds.chars().map(voter).collect(),
+            members: kinds.chars().zip(0..).map(voter).collect(),
             healthy: tolerance.is_some(),
             failure_tolerance: tolerance.unwrap_or(0),
             troubles: vec![Issue { reason: reason.to_owned(), ..Issue::default() }],
@@ -231,17 +253,20 @@ mod tests {
         matches!(judge(&info, &info.voters().collect::<Vec<_>>()), Verdict::Allowed(_))
     }
 
-    /// One verdict for each 3 s, and the last one stays: `o` is an outage, `r` a rejection, and `-`
-    /// no response.
+    /// One verdict for each 3 s, and the last one stays: `o` is an outage, `r` a rejection, `a` allowed,
+    /// and `-` no response.
     #[tokio::test(start_paused = true)]
     async fn a_hook_allows_the_repair_of_a_crash_loop_but_waits_out_a_failover() {
-        for (cases, code) in [("o - -o o- o-o- -ro- rro", 0), ("r oor --r rrroor rrr-r", 1)] {
+        for (cases, code) in
+            [("o - -o o- o-o- -ro- rro ar rra", 0), ("r oor --r rrroor rrr-r rarar raaar", 1)]
+        {
             for kinds in cases.split_whitespace() {
                 let start = Instant::now();
                 let attempt = || {
                     let at = usize::try_from(start.elapsed().as_secs() / 3).unwrap();
                     std::future::ready(match kinds.chars().take(at + 1).last() {
                         Some('o') => Ok(Verdict::Outage),
+                        Some('a') => Ok(Verdict::Allowed("")),
                         Some('r') => Ok(Verdict::Rejected(String::new())),
                         _ => Err(Failure::Local(String::new())),
                     })

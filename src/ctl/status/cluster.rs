@@ -8,6 +8,7 @@ use crate::api::cluster::{ClusterInfo, Member, Memory, Upgrade, UpgradeState};
 use crate::ctl::args::{Online, Status};
 use crate::ctl::table::{cell, columns, or_dash, pairs, yes_no};
 use crate::ctl::{Answer, Failure, table};
+use crate::quorum::STEADY_AFTER;
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
 pub(in crate::ctl) fn format_voters(voters: usize, target: usize) -> String {
@@ -17,7 +18,8 @@ pub(in crate::ctl) fn format_voters(voters: usize, target: usize) -> String {
 pub(in crate::ctl) async fn status(args: &Status) -> Result<Answer, Failure> {
     let View { info: cluster, response } = survey(&args.remote).await?.best;
     let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
-    let worst = cluster.troubles.first().map(|issue| &issue.text);
+    let unsteady = describe_unsteady(&cluster);
+    let worst = cluster.troubles.first().map(|issue| &issue.text).or(unsteady.as_ref());
     if cluster.healthy {
         let Some(text) = worst.filter(|_| args.check) else { return Ok(Answer::ok(out)) };
         return Ok(Answer::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
@@ -33,6 +35,17 @@ pub(in crate::ctl) async fn status(args: &Status) -> Result<Answer, Failure> {
     Ok(Answer::with_notice(out, 3, &why))
 }
 
+/// Names the voters that are up, but do not count for the failure tolerance yet.
+pub(in crate::ctl) fn describe_unsteady(cluster: &ClusterInfo) -> Option<String> {
+    let is_unsteady =
+        |it: &&Member| it.cause.is_none() && it.evidence.as_ref().is_some_and(|it| it.unsteady);
+    let names: Vec<&str> =
+        cluster.voters().filter(is_unsteady).map(|it| it.name.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        format!("{} failed repeatedly, and must be up for {STEADY_AFTER:?}", names.join(" and "))
+    })
+}
+
 fn status_text(cluster: &ClusterInfo) -> String {
     let mut rows = vec![
         ("cluster", or_dash(&cluster.cluster_id)),
@@ -45,6 +58,7 @@ fn status_text(cluster: &ClusterInfo) -> String {
         ("voters", voters_row(cluster)),
         ("failure tolerance", cluster.failure_tolerance.to_string()),
     ];
+    rows.extend(describe_unsteady(cluster).map(|text| ("unsteady", text)));
     rows.extend(cluster.memory.map(|memory| ("memory", memory_row(memory))));
     rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
     let mut text = pairs(&rows);
@@ -62,7 +76,7 @@ fn status_text(cluster: &ClusterInfo) -> String {
 
 /// "3 of 3" reads as if all voters were up, so it is shown only then.
 fn voters_row(cluster: &ClusterInfo) -> String {
-    let up = cluster.voters().filter(|voter| voter.is_up()).count();
+    let up = cluster.voter_count() - cluster.voters_down().count();
     match (cluster.voter_count(), cluster.voters_wanted) {
         (0, _) => "-".to_owned(),
         (voters, target) if up == voters => format_voters(voters, target),

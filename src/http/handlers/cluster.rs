@@ -101,5 +101,6 @@ fn member(status: MemberStatus) -> Member {
         lag: status.lag,
         applied: status.applied.map(state_digest),
         version: status.version,
+        evidence: status.evidence.map(|it| it.to_api()),
     }
 }

@@ -27,7 +27,9 @@ pub(crate) async fn remove(
     query: Parameters,
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
-    submit(&state, &ctx, member(&state, &query).map(MemberChange::Remove)).await
+    let remove =
+        if query.flag("force")? { MemberChange::ForceRemove } else { MemberChange::Remove };
+    submit(&state, &ctx, member(&state, &query).map(remove)).await
 }
 
 /// Makes a learner a voter.

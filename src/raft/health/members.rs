@@ -2,14 +2,11 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use crate::pb::internal::v1;
-use crate::raft::fault::Fault;
+use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
 use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
-use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, matched, time_since_ack};
-use crate::raft::transport::Lane;
+use crate::raft::peers::followers::matched;
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{UnixNanos, rfc3339};
@@ -34,6 +31,8 @@ pub(crate) struct MemberStatus {
     pub(crate) reachable: bool,
     /// Why the member does not count as up.
     pub(crate) fault: Option<Fault>,
+    /// `None`: this replica does not run Raft.
+    pub(crate) evidence: Option<Evidence>,
     /// Since when the member has not been following, if known.
     pub(crate) since: Option<UnixNanos>,
     /// Why it is not reachable, does not follow, or does not vote.
@@ -57,7 +56,11 @@ impl MemberStatus {
     pub(super) fn describe_problem(&self) -> String {
         let since = self.since.map(|at| format!(" since {}", rfc3339_seconds(at)));
         let since = since.unwrap_or_default();
-        let what = if self.reachable { "not replicating" } else { "no response" };
+        let what = match self.fault {
+            Some(fault) if fault.is_latent() => "degraded",
+            _ if self.reachable => "not replicating",
+            _ => "no response",
+        };
         format!("{}: {what}{since}: {}", self.name, self.detail)
     }
 }
@@ -70,8 +73,10 @@ pub(super) fn rfc3339_seconds(UnixNanos(nanos): UnixNanos) -> String {
 /// The status of all members, sorted by name.
 pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<MemberStatus> {
     let membership = metrics.membership_config.membership();
-    let ids = membership.nodes().map(|(id, _)| *id);
-    let mut members: Vec<_> = ids.filter_map(|id| member(running, metrics, id)).collect();
+    let mut quorum = running.quorum(metrics);
+    quorum.leader.take_if(|_| running.leaderless_for().is_none_or(|silence| silence >= ALIVE_FOR));
+    let mut members: Vec<_> =
+        quorum.members.iter().filter_map(|it| member(running, metrics, &quorum, it)).collect();
     members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
     set_lag(&mut members);
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
@@ -99,33 +104,27 @@ fn set_lag(members: &mut [MemberStatus]) {
     }
 }
 
-fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus> {
-    let membership = metrics.membership_config.membership();
-    let member = membership.get_node(&id)?;
+fn member(
+    running: &Running,
+    metrics: &Metrics,
+    quorum: &Quorum,
+    evidence: &Evidence,
+) -> Option<MemberStatus> {
+    let Evidence { id, is_voter: voter, .. } = *evidence;
+    let member = metrics.membership_config.get_node(&id)?;
     let is_me = id == running.identity.node;
-    let is_leader = metrics.current_leader == Some(running.identity.node);
     let last = metrics.last_log_index.unwrap_or(0);
     let report = running.peer_table.report(id);
-    // On a lossy link, probes can time out while heartbeats or forwarded pushes get responses.
-    let responds = is_leader && is_member_alive(metrics, id)
-        || !is_leader && running.peers.has_just_responded(id, &member.address, Lane::Log);
-    let reachable = is_me || report.is_ok() || responds;
-    let reported = |text: String| Some((Fault::from_report(&text)?, text));
-    let has_leader = running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
-    let obstacle = match &report {
-        _ if is_me => running.follow_error().and_then(reported),
-        Ok(report) if report.incarnation == 0 && has_acked_since_probe(running, metrics, id) => {
-            None
+    let reachable = !evidence.fault.is_some_and(Fault::is_silence);
+    let fault = quorum.fault_of(evidence);
+    let detail = fault.map(|fault| match &report {
+        _ if evidence.fault != Some(fault) => {
+            format!("{} (between it and the leader)", fault.text())
         }
-        Ok(report) => reported(report.cannot_follow.clone()),
-        Err(why) => {
-            (!reachable).then(|| why.to_string()).map(|it| (Fault::from_call_error(&it), it))
-        }
-    };
-    let obstacle = obstacle.or_else(|| {
-        let leader = metrics.current_leader.filter(|_| has_leader)?;
-        let fault = running.peer_table.links.between(leader, id)?;
-        Some((fault, format!("{} (between it and the leader)", fault.text())))
+        _ if fault.is_latent() => fault.text().to_owned(),
+        _ if is_me => running.follow_error(metrics),
+        Ok(report) => report.cannot_follow.clone(),
+        Err(why) => why.to_string(),
     });
     let match_index = match (&report, matched(metrics, id)) {
         _ if is_me => Some(last),
@@ -133,25 +132,27 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         (Ok(report), None) => Some(report.last_log_index),
         (Err(_), None) => None,
     };
-    let voter = membership.voter_ids().any(|voter| voter == id);
-    let since = running.peer_table.failing_since(id).filter(|_| !is_me && obstacle.is_some());
+    let since = running.peer_table.failing_since(id).filter(|_| !is_me && fault.is_some());
     Some(MemberStatus {
         name: member.name.clone(),
         id,
         address: member.address.clone(),
         role: match (metrics.current_leader, voter) {
-            (Some(leader), _) if leader == id && (reachable || has_leader) => Role::Leader,
+            (Some(leader), _) if leader == id && (reachable || quorum.leader.is_some()) => {
+                Role::Leader
+            }
             (_, true) => Role::Follower,
             (_, false) => Role::Learner,
         },
         voter,
         reachable,
-        fault: obstacle.as_ref().map(|(fault, _)| *fault),
+        fault,
+        evidence: Some(evidence.clone()),
         since: since.map(|since| {
             let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
             UnixNanos(running.clock.now().0.saturating_sub(elapsed))
         }),
-        detail: obstacle.map(|(_, detail)| detail).unwrap_or_default(),
+        detail: detail.unwrap_or_default(),
         match_index,
         lag: None,
         applied: if is_me {
@@ -165,13 +166,6 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
             Err(_) => String::new(),
         },
     })
-}
-
-/// Whether a member has acknowledged a heartbeat that is newer than its last probe. It then runs Raft,
-/// even if it did not at the probe.
-fn has_acked_since_probe(running: &Running, metrics: &Metrics, id: u64) -> bool {
-    let sent = time_since_ack(metrics, id).and_then(|age| Instant::now().checked_sub(age));
-    sent.is_some_and(|sent| !running.peer_table.has_responded_since(id, sent))
 }
 
 /// Describes the broken links between voters that are up.

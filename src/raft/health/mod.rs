@@ -16,15 +16,14 @@ use tokio::time::Instant;
 
 use super::peers::capacity::Capacity;
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::raft::fault::Fault;
+use crate::quorum::{Fault, Quorum};
 use crate::raft::node::{reason::Problem, running::Running, state::NodeState};
 use crate::raft::timings::{DISK_TIMEOUT, SLOW_DISK_COMMIT_TIMEOUT};
-use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
 use self::diagnosis::{DiskState, Finding, HealthInputs, client_summary, diagnose};
 use self::logger::HealthLogger;
-use self::members::{MemberStatus, broken_links, members, target_voters};
+use self::members::{broken_links, members, target_voters};
 
 /// How long pushes may fail before that is reported as an issue: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -84,7 +83,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         },
         joining,
         broken_links: broken_links(running, &members),
-        disk: disk_state(running, &metrics, &members),
+        disk: disk_state(running, &running.quorum(&metrics)),
         commit_timeout: if has_slow_disk { SLOW_DISK_COMMIT_TIMEOUT } else { DISK_TIMEOUT },
         members,
         target_voters: target_voters(running, &metrics),
@@ -110,16 +109,13 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
 }
 
 /// Combines the free disk space of this replica, the leader and the other voters.
-fn disk_state(running: &Running, metrics: &Metrics, members: &[MemberStatus]) -> DiskState {
-    let voters = || members.iter().filter(|member| member.voter);
-    if voters().filter(|voter| voter.fault != Some(Fault::Space)).count() <= voters().count() / 2 {
+fn disk_state(running: &Running, quorum: &Quorum) -> DiskState {
+    if !quorum.is_majority(|voter| voter.fault != Some(Fault::Space)) {
         return DiskState::FullEverywhere;
     }
     let is_full = running.disk_space.check().is_err();
-    let leader_is_full = match metrics.current_leader {
-        Some(leader) if leader != running.identity.node => running.peer_table.is_disk_full(leader),
-        _ => is_full,
-    };
+    let leader_is_full =
+        quorum.leader.and_then(|id| quorum.member(id)).map_or(is_full, |it| it.is_full);
     let has_headroom = running.disk_space.has_headroom();
     let other_has_space = running.other_voter_can_accept_pushes();
     match (leader_is_full, is_full) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::node::{running::Running, state::NodeState};
 use crate::raft::types::name_of;
 use crate::telemetry::HealthIssue;
@@ -66,7 +66,8 @@ pub(in crate::raft) fn from_running(
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
     let healthy = failure.map_or(running_state, Err);
     // Pushes and scrapes seldom read the disk, so stay ready without reads if the others are no better.
-    let is_needed = inputs.own_fault() == Some(Fault::DiskReads) && running.is_needed_for_quorum();
+    let is_needed = inputs.own_fault() == Some(Fault::DiskReads)
+        && !inputs.quorum().is_majority(|it| it.fault.is_none());
     let disk = match describe(&[HealthIssue::DiskStalled, HealthIssue::DiskFull]) {
         Some(stalled) if is_needed => Ok(stalled),
         Some(full) => Err(full),

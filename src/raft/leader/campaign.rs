@@ -9,7 +9,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest};
 
 use super::exit::ExitDetector;
 use crate::pb::internal::v1::IdentifyRequest;
-use crate::raft::fault::Fault;
+use crate::quorum::{Fault, majority};
 use crate::raft::peers::core::Core;
 use crate::raft::peers::network::Network;
 use crate::raft::timings::MONITOR_INTERVAL;
@@ -125,7 +125,7 @@ impl Campaign {
         let asked = others.map(|(id, member)| self.precedes(id, member, last, timeout));
         let reachable: Vec<bool> = join_all(asked).await.into_iter().flatten().collect();
         // Otherwise the fault may be in the network, which the leader can outlast.
-        let is_quorum = reachable.len() + 1 > voters.len() / 2;
+        let is_quorum = reachable.len() + 1 >= majority(voters.len());
         is_quorum.then(|| reachable.into_iter().map(u32::from).sum())
     }
 
@@ -143,7 +143,9 @@ impl Campaign {
             peer.identify(call, IdentifyRequest::default())
         });
         match response.await {
-            Ok(it) => Some(it.cannot_follow.is_empty() && (it.last_log_index, id) > (last, *me)),
+            Ok(it) => {
+                Some(Fault::from_report(&it).is_none() && (it.last_log_index, id) > (last, *me))
+            }
             Err(CallError::Timeout) => Some(id > *me),
             Err(_) => None,
         }
@@ -158,8 +160,12 @@ impl Campaign {
     }
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
-        let is_linked =
-            |id| self.core.peer_table.links.between(metrics.id, id) != Some(Fault::Link);
+        let is_linked = |id| {
+            !matches!(
+                self.core.peer_table.links.between(metrics.id, id),
+                Some(Fault::Link | Fault::Connect)
+            )
+        };
         self.core.disk.fault().is_none()
             && is_majority(metrics.membership_config.membership(), is_linked)
     }

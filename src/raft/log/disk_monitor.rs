@@ -10,12 +10,14 @@ use parking_lot::Mutex;
 
 use super::disk_space::DiskSpace;
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::timings::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
 use crate::storage::RaftLog;
 
+/// The slowest fsync that a failover tolerates.
+const LATENCY_MAX: Duration = Duration::from_millis(2500);
 /// How long a caller of [`DiskMonitor::try_read`] waits.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -55,7 +57,7 @@ impl Waits {
     }
 
     fn latency(&self) -> Duration {
-        self.write.max(self.last_write).min(DISK_TIMEOUT / 2)
+        self.write.max(self.last_write).min(LATENCY_MAX)
     }
 
     /// A stall ends only with a write that completes in time.
@@ -83,6 +85,11 @@ impl DiskMonitor {
     /// The approximate duration of an fsync, to extend timeouts by. Zero on a fast disk.
     pub(in crate::raft) fn latency(&self) -> Duration {
         self.0.lock().latency()
+    }
+
+    /// Whether an fsync takes longer than the timeouts of a failover are extended for.
+    pub(in crate::raft) fn is_too_slow(&self) -> bool {
+        self.latency() >= LATENCY_MAX && !self.0.lock().is_write_stalled()
     }
 
     /// Whether an optional read is worth trying. On a hung disk, each one would block another thread.

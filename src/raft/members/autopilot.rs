@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::pb::internal::v1::change_members_request::Change;
-use crate::raft::peers::followers::ALIVE_FOR;
+use crate::quorum::ALIVE_FOR;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::types::{Membership, Metrics};
 
@@ -38,7 +38,6 @@ pub(in crate::raft) async fn run(members: Arc<Members>, clean_up: Option<CleanUp
         let metrics = members.core.metrics();
         if metrics.current_leader != Some(members.core.me) {
             autopilot.caught_up.clear();
-            members.down.clear();
             continue;
         }
         if let Err(err) = autopilot.step(&metrics).await
@@ -65,7 +64,6 @@ impl Autopilot<'_> {
         let is_joint = membership.get_joint_config().len() > 1;
         if !is_joint {
             self.observe(metrics);
-            members.down.observe(metrics);
         }
         // Without a quorum, each attempt would only produce a log line.
         if !members.core.has_quorum() {
@@ -84,7 +82,7 @@ impl Autopilot<'_> {
         }
         let Some(CleanUp { after, voters_min }) = self.clean_up else { return Ok(()) };
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let is_dead = |id: &u64| members.down.down_for(*id).is_some_and(|time| time >= after);
+        let is_dead = |id: &u64| members.core.down_for(*id).is_some_and(|time| time >= after);
         let may_go = |id: &u64| !voters.contains(id) || voters.len() > voters_min;
         let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead).find(may_go);
         let Some(id) = dead else { return Ok(()) };
@@ -93,10 +91,10 @@ impl Autopilot<'_> {
 
     /// The highest-priority slot that a stable learner can take, and that learner.
     fn next_promotion(&self, membership: &Membership) -> Option<(VoterSlot, u64)> {
-        let Members { down, policy, .. } = self.members;
-        let voters = Voter::all(membership, |id| down.down_for(id));
+        let Members { core, policy, .. } = self.members;
+        let voters = Voter::all(membership, |id| core.down_for(id));
         let mut invited = self.members.invited_learners(membership);
-        invited.retain(|id| down.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
+        invited.retain(|id| core.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
         let target = self.members.target_voters(membership);
         let stable = self.caught_up.iter().filter(|(_, since)| since.elapsed() >= STABLE_FOR);
         let slots = stable.filter_map(|(id, _)| {
@@ -114,7 +112,13 @@ impl Autopilot<'_> {
         let membership = metrics.membership_config.membership();
         let now = Instant::now();
         let core = &self.members.core;
-        let caught_up = |id: u64| lag_reason(metrics, id).or_else(|| core.too_small(id)).is_none();
+        let helps = |id: u64| {
+            let quorum = core.quorum(metrics);
+            let fault = quorum.member(id).and_then(|it| quorum.fault_of(it));
+            fault.is_none_or(|fault| fault.leaves() >= quorum.ability_now())
+        };
+        let caught_up =
+            |id: u64| lag_reason(metrics, id).or_else(|| core.too_small(id)).is_none() && helps(id);
         let learners: BTreeSet<u64> = membership.non_write_voter_ids().collect();
         self.caught_up.retain(|id, _| learners.contains(id) && caught_up(*id));
         for id in learners.into_iter().filter(|id| caught_up(*id)) {

@@ -15,10 +15,10 @@ use tokio::time::{Instant, error::Elapsed, timeout};
 use crate::group;
 use crate::pb::internal::v1;
 use crate::pb::internal::v1::change_members_request::Change;
+use crate::quorum::{ALIVE_FOR, Objection};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
 use crate::raft::peers::core::Core;
-use crate::raft::peers::followers::{ALIVE_FOR, time_since_ack};
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::transport::{Call, Lane, Peer};
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
@@ -26,8 +26,8 @@ use crate::telemetry::trace::Span;
 
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::error::error_from_pb;
+use super::slots::Policy;
 use super::transfer::{Cause, LeaderTransfer};
-use super::{down::DownTracker, slots::Policy};
 
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,12 +46,14 @@ pub(in crate::raft) struct MembershipRequest {
     pub(in crate::raft) by_operator: bool,
     /// With a new target voter count: the names of the members to keep, if the operator gave them.
     pub(in crate::raft) keep: Vec<String>,
+    /// Whether a removal may stop the pushes.
+    pub(in crate::raft) force: bool,
 }
 
 /// A replica's own request, such as its join.
 impl From<Change> for MembershipRequest {
     fn from(change: Change) -> MembershipRequest {
-        MembershipRequest { change, by_operator: false, keep: Vec::new() }
+        MembershipRequest { change, by_operator: false, keep: Vec::new(), force: false }
     }
 }
 
@@ -61,7 +63,6 @@ pub(in crate::raft) struct Members {
     pub(in crate::raft) transfer: LeaderTransfer,
     proposer: Proposer,
     pub(in crate::raft) policy: Policy,
-    pub(super) down: DownTracker,
     /// The learners that an operator has added through this replica. A voter slot is reserved for each.
     pub(super) invited: parking_lot::Mutex<BTreeSet<u64>>,
     /// Serializes membership changes.
@@ -75,7 +76,6 @@ impl Members {
             core,
             proposer,
             policy,
-            down: DownTracker::default(),
             invited: parking_lot::Mutex::default(),
             changing: Mutex::default(),
         }
@@ -100,11 +100,12 @@ impl Members {
             let error = match self.core.current() {
                 Leader::Local(_) => self.change_as_leader(request.clone()).await.err(),
                 Leader::Remote(peer) => {
-                    let MembershipRequest { change, by_operator, keep } = request.clone();
+                    let MembershipRequest { change, by_operator, keep, force } = request.clone();
                     let message = v1::ChangeMembersRequest {
                         change: Some(change),
                         label: String::new(),
                         keep,
+                        force,
                     };
                     let send = |to: &dyn Peer, mut call: Call| {
                         if by_operator {
@@ -139,7 +140,7 @@ impl Members {
         &self,
         request: impl Into<MembershipRequest>,
     ) -> Result<(), MembershipError> {
-        let MembershipRequest { change, by_operator, keep } = request.into();
+        let MembershipRequest { change, by_operator, keep, force } = request.into();
         let _guard = self.lock_changes().await?;
         let metrics = self.core.metrics();
         if metrics.current_leader != Some(self.core.me) {
@@ -148,7 +149,7 @@ impl Members {
         match change {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
             Change::Promote(id) => self.promote(&metrics, id, None).await,
-            Change::Remove(id) => self.remove(&metrics, id).await,
+            Change::Remove(id) => self.remove(&metrics, id, force).await,
             Change::TransferLeader(0) => self.transfer.transfer(Cause::Requested).await,
             Change::TransferLeader(id) => self.transfer.transfer_to_exactly(&metrics, id).await,
             Change::WantVoters(voters) => {
@@ -183,7 +184,7 @@ impl Members {
         self.submit(&metrics, ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), MembershipError> {
+    async fn remove(&self, metrics: &Metrics, id: u64, force: bool) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         // Idempotent: a retrying client cannot know that its first attempt succeeded.
         if membership.get_node(&id).is_none() {
@@ -193,9 +194,9 @@ impl Members {
         let name = name_of(metrics, id);
         let change = if voters.contains(&id) {
             let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
-            self.check_quorum(&left, &format!("without {name}")).await?;
+            let leaders = self.check_quorum(&left, force, &format!("without {name}")).await?;
             if id == self.core.me {
-                self.transfer.transfer(Cause::Removal).await?;
+                self.transfer.transfer_among(|id| leaders.contains(&id), Cause::Removal).await?;
                 let why = "leadership was transferred first; retry the removal";
                 return Err(Retryable(why.to_owned()));
             }
@@ -208,41 +209,35 @@ impl Members {
         Ok(())
     }
 
-    /// Rejects a change unless a majority of the resulting `voters` responds. `changed` describes the
-    /// change in the error.
+    /// Checks a change to these `voters`, and returns those that could lead it. `changed` describes it in
+    /// the error. Only acknowledgements from now on count: if a voter has just failed, neither this change
+    /// nor any later entry could be committed.
     pub(super) async fn check_quorum(
         &self,
         voters: &[u64],
+        force: bool,
         changed: &str,
-    ) -> Result<(), MembershipError> {
-        let needed = voters.len() / 2 + 1;
-        let up = self.count_responding(voters, needed).await;
-        if self.core.metrics().current_leader != Some(self.core.me) {
-            return Err(Retryable("this replica is no longer the leader".to_owned()));
-        }
-        if up < needed {
-            return Err(Permanent(format!(
-                "{changed}, {up} of {} voters would be alive and {needed} are needed: the cluster \
-                 would lose its quorum",
-                voters.len()
-            )));
-        }
-        Ok(())
-    }
-
-    /// Counts the voters that respond from now on, waiting for at most `needed`. An earlier response is not
-    /// enough: if that voter has just failed, neither this change nor any later entry could be committed.
-    async fn count_responding(&self, voters: &[u64], needed: usize) -> usize {
+    ) -> Result<Vec<u64>, MembershipError> {
         let start = Instant::now();
         loop {
-            let metrics = self.core.metrics();
-            let responds = |voter: u64| {
-                time_since_ack(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
-                    && self.transfer.stall_of(voter).is_none()
-            };
-            let up = voters.iter().filter(|id| **id == self.core.me || responds(**id)).count();
-            if up >= needed || start.elapsed() >= ALIVE_FOR {
-                return up;
+            let waited = start.elapsed();
+            let known = self.core.quorum(&self.core.metrics());
+            if known.leader != Some(self.core.me) {
+                return Err(Retryable("this replica is no longer the leader".to_owned()));
+            }
+            let fresh = known.without(|it| it.last_ack.is_none_or(|age| age > waited));
+            let (ability, leaders) = fresh.during_change(voters);
+            if ability == known.during_change(voters).0 && known.check_change(voters, force).is_ok()
+            {
+                return Ok(leaders);
+            }
+            if waited >= ALIVE_FOR {
+                return fresh.check_change(voters, force).map(|()| leaders).map_err(
+                    |why| match why {
+                        Objection::NoQuorum => Retryable(TOO_FEW.to_owned()),
+                        _ => Permanent(format!("{changed}, {why}")),
+                    },
+                );
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }

@@ -7,7 +7,8 @@ use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
 use crate::pb::internal::v1;
-use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive};
+use crate::quorum::ALIVE_FOR;
+use crate::raft::peers::followers::is_member_alive;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Member, Membership, Metrics, NodeId};
 
@@ -131,7 +132,7 @@ impl Members {
         // So would replicas that return under a new name each time.
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
-            .filter_map(|id| Some((self.down.down_for(*id)?, *id)))
+            .filter_map(|id| Some((self.core.down_for(*id)?, *id)))
             .filter(|(down_for, _)| *down_for >= ALIVE_FOR)
             .collect();
         lost.sort_unstable();

@@ -5,7 +5,6 @@
 
 pub(super) mod autopilot;
 pub(super) mod changes;
-mod down;
 pub(super) mod error;
 mod joins;
 pub(super) mod lag;

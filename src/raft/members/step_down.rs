@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::quorum::Evidence;
 use crate::raft::timings::MONITOR_INTERVAL;
 
 use super::changes::Members;
@@ -22,15 +23,24 @@ pub(in crate::raft) async fn run(members: Arc<Members>) {
     let mut waited = Duration::ZERO;
     loop {
         ticks.tick().await;
-        let fault = transfer.leader_fault();
+        let metrics = core.metrics();
+        if metrics.current_leader != Some(core.me) {
+            waited = Duration::ZERO;
+            continue;
+        }
+        let quorum = core.quorum(&metrics);
+        let better =
+            transfer.successor(&metrics, &quorum, |it| quorum.reason_to_step_down(it).is_some());
+        let fault = better.and_then(|id| quorum.reason_to_step_down(quorum.member(id)?));
         waited = if fault.is_some() { waited + MONITOR_INTERVAL } else { Duration::ZERO };
-        let due = fault.filter(|_| waited > REPORT_DELAY);
-        let (successor, cause) = if let Some(fault) = due {
-            let Some(successor) = transfer.successor_with_quorum() else { continue };
+        let has_space =
+            |it: &Evidence| core.peer_table.can_accept_pushes(it.id) && quorum.can_take_over(it);
+        let due = better.zip(fault).filter(|_| waited > REPORT_DELAY);
+        let (successor, cause) = if let Some((successor, fault)) = due {
             tracing::warn!(cause = fault.text(), "cannot lead; transferring leadership");
             (successor, Cause::Fault)
         } else if let Some(successor) =
-            space.is_low().then(|| transfer.successor_with_space()).flatten()
+            space.is_low().then(|| transfer.successor(&metrics, &quorum, has_space)).flatten()
         {
             tracing::warn!(free = space.free(), "low on disk space; transferring leadership");
             (successor, Cause::Disk)

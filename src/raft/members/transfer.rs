@@ -1,15 +1,14 @@
 //! Leadership transfer.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::raft::fault::Fault;
+use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
 use crate::raft::peers::core::Core;
-use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, time_since_ack};
+use crate::raft::peers::followers::{is_member_alive, matched, time_since_ack};
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
 
@@ -77,50 +76,21 @@ impl LeaderTransfer {
         self.core.peer_table.report(id).is_ok_and(|report| report.disk_short)
     }
 
-    /// The stall of a member's disk, or of its link to this replica.
-    pub(super) fn stall_of(&self, id: u64) -> Option<Fault> {
-        let fault = self.core.peer_table.fault_under(self.core.me, id);
-        fault.filter(|it| matches!(it, Fault::DiskWrites | Fault::DiskReads | Fault::Link))
-    }
-
-    /// Why this replica is a leader that should be replaced, if it is.
-    pub(super) fn leader_fault(&self) -> Option<Fault> {
-        let metrics =
-            Some(self.core.metrics()).filter(|it| it.current_leader == Some(self.core.me))?;
-        let others = metrics.membership_config.voter_ids().filter(|id| *id != self.core.me);
-        let faults: Vec<_> =
-            others.map(|id| self.core.peer_table.fault_under(self.core.me, id)).collect();
-        let has = |fault| faults.contains(&Some(fault)).then_some(fault);
-        // Followers that are catching up would lag under any leader. Only the lag of all points here.
-        let linked = faults.iter().filter(|it| matches!(it, None | Some(Fault::Lag))).count();
-        let links = has(Fault::Link).filter(|_| linked < faults.len().div_ceil(2));
-        let lag = has(Fault::Lag).filter(|_| !faults.contains(&None));
-        self.core.disk.fault().or(links).or(lag)
-    }
-
-    /// The most up-to-date other voter that can exchange log entries with a quorum.
-    pub(super) fn successor_with_quorum(&self) -> Option<u64> {
-        let voters: Vec<u64> = self.core.metrics().membership_config.voter_ids().collect();
-        let fault = |id| {
-            if id == self.core.me { self.core.disk.fault() } else { self.core.peer_table.fault(id) }
-        };
-        let writes = |id: &u64| matches!(fault(*id), None | Some(Fault::DiskReads));
-        let writing: Vec<u64> = voters.iter().copied().filter(writes).collect();
-        self.successor(|id| {
-            fault(id).is_none() && self.core.peer_table.links.reach(id, &writing) > voters.len() / 2
-        })
-    }
-
-    /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
-    /// with enough disk space.
+    /// If this replica is the leader, transfers leadership to the best other voter.
     pub(in crate::raft) async fn transfer(&self, cause: Cause) -> Result<(), MembershipError> {
-        if self.core.metrics().current_leader != Some(self.core.me) {
+        self.transfer_among(|_| true, cause).await
+    }
+
+    pub(super) async fn transfer_among(
+        &self,
+        fits: impl Fn(u64) -> bool,
+        cause: Cause,
+    ) -> Result<(), MembershipError> {
+        let metrics = self.core.metrics();
+        if metrics.current_leader != Some(self.core.me) {
             return Ok(());
         }
-        let best = self.successor_with_space().or_else(|| {
-            self.successor(|id| !self.is_low_on_disk(id) && self.stall_of(id).is_none())
-        });
-        match best.or_else(|| self.successor(|_| true)) {
+        match self.successor(&metrics, &self.core.quorum(&metrics), |it| fits(it.id)) {
             Some(id) => self.transfer_to(id, cause).await,
             None => {
                 Err(Permanent("no other voter is alive; see `quorumgate ctl status`".to_owned()))
@@ -128,25 +98,21 @@ impl LeaderTransfer {
         }
     }
 
-    /// The most up-to-date other voter that is alive, ready and has enough disk space; `None` if there is
-    /// none, or this replica is not the leader.
-    pub(super) fn successor_with_space(&self) -> Option<u64> {
-        self.successor(|id| self.core.peer_table.can_accept_pushes(id))
-    }
-
-    /// The most up-to-date other voter that is alive and satisfies `fits`.
-    fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {
-        let metrics = self.core.metrics();
-        let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
-        // Only a leader knows what is replicated.
-        let matched = metrics.replication.iter().flatten();
-        matched
-            .filter(|(id, _)| {
-                **id != self.core.me && voters.contains(id) && is_member_alive(&metrics, **id)
-            })
-            .filter(|(id, _)| fits(**id))
-            .max_by_key(|(_, matched)| matched.map(|id| id.index))
-            .map(|(id, _)| *id)
+    /// The best voter that `fits`. Among equals, prefers one that is ready, has space and is up to date.
+    pub(super) fn successor(
+        &self,
+        metrics: &Metrics,
+        quorum: &Quorum,
+        fits: impl Fn(&Evidence) -> bool,
+    ) -> Option<u64> {
+        let rank = |id| {
+            (
+                self.core.peer_table.can_accept_pushes(id),
+                !self.is_low_on_disk(id),
+                matched(metrics, id),
+            )
+        };
+        quorum.successor(|it| fits(it).then(|| rank(it.id)))
     }
 
     /// Transfers leadership to exactly this voter. It must be caught up, since writes pause until it is.
@@ -195,8 +161,19 @@ impl LeaderTransfer {
                  some space there"
             )));
         }
-        if let Some(fault) = self.stall_of(to).filter(|_| cause == Cause::Requested) {
-            return Err(Permanent(format!("{name} cannot become the leader: {}", fault.text())));
+        let quorum = self.core.quorum(&metrics);
+        if let Some(voter) = quorum.member(to).filter(|_| cause == Cause::Requested) {
+            let rejection = |why: &str| format!("{name} cannot become the leader: {why}");
+            if let Some(stall @ (Fault::DiskWrites | Fault::DiskReads | Fault::Link)) =
+                quorum.fault_of(voter)
+            {
+                return Err(Permanent(rejection(stall.text())));
+            }
+            if !quorum.can_take_over(voter) {
+                return Err(Retryable(rejection(
+                    "it is stopping, or reaches no quorum; see `quorumgate ctl status`",
+                )));
+            }
         }
         self.record(metrics.current_term, cause);
         tracing::info!(to = name, reason = cause.text(), "transferring leadership");

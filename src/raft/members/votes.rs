@@ -79,7 +79,7 @@ impl Members {
             old_voters.insert(dead);
         }
         let new_voters: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
-        self.check_quorum(&new_voters, &format!("with {name} among the voters")).await?;
+        self.check_quorum(&new_voters, false, &format!("with {name} among the voters")).await?;
         let target = self.target_voters(membership);
         let target = if slot.is_none() { raise_target(target, new_voters.len()) } else { target };
         let mut changes = vec![

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::peers::info::Mismatch;
 use crate::raft::peers::round::{Cause, SilentAddress};
 use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};

@@ -13,8 +13,8 @@ use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::Limits;
+use crate::quorum::{Ability, Fault};
 use crate::raft::error::{Error, Unavailable};
-use crate::raft::fault::Fault;
 use crate::raft::leader::campaign::Campaign;
 use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
 use crate::raft::leader::exit::ExitDetector;
@@ -47,9 +47,9 @@ use crate::raft::requests::{expiry, upkeep};
 use crate::raft::runtime::{blocking, ticks::Ticks};
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::writer::StateWriter;
-use crate::raft::timings::Timing;
+use crate::raft::timings::{PROBE_INTERVAL, Timing};
 use crate::raft::transport::{Route, Transport};
-use crate::raft::types::{Member, is_majority};
+use crate::raft::types::{Member, Metrics};
 use crate::storage::{DataDir, Identity, RaftLog};
 use crate::telemetry;
 use crate::time::clock::Clock;
@@ -137,6 +137,8 @@ async fn start_core(
         clock: options.clock.clone(),
         timing: options.timing,
         ticks: Ticks::starting_now(),
+        history: Mutex::default(),
+        is_stopping: false.into(),
     }))
 }
 
@@ -264,26 +266,19 @@ impl Running {
         others.any(|id| self.peer_table.can_accept_pushes(id))
     }
 
-    /// Why this replica cannot accept entries from a leader; `None` if it can.
-    pub(in crate::raft) fn follow_error(&self) -> Option<String> {
-        let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
-        let full = self.disk_space.check_replicated(0).err().map(|_| Fault::Space);
-        // The stall comes first, because a disk that is only full can still help with deletes.
-        let faults: Vec<_> = self.disk.fault().into_iter().chain(full).map(Fault::text).collect();
-        stopped.or_else(|| (!faults.is_empty()).then(|| faults.join("; ")))
+    /// Describes why this replica cannot accept entries from a leader; empty if it can.
+    pub(in crate::raft) fn follow_error(&self, metrics: &Metrics) -> String {
+        let faults: Vec<_> =
+            self.own_faults(metrics).filter(|it| !it.is_latent()).map(Fault::text).collect();
+        metrics.running_state.as_ref().map_or_else(ToString::to_string, |()| faults.join("; "))
     }
 
-    /// Whether this replica is a voter, and so many others are known to be down that a quorum needs it.
+    /// Whether this replica is a voter, and the others are known to replicate no pushes without it.
     pub(in crate::raft) fn is_needed_for_quorum(&self) -> bool {
-        let metrics = self.metrics();
-        let me = self.identity.node;
-        let table = &self.peer_table;
-        let leader = metrics.current_leader.unwrap_or(me);
-        let is_down =
-            |id| table.failing_since(id).is_some() || table.links.between(leader, id).is_some();
-        let members = metrics.membership_config.membership();
-        members.voter_ids().any(|id| id == me)
-            && !is_majority(members, |id| id != me && !is_down(id))
+        let others = self.quorum(&self.metrics()).without(|it| it.id == self.me);
+        others.voters().any(|voter| voter.id == self.me)
+            && self.started_at.elapsed() > PROBE_INTERVAL
+            && others.leader.is_none_or(|leader| others.support(leader) < Ability::AcceptPushes)
     }
 
     /// An upper bound on the age of the applied state; `None` if unknown.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use crate::quorum::Fault;
 use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::state::history::{History, stable_hash};
 use crate::storage::{Identity, Lineage, NodeMetadata, PeerDurableIndexes};
@@ -106,6 +107,15 @@ impl NodeState {
         match &self.disk {
             Disk::Intact(persisted) => Some(persisted),
             _ => None,
+        }
+    }
+
+    /// The replica's fault while Raft is not running.
+    pub(in crate::raft) fn fault(&self) -> Fault {
+        if self.phase == Phase::Discovering(Reason::DiskFull) {
+            Fault::Space
+        } else {
+            Fault::Stopped
         }
     }
 

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_LOOKUP_TIMEOUT};
+use crate::quorum::Fault;
 use crate::raft::timings::REACHABLE_AFTER_FAILURE;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture, Route, Transport};
 
@@ -170,6 +171,11 @@ impl PeerPool {
         let observed = self.observed_address(node, address);
         let address = observed.as_deref().unwrap_or(address);
         self.open.lock().retain(|(to, lane), _| to != address || !lanes.contains(lane));
+    }
+
+    /// The fault of a member that does not respond at this address.
+    pub(super) fn why_silent(&self, address: &str) -> Fault {
+        self.transport.resolver().failure(address).map_or(Fault::Unreachable, |_| Fault::Dns)
     }
 
     /// The node id of this replica.

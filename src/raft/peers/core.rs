@@ -1,13 +1,16 @@
 //! What the components and tasks of a running replica share.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 
 use super::connections::PeerPool;
 use super::election_timer::ElectionTimer;
 use super::followers::Followers;
 use super::table::PeerTable;
+use crate::quorum::History;
 use crate::raft::log::{disk_monitor::DiskMonitor, disk_space::DiskSpace};
 use crate::raft::runtime::ticks::Ticks;
 use crate::raft::state::{machine::Machine, store::Raft};
@@ -31,6 +34,8 @@ pub(in crate::raft) struct Core {
     pub(in crate::raft) clock: Clock,
     pub(in crate::raft) timing: Timing,
     pub(in crate::raft) ticks: Ticks,
+    pub(in crate::raft) history: Mutex<History>,
+    pub(in crate::raft) is_stopping: AtomicBool,
 }
 
 impl Core {

@@ -10,10 +10,9 @@ use std::time::Duration;
 use openraft::Instant as _;
 use parking_lot::Mutex;
 
+use crate::quorum::ALIVE_FOR;
 use crate::raft::types::{LogId, Metrics, is_majority};
 
-/// A member that has responded to a heartbeat within this time is alive.
-pub(in crate::raft) const ALIVE_FOR: Duration = Duration::from_secs(2);
 /// The quorum age that a leader reports until a quorum has acknowledged it.
 pub(in crate::raft) const QUORUM_AGE_UNKNOWN: u32 = u32::MAX;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::pb::internal::v1;
-use crate::raft::fault::Fault;
+use crate::quorum::{Evidence, Fault};
 use crate::raft::timings::REACHABLE_FOR;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Membership, is_majority};
+use crate::raft::types::Membership;
 use crate::storage::PeerDurableIndexes;
 use crate::time::clock::UnixNanos;
 
@@ -88,34 +88,32 @@ impl PeerTable {
         recent.ok_or_else(|| failure.map_or(NoReport::NotProbed, NoReport::Failed))
     }
 
-    /// Why another member cannot accept entries from any leader, according to the probes.
-    pub(in crate::raft) fn fault(&self, node: u64) -> Option<Fault> {
-        match self.lock().members.get(&node).and_then(MemberHealth::recent) {
-            Some(report) => Fault::from_report(&report.cannot_follow),
-            None => Some(Fault::Unreachable),
-        }
+    /// What a member has recently reported. It has acknowledged the heartbeat that was sent at `acked_at`.
+    pub(super) fn evidence(&self, node: u64, acked_at: Option<Instant>) -> Option<Evidence> {
+        let entries = self.lock();
+        let member = entries.members.get(&node)?;
+        let report = member.recent()?;
+        let has_started_since =
+            report.incarnation == 0 && acked_at > Some(member.last.as_ref()?.sent.at);
+        Some(Evidence {
+            fault: Fault::from_report(report).filter(|_| !has_started_since),
+            is_full: report.disk_full,
+            is_stopping: report.stopping_since_nanos.is_some(),
+            ..Evidence::default()
+        })
     }
 
-    /// Why another member cannot accept entries from `leader`.
-    pub(in crate::raft) fn fault_under(&self, leader: u64, node: u64) -> Option<Fault> {
-        self.fault(node).or_else(|| self.links.between(leader, node))
+    /// The id of the process that last responded for a member.
+    pub(super) fn process(&self, node: u64) -> Option<u64> {
+        Some(self.lock().members.get(&node)?.last.as_ref()?.response.process)
     }
 
-    /// Whether `leader`, which is this replica, has a quorum only with followers whose disks are full.
-    pub(in crate::raft) fn is_quorum_full(&self, leader: u64, membership: &Membership) -> bool {
-        let faults = || {
-            membership
-                .voter_ids()
-                .filter(|id| *id != leader)
-                .filter_map(|id| self.fault_under(leader, id))
-        };
-        let spare = membership.voter_ids().count().saturating_sub(1) / 2;
-        faults().count() > spare && faults().filter(|it| *it != Fault::Space).count() <= spare
-    }
-
-    /// Whether so many followers have full disks that the other voters are no quorum, even if all are up.
-    pub(in crate::raft) fn is_majority_full(&self, membership: &Membership) -> bool {
-        !is_majority(membership, |id| self.fault(id) != Some(Fault::Space))
+    pub(in crate::raft) fn has_full_disk(&self) -> bool {
+        self.lock()
+            .members
+            .values()
+            .filter_map(MemberHealth::recent)
+            .any(|it| Fault::from_report(it) == Some(Fault::Space))
     }
 
     /// Whether a member has responded to a probe that was sent at `since` or later.
@@ -147,11 +145,6 @@ impl PeerTable {
         let entries = self.lock();
         let found = entries.members.iter().filter(|(_, m)| m.last.as_ref().is_some_and(is_match));
         found.map(|(node, _)| *node).collect()
-    }
-
-    /// Whether a member has too little free disk space for pushes.
-    pub(in crate::raft) fn is_disk_full(&self, node: u64) -> bool {
-        self.report(node).is_ok_and(|report| report.disk_full)
     }
 
     /// The newest log format that a member supports, by its last response of any age.

@@ -1,8 +1,8 @@
 //! Collects evidence that log entries can travel to each other member.
 //!
 //! Heartbeats fit into one small packet, so they prove little. Every member therefore sends a large
-//! message to every other, because any two may have to form the next quorum. The leader also watches
-//! the real entries.
+//! message to every other, because any two may have to form the next quorum. That quorum needs new
+//! connections, which a firewall may block while it keeps open ones. The leader also watches the entries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,18 +13,17 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::connections::PeerPool;
 use super::core::Core;
 use super::followers::{is_member_alive, matched};
 use super::links::View;
 use super::snapshot_transfer::transfer_time;
 use crate::pb::links::CheckRequest;
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::timings::{
     LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
     SLOW_DISK_LAG_TIMEOUT,
 };
-use crate::raft::transport::{CallError, Lane};
+use crate::raft::transport::{CallError, Lane, Peer};
 use crate::raft::types::Metrics;
 
 /// Larger than a jumbo frame, and smaller than TCP's initial congestion window.
@@ -38,6 +37,8 @@ struct Link {
     check: Option<AbortOnDropHandle<Result<(), Fault>>>,
     /// When the latest check began, and the view that it carried.
     sent: Option<(Instant, View)>,
+    /// Whether that check opened a new connection. To save CPU time, only every second one does.
+    connects: bool,
     failure: Option<Failure>,
     awaited: Option<AwaitedEntry>,
     /// Whether the entry before the awaited one was acknowledged too late.
@@ -65,7 +66,7 @@ impl Link {
             self.failure.as_ref().map_or((Duration::ZERO, 0), |it| (it.duration, it.losses));
         self.failure = result.err().map(|latest| Failure {
             duration,
-            losses: losses + u32::from(latest == Fault::Link),
+            losses: if latest.is_latent() { 0 } else { losses + u32::from(latest == Fault::Link) },
             latest,
         });
     }
@@ -92,7 +93,12 @@ impl Link {
         let is_late = self.awaited.as_ref().is_some_and(|entry| entry.waited > entry.timeout);
         match self.failure.as_ref().filter(|failure| failure.duration >= LINK_TIMEOUT) {
             Some(failure) if failure.losses >= LOSSES_MIN => Some(Fault::Link),
-            Some(failure) if failure.latest != Fault::Link => Some(failure.latest),
+            Some(failure) if failure.latest == Fault::Connect && is_late => Some(Fault::Link),
+            Some(failure)
+                if failure.latest != Fault::Link && !(failure.latest.is_latent() && is_late) =>
+            {
+                Some(failure.latest)
+            }
             _ => (is_late || self.was_late).then_some(Fault::Lag),
         }
     }
@@ -137,47 +143,82 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         }
         let faults = links.iter().filter_map(|(id, it)| Some((*id, it.fault()?))).collect();
         let view = View { faults, slow_disk: !disk.latency().is_zero() };
+        table.links.record(metrics.id, view.clone());
         for (id, member) in others() {
             let Some(link) = links.get_mut(id).filter(|it| it.is_check_due(now, &view)) else {
                 continue;
             };
             let is_retry = link.failure.is_some() && table.report(*id).is_ok();
-            let peers = Arc::clone(peers);
-            let address = member.address.clone();
-            let check = tokio::spawn(check(peers, *id, address, view.clone(), is_retry));
+            link.connects = !link.connects || link.failure.is_some();
+            let check = tokio::spawn(check(
+                Arc::clone(&core),
+                *id,
+                member.address.clone(),
+                is_retry,
+                link.connects,
+            ));
             (link.check, link.sent) =
                 (Some(AbortOnDropHandle::new(check)), Some((now, view.clone())));
         }
-        table.links.record(metrics.id, view);
+        let quorum = core.quorum(&metrics);
+        core.history.lock().observe(
+            &quorum,
+            core.me,
+            |id| table.process(id).unwrap_or(0),
+            now.into_std(),
+        );
     }
 }
 
-/// Sends a large message. A retry sends a small one first, to tell a stalled link from a dead one.
+/// Sends a large message, and with `connects` a small one on a new connection. A retry sends a small one
+/// first, to tell a stalled link from a dead or distant one.
 async fn check(
-    peers: Arc<PeerPool>,
+    core: Arc<Core>,
     id: u64,
     address: String,
-    view: View,
     is_retry: bool,
+    connects: bool,
 ) -> Result<(), Fault> {
-    let send = |lane, padding, timeout| {
-        let faults = view.faults.iter().map(|(id, fault)| (*id, i32::from(*fault))).collect();
-        let call = peers.call(id, timeout);
-        let request = CheckRequest { faults, padding, slow_disk: view.slow_disk };
-        peers.request_node(id, &address, lane, move |peer| peer.check_link(call, request))
+    let Core { peers, peer_table: table, .. } = &*core;
+    let send = |peer: &dyn Peer, padding, timeout| {
+        let view = table.links.to_pb(core.me).unwrap_or_default();
+        peer.check_link(peers.call(id, timeout), CheckRequest { padding, ..view })
     };
-    let to_fault = |err: CallError| Fault::from_call_error(&err.to_string());
     let start = Instant::now();
     if is_retry {
-        send(Lane::Control, Bytes::new(), LINK_CHECK_TIMEOUT).await.map_err(to_fault)?;
+        let small = peers.request_node(id, &address, Lane::Control, |it| {
+            send(it, Bytes::new(), LINK_CHECK_TIMEOUT)
+        });
+        small.await.map_err(|_| peers.why_silent(&address))?;
     }
+    let small_took = is_retry.then(|| start.elapsed());
     // A new connection with TLS takes four round trips.
     let timeout = LINK_CHECK_TIMEOUT + 4 * start.elapsed();
-    send(Lane::Check, Bytes::from_static(&PADDING), timeout).await.map(drop).map_err(|err| {
+    let large = peers.request_node(id, &address, Lane::Check, |it| {
+        send(it, Bytes::from_static(&PADDING), timeout)
+    });
+    let response = large.await.map_err(|err| {
         if matches!(err, CallError::Refused(_)) {
             return Fault::Stopped;
         }
         peers.disconnect(id, &address, &[Lane::Check]);
-        if is_retry && !err.is_unreachable() { Fault::Link } else { to_fault(err) }
-    })
+        match (is_retry, err.is_unreachable()) {
+            (true, true) => Fault::Connect,
+            (true, false) => Fault::Link,
+            (false, _) => peers.why_silent(&address),
+        }
+    })?;
+    if let Some(view) = &response.view {
+        table.links.record(id, View::from_pb(view));
+    }
+    // The lease is also the timeout of a pre-vote.
+    if small_took.unwrap_or_else(|| start.elapsed()) > core.timing.lease() {
+        return Err(Fault::Latency);
+    }
+    if connects {
+        send(&*peers.connect_node(id, &address, Lane::Check), Bytes::new(), timeout)
+            .await
+            .map_err(|_| Fault::Connect)?;
+    }
+    Ok(())
 }

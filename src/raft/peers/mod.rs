@@ -10,6 +10,7 @@ pub(super) mod connections;
 pub(super) mod core;
 pub(super) mod election_timer;
 mod elections;
+mod evidence;
 pub(super) mod followers;
 mod health;
 mod heartbeats;

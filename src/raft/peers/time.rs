@@ -9,6 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 
 use super::core::Core;
 use super::health::{CLOCK_TOLERANCE, distance};
+use crate::quorum::majority;
 use crate::time::clock::UnixNanos;
 
 impl Core {
@@ -26,7 +27,7 @@ impl Core {
         let now = self.clock.now();
         let clocks = self.clocks(now, |(_, latest)| latest);
         let mut known: Vec<_> = clocks.iter().flatten().copied().collect();
-        if known.len() <= clocks.len() / 2 {
+        if known.len() < majority(clocks.len()) {
             return None;
         }
         known.sort_unstable();

@@ -27,6 +27,8 @@ pub(crate) enum MemberChange {
     Add { address: String },
     /// Remove a member.
     Remove(u64),
+    /// Like `Remove`, even if pushes may stop.
+    ForceRemove(u64),
     /// Make a learner a voter.
     Promote(u64),
     /// Transfer leadership to this voter; `None`: to any other.
@@ -155,9 +157,10 @@ impl Replica {
         let running = || {
             self.maybe_running().ok_or_else(|| MembershipError::Retryable(self.why_not_running()))
         };
+        let force = matches!(change, MemberChange::ForceRemove(_));
         let change = match change {
             MemberChange::Unfence => return self.local().unfence(),
-            MemberChange::Remove(id) => PbChange::Remove(id),
+            MemberChange::Remove(id) | MemberChange::ForceRemove(id) => PbChange::Remove(id),
             MemberChange::Promote(id) => PbChange::Promote(id),
             MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
             MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
@@ -165,7 +168,7 @@ impl Replica {
                 PbChange::Join(running()?.members.invite(&address).await?)
             }
         };
-        let request = MembershipRequest { by_operator: true, ..change.into() };
+        let request = MembershipRequest { by_operator: true, force, ..change.into() };
         running()?.members.change(request, deadline).await
     }
 

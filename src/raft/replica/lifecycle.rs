@@ -75,6 +75,7 @@ impl Replica {
     pub(crate) async fn drain(&self) -> bool {
         if let Some(running) = self.maybe_running() {
             self.inner.stopping_since.get_or_init(|| running.clock.now());
+            running.is_stopping.store(true, Ordering::Relaxed);
         }
         self.inner.stopping.store(true, Ordering::Relaxed);
         self.transfer_leadership(Cause::Shutdown).await

@@ -6,13 +6,12 @@ use std::time::Duration;
 use crate::raft::peers::capacity::Capacity;
 use crate::telemetry::{HealthIssue, StateGauges};
 
-use crate::raft::fault::Fault;
+use crate::quorum::{ALIVE_FOR, Ability, Fault};
 use crate::raft::health::diagnosis::Finding;
 use crate::raft::health::members::{MemberStatus, Role, members, target_voters};
 use crate::raft::leader::upgrade::UpgradePhase;
 use crate::raft::node::running::Running;
 use crate::raft::node::state::{NodeState, Phase};
-use crate::raft::peers::followers::ALIVE_FOR;
 use crate::raft::peers::table::PeerTable;
 
 /// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
@@ -89,15 +88,13 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
     let is_removed = has(&troubles, &[HealthIssue::Removed]);
     let mut members = members(running, &metrics);
     members.retain(|member| !is_removed || member.id != running.identity.node);
-    let voters = members.iter().filter(|member| member.voter).count();
-    let up: Vec<u64> =
-        members.iter().filter(|it| it.voter && it.follows()).map(|it| it.id).collect();
+    let quorum = running.quorum(&metrics);
     let is_lost =
         |member: &MemberStatus| !member.reachable && Some(member.id) == metrics.current_leader;
     let is_led = !members.iter().any(is_lost)
         && running.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
     // Health issues allow time for an election, which only a quorum can hold.
-    let has_quorum = (is_led || up.len() > voters / 2) && !has(&troubles, LEADERLESS);
+    let has_quorum = (is_led || quorum.ability() >= Ability::Elect) && !has(&troubles, LEADERLESS);
     for member in members.iter_mut().filter(|it| !has_quorum && it.voter && is_lost(it)) {
         member.role = Role::Follower;
     }
@@ -117,25 +114,11 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
         memory: running.capacity().if_limited(),
         healthy,
         voters_wanted: target_voters(running, &metrics) as u64,
-        failure_tolerance: if healthy { failure_tolerance(running, &up, voters) as u64 } else { 0 },
+        failure_tolerance: if healthy { quorum.failure_tolerance() as u64 } else { 0 },
         troubles,
         members,
         ..ClusterStatus::default()
     }
-}
-
-/// How many of the voters that are `up` may fail. The rest need a quorum with working links, and a
-/// leader with disk space for pushes.
-fn failure_tolerance(running: &Running, up: &[u64], voters: usize) -> usize {
-    let has_space = |id: u64| {
-        if id == running.identity.node {
-            running.disk_space.check().is_ok()
-        } else {
-            !running.peer_table.is_disk_full(id)
-        }
-    };
-    let spare_leaders = up.iter().filter(|id| has_space(**id)).count().saturating_sub(1);
-    running.peer_table.links.failure_tolerance(up, voters / 2 + 1).min(spare_leaders)
 }
 
 /// The status of a replica that is starting or fenced.
@@ -164,7 +147,7 @@ fn stored_members(state: &NodeState, peers: &PeerTable) -> Vec<MemberStatus> {
         let voter = membership.voter_ids().any(|voter| voter == id);
         let processes = || peers.iter().filter(|peer| peer.node == id);
         let is_me = id == state.identity.node;
-        let own_fault = is_me.then(|| Fault::from_report(&state.wait_reason())).flatten();
+        let own_fault = is_me.then(|| state.fault());
         let reachable = is_me || processes().next().is_some();
         let fault = if reachable { Fault::Stopped } else { Fault::Unreachable };
         MemberStatus {
@@ -176,6 +159,7 @@ fn stored_members(state: &NodeState, peers: &PeerTable) -> Vec<MemberStatus> {
             reachable,
             fault: own_fault
                 .or_else(|| processes().all(|peer| peer.incarnation == 0).then_some(fault)),
+            evidence: None,
             since: None,
             detail: String::new(),
             match_index: None,

@@ -2,8 +2,8 @@
 
 use tokio::time::Instant;
 
+use crate::quorum::Fault;
 use crate::raft::error::Unavailable;
-use crate::raft::fault::Fault;
 use crate::raft::health::members::members;
 use crate::raft::health::{SILENCE_MAX, current_issues, explain};
 use crate::raft::node::running::Running;
@@ -43,8 +43,9 @@ fn despite_quorum(
     let members = members(running, &metrics);
     let member = |id| members.iter().find(|member| member.id == id);
     let stalled = |cause: &str| Some(Unavailable::Stalled(format!("{cause}; {detail}")));
-    if let Some(fault @ (Fault::DiskWrites | Fault::DiskReads | Fault::Link | Fault::Lag)) =
-        member(metrics.id).and_then(|me| me.fault)
+    if let Some(
+        fault @ (Fault::DiskWrites | Fault::DiskReads | Fault::Link | Fault::Connect | Fault::Lag),
+    ) = member(metrics.id).and_then(|me| me.fault)
     {
         return stalled(fault.text());
     }

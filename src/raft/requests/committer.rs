@@ -6,7 +6,6 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use openraft::async_runtime::WatchReceiver;
 use openraft::errors::decompose::DecomposeResult as _;
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
@@ -22,6 +21,7 @@ use crate::group::{
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::internal::v1;
+use crate::quorum::{Ability, Fault};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer};
@@ -219,9 +219,12 @@ impl Committer {
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let members =
-            Arc::clone(&self.core.raft.server_metrics().borrow_watched().membership_config);
-        let is_full = self.core.peer_table.is_quorum_full(self.core.me, members.membership());
+        let quorum =
+            self.core.peer_table.has_full_disk().then(|| self.core.quorum(&self.core.metrics()));
+        let full = quorum.filter(|it| it.support(self.core.me) == Ability::Commit);
+        let is_full = full.is_some();
+        let may_recover =
+            full.is_some_and(|it| it.is_majority(|it| it.fault != Some(Fault::Space)));
         let reservations =
             waiting.iter().map(|w| self.core.disk_space.try_reserve_for(&w.mutation, is_full));
         let reservations: Vec<_> = reservations.collect();
@@ -233,9 +236,7 @@ impl Committer {
         let result_for = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
             // A voter that has space is down, and may return in time.
-            Err(_) if is_full && !self.core.peer_table.is_majority_full(members.membership()) => {
-                Some(MutationResult::Retry { proposed: false })
-            }
+            Err(_) if may_recover => Some(MutationResult::Retry { proposed: false }),
             Err(full) => Some(MutationResult::Decided(Err(full))),
         };
         let results = reservations.into_iter().filter_map(result_for).collect();

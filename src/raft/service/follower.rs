@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{Bug, bug};
 use crate::pb::internal::v1;
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::leader::contact::{self, LeaderContact};
 use crate::raft::log::backpressure::{
     Unacknowledged, WAITING_APPENDS_MAX, make_room, wait_for_capacity,

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::group::decode_mutations;
 use crate::pb::internal::v1;
 use crate::pb::internal::v1::change_members_request::Change;
-use crate::pb::links::{CheckRequest, CheckResponse, Fault};
+use crate::pb::links::{CheckRequest, CheckResponse};
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::log::sample::Sample;
@@ -135,16 +135,9 @@ impl Service {
         let running = self.admit(route)?;
         let members = running.metrics().membership_config;
         if members.get_node(&route.from).is_some() {
-            let fault = |id: u64| {
-                Some((id, Fault::try_from(*request.faults.get(&id)?).unwrap_or_default()))
-            };
-            let faults = members.nodes().filter_map(|(id, _)| fault(*id)).collect();
-            running
-                .peer_table
-                .links
-                .record(route.from, View { faults, slow_disk: request.slow_disk });
+            running.peer_table.links.record(route.from, View::from_pb(request));
         }
-        Ok(CheckResponse {})
+        Ok(CheckResponse { view: running.peer_table.links.to_pb(running.me) })
     }
 
     pub(crate) fn append(
@@ -265,7 +258,12 @@ impl Service {
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
             running.peers.record_address(*node_id, address);
         }
-        let change = MembershipRequest { change, by_operator: route.from == 0, keep: request.keep };
+        let change = MembershipRequest {
+            change,
+            by_operator: route.from == 0,
+            keep: request.keep,
+            force: request.force,
+        };
         let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
             0 => running.members.change(change, Instant::now() + timeout).await,

@@ -112,8 +112,11 @@ impl Joiner<'_> {
         let mut has_response = false;
         for (address, label) in self.targets() {
             let call = running.peers.call(0, JOIN_TIMEOUT);
-            let request =
-                v1::ChangeMembersRequest { change: Some(change.clone()), label, keep: vec![] };
+            let request = v1::ChangeMembersRequest {
+                change: Some(change.clone()),
+                label,
+                ..Default::default()
+            };
             let send = |peer: &dyn Peer| peer.change_members(call, request);
             let response = running.peers.request(&address, Lane::Control, send).await;
             // A rejection is more informative than a connection error, so keep it.

@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
+use crate::quorum::Fault;
 use crate::raft::error::Unavailable;
-use crate::raft::fault::Fault;
 use crate::raft::peers::followers::is_member_alive;
 use crate::raft::replica::read::Consistency;
 use crate::raft::replica::{MemberChange, Replica};

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{PEER_LOOKUP_GRACE, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT, PEER_NAMES_MAX};
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::runtime::watch;
 
@@ -252,7 +252,7 @@ mod tests {
         let resolver = Resolver::with_lookup(Arc::new(move |_, done| done(next())));
         assert_eq!(resolver.usable(NAME).await, Ok(at(1)));
         let failure = resolver.current(NAME, PEER_LOOKUP_TIMEOUT).await.unwrap_err();
-        assert_eq!(Fault::from_call_error(&failure.to_string()), Fault::Dns);
+        assert_eq!(resolver.failure(NAME), Some(failure));
         assert_eq!(resolver.usable(NAME).await, Ok(at(1)));
     }
 

@@ -11,6 +11,7 @@ use std::fmt;
 use bytes::Bytes;
 
 use crate::group::Outcome;
+use crate::quorum::majority;
 use crate::telemetry::trace::Context;
 
 openraft::declare_raft_types!(
@@ -112,7 +113,8 @@ impl fmt::Display for NodeId {
 
 /// Whether more than half of the voters satisfy `counts`. A joint configuration counts as one set.
 pub(super) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
-    membership.voter_ids().filter(|id| counts(*id)).count() * 2 > membership.voter_ids().count()
+    membership.voter_ids().filter(|id| counts(*id)).count()
+        >= majority(membership.voter_ids().count())
 }
 
 /// A member's name, or its node id if it is not a member.

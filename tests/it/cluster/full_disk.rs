@@ -60,3 +60,24 @@ fn leadership_moves_off_a_filling_disk() {
     load.wait_for_writes(SOME);
     load.finish().verify("the leader's disk fills up", &cluster, THREE);
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_voter_without_inodes_is_full_and_only_force_removes_another() {
+    let Some(disk) = Disk::new(64) else { return skip("root and loop mounts") };
+    let mut cluster =
+        Cluster::new(THREE, &["--limits.disk-free-bytes=8MiB", "--web.enable-admin-api"]);
+    cluster.place_data_in("g3", &disk.dir);
+    cluster = cluster.bootstrap();
+    assert!(
+        (0..1_000_000).any(|n| std::fs::write(disk.dir.join(format!("empty-{n}")), "").is_err())
+    );
+    let leader = cluster.leader_among(&["g1", "g2"]);
+    cluster.until_member(leader, "g3", "cause", "space");
+    let remove =
+        format!("/api/v1/admin/member/remove?member={}", if leader == "g1" { "g2" } else { "g1" });
+    let rejected = cluster.server(leader).send("PUT", &remove, "");
+    assert!(rejected.text().contains("pushes would depend on"), "{}", rejected.text());
+    cluster.push(leader, "job/after", "a 1\n");
+    assert_eq!(cluster.server(leader).send("PUT", &format!("{remove}&force=true"), "").status, 200);
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::ctl::{ctl, stdout_text};
+use crate::ctl::{ctl, ctl_fails, stdout_text};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::WAIT_TIMEOUT;
@@ -155,4 +155,43 @@ fn full_disks_keep_serving_deletes_and_scrapes_under_a_new_leader() {
     }
     disk(&cluster, follower).on("hang");
     cluster.until_member(others(follower)[0], follower, "cause", "disk");
+}
+
+#[test]
+#[ignore = "slow"]
+fn blocked_new_connections_cost_the_tolerance_but_no_push_at_the_leader() {
+    let cluster = Cluster::start_with_links(THREE, &[]);
+    assert_recovers(&cluster);
+    let leader = cluster.leader();
+    cluster.links().reject_connections();
+    for name in others(leader) {
+        assert!(cluster.until_unready(name).contains("new connections fail"));
+        cluster.until_member(leader, name, "cause", "link");
+    }
+    assert_eq!(cluster.status(leader)["failure_tolerance"], 0);
+    cluster.push(leader, "job/during", "a 1\n");
+    cluster.links().heal();
+    assert_recovers(&cluster);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_voter_is_not_removed_beside_a_very_slow_or_hung_disk() {
+    let (cluster, _library) = with_disk_faults();
+    let leader = cluster.leader();
+    let (followers, at) = (others(leader), cluster.web_address(leader));
+    for (mode, fault, why) in
+        [("slow 4000", "disk_slow", "--force"), ("hang", "disk_writes", "lose its quorum")]
+    {
+        disk(&cluster, followers[0]).on(mode);
+        eventually(2 * WAIT_TIMEOUT, fault, || {
+            (cluster.member(leader, followers[0], "evidence")["fault"] == fault).then_some(())
+        });
+        assert_eq!(cluster.status(leader)["failure_tolerance"], 0);
+        let words = ["member", "remove", followers[1], "--endpoint", &at, "--dry-run"];
+        let rejection = ctl_fails(1, &words);
+        assert!(rejection.contains(why), "{rejection}");
+        assert_eq!(ctl_fails(1, &words[..5]), rejection);
+    }
+    disk(&cluster, followers[0]).off();
 }

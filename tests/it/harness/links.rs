@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::support::proxy::{Proxy, relay};
@@ -23,6 +23,7 @@ struct Inner {
     cut: Mutex<BTreeSet<(String, String)>>,
     /// The size of the largest chunk that crosses a cut link.
     spared_bytes: AtomicUsize,
+    rejects_connections: AtomicBool,
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
@@ -53,8 +54,14 @@ impl Links {
         self.inner.spared_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    /// Closes new connections, and keeps open ones.
+    pub(crate) fn reject_connections(&self) {
+        self.inner.rejects_connections.store(true, Ordering::Relaxed);
+    }
+
     /// Restores all links, and closes the connections that have lost data.
     pub(crate) fn heal(&self) {
+        self.inner.rejects_connections.store(false, Ordering::Relaxed);
         self.inner.cut.lock().unwrap().clear();
         for stream in self.inner.broken.lock().unwrap().drain(..) {
             drop(stream.shutdown(Shutdown::Both));
@@ -69,6 +76,9 @@ impl Links {
 
     /// Forwards one connection to replica `name`, which listens at `to`.
     fn serve(&self, client: &TcpStream, from: SocketAddr, name: &str, to: SocketAddr) {
+        if self.inner.rejects_connections.load(Ordering::Relaxed) {
+            return;
+        }
         // The calling replica is resolved only once a link is cut.
         let (caller, proxy_addr) = (OnceLock::new(), client.local_addr().unwrap());
         let is_cut = |to_server: bool, bytes: usize| {

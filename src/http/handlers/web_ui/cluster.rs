@@ -3,7 +3,8 @@
 use std::mem::take;
 
 use super::display::count_with_noun;
-use crate::raft::{ClusterStatus, Fault, MemberStatus, Role};
+use crate::quorum::Fault;
+use crate::raft::{ClusterStatus, MemberStatus, Role};
 
 #[derive(askama::Template)]
 #[template(path = "page/cluster.html")]

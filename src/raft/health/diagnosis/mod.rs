@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use crate::raft::fault::Fault;
+use crate::quorum::{Ability, Evidence, Fault, Quorum, majority};
 use crate::raft::leader::latency::SLOW;
 use crate::raft::node::messages;
 use crate::raft::peers::capacity::Capacity;
@@ -119,6 +119,18 @@ impl HealthInputs {
     pub(super) fn own_fault(&self) -> Option<Fault> {
         self.members.iter().find(|member| member.id == self.me)?.fault
     }
+
+    /// The members with their faults under the present leader. That this replica cannot call the leader
+    /// is an issue of its own.
+    pub(super) fn quorum(&self) -> Quorum {
+        let evidence = |it: &MemberStatus| {
+            let fault = it.fault.filter(|fault| {
+                it.id != self.me || !(fault.is_silence() || *fault == Fault::Stopped)
+            });
+            Evidence { id: it.id, is_voter: it.voter, fault, ..Evidence::default() }
+        };
+        Quorum { leader: None, members: self.members.iter().map(evidence).collect() }
+    }
 }
 
 /// Returns the health issues, worst first. A missing leader is tolerated for `grace`, since an election
@@ -161,7 +173,7 @@ pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
         )),
         DiskState::FullEverywhere => findings.push(Finding::new(
             HealthIssue::NoRoom,
-            if (1..=voters(inputs).count() / 2).contains(&following(inputs)) {
+            if (1..majority(voters(inputs).count())).contains(&following(inputs)) {
                 format!(
                     "too few voters have free disk space for pushes: {}",
                     describe_voters(inputs)
@@ -198,7 +210,7 @@ fn own_stall(fault: Fault) -> Option<Finding> {
         Fault::DiskWrites | Fault::DiskReads => {
             (HealthIssue::DiskStalled, "cannot use its disk", "check its volume, or replace it")
         }
-        Fault::Link => {
+        Fault::Link | Fault::Connect => {
             (HealthIssue::Behind, "cannot exchange log entries with the leader", LINK_REMEDY)
         }
         Fault::Lag => (
@@ -206,7 +218,12 @@ fn own_stall(fault: Fault) -> Option<Finding> {
             "is behind the leader",
             "check the load on its disk, and the network path to it",
         ),
-        Fault::Unreachable | Fault::Dns | Fault::Space | Fault::Stopped => return None,
+        Fault::Unreachable
+        | Fault::Dns
+        | Fault::Space
+        | Fault::Stopped
+        | Fault::DiskSlow
+        | Fault::Latency => return None,
     };
     Some(Finding::new(issue, format!("this replica {what}: {}", fault.text()), remedy))
 }
@@ -252,18 +269,10 @@ fn following(inputs: &HealthInputs) -> usize {
     voters(inputs).filter(|member| member.follows()).count()
 }
 
-/// How many voters can help to commit an entry. Two cases count because they are issues of their own:
-/// too many full disks, and that this replica cannot call the leader.
-fn committing(inputs: &HealthInputs) -> usize {
-    let commits = |member: &&MemberStatus| match member.fault {
-        None | Some(Fault::DiskReads) => true,
-        Some(Fault::Space) => inputs.disk == DiskState::FullEverywhere,
-        Some(Fault::Unreachable | Fault::Dns | Fault::Stopped) => {
-            member.reachable && member.id == inputs.me
-        }
-        Some(Fault::Link | Fault::Lag | Fault::DiskWrites) => false,
-    };
-    voters(inputs).filter(commits).count()
+/// Whether the voters can commit an entry. Too many full disks are an issue of their own.
+fn can_commit(inputs: &HealthInputs) -> bool {
+    let is_full = inputs.disk == DiskState::FullEverywhere;
+    inputs.quorum().ability() >= if is_full { Ability::Commit } else { Ability::AcceptPushes }
 }
 
 /// Summarizes for a client why its request found no quorum: no error details, and no remedy.
@@ -299,15 +308,13 @@ fn voters_reachable(inputs: &HealthInputs) -> String {
 
 /// The finding that explains why no push can be committed, if that is the case.
 fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
-    let quorum = voters(inputs).count() / 2 + 1;
-    let lacks_quorum = committing(inputs) < quorum;
     // Voters that respond but accept no entries can still elect a leader.
-    let responds = |m: &&MemberStatus| !matches!(m.fault, Some(Fault::Unreachable | Fault::Dns));
-    let responding = voters(inputs).filter(responds).count();
+    let responding = voters(inputs).filter(|it| !it.fault.is_some_and(Fault::is_silence)).count();
+    let is_certain = responding >= majority(voters(inputs).count());
     let silent = inputs.leaderless_for > grace;
     let stuck = inputs.uncommitted > inputs.commit_timeout;
     let summary = describe_voters(inputs);
-    if lacks_quorum && (silent || stuck || responding >= quorum) {
+    if !can_commit(inputs) && (silent || stuck || is_certain) {
         let remedy = remedy(inputs, "`quorumgate recover` continues without them");
         return Some(Finding::new(HealthIssue::NoQuorum, format!("no quorum: {summary}"), remedy));
     }
@@ -315,7 +322,12 @@ fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
     if silent {
         let remedy =
             if inputs.recovery_hint.is_empty() { check_logs } else { &inputs.recovery_hint };
-        return Some(Finding::new(HealthIssue::NoLeader, format!("no leader: {summary}"), remedy));
+        let links: String = inputs.broken_links.iter().flat_map(|link| ["; ", link]).collect();
+        return Some(Finding::new(
+            HealthIssue::NoLeader,
+            format!("no leader: {summary}{links}"),
+            remedy,
+        ));
     }
     if stuck {
         let text = format!("nothing is committed, although entries are pending: {summary}");

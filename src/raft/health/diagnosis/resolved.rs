@@ -5,11 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::health::SILENCE_MAX;
 use crate::telemetry::HealthIssue;
 
-use super::{BEHIND_MAX, DiskState, HealthInputs, MemberStatus, committing, voters};
+use super::{BEHIND_MAX, DiskState, HealthInputs, MemberStatus, can_commit, voters};
 
 /// The members whose own reports raise an issue. Only their later reports can clear it.
 pub(in crate::raft::health) fn reporters(
@@ -37,9 +37,7 @@ pub(in crate::raft::health) fn is_resolved(
     let has_leader = inputs.leader.is_some() && inputs.leaderless_for <= SILENCE_MAX;
     let reaches_leader =
         has_leader && inputs.members.iter().any(|m| Some(m.id) == inputs.leader && m.reachable);
-    let commits = has_leader
-        && committing(inputs) > voters(inputs).count() / 2
-        && inputs.uncommitted <= SILENCE_MAX;
+    let commits = has_leader && can_commit(inputs) && inputs.uncommitted <= SILENCE_MAX;
     match issue {
         HealthIssue::Failed | HealthIssue::Removed | HealthIssue::NoCluster => true,
         HealthIssue::ForeignReplica => inputs.foreign.is_empty(),

@@ -16,6 +16,7 @@ fn member(number: u64) -> MemberStatus {
         voter: true,
         reachable: true,
         fault: None,
+        evidence: None,
         since: None,
         detail: String::new(),
         match_index: Some(9),

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
+use crate::quorum::majority;
 use crate::raft::node::reason::{
     Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
 };
@@ -122,7 +123,7 @@ pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a Pee
         peer.contradicts || conflicting.clone().any(follows)
     };
     let opposed = with_leader.filter(is_opposed).filter(|peer| voters.contains(&peer.node));
-    (opposed.count() * 2 > voters.len()).then_some(other)
+    (opposed.count() >= majority(voters.len())).then_some(other)
 }
 
 /// The members whose membership is at least as new as this replica's.
@@ -156,7 +157,7 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let needs_all = !round.responding_members().any(PeerInfo::is_running)
         && membership.voter_ids().any(is_awaited);
     let count = |voters: &BTreeSet<u64>| {
-        let needed = if needs_all { voters.len() } else { voters.len() / 2 + 1 };
+        let needed = if needs_all { voters.len() } else { majority(voters.len()) };
         let confirmed = voters.intersection(&present).filter(|id| !needs_all || has_read(**id));
         (confirmed.count(), needed - usize::from(voters.contains(&me.node)))
     };

@@ -3,6 +3,7 @@
 //! Raft notices neither faulty memory nor an entry id that an old copy of a leader's disk has reused.
 //! If no quorum agrees, no replica gives up its disk, because otherwise all of them might.
 
+use crate::quorum::majority;
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::round::ProbeRound;
 
@@ -17,7 +18,7 @@ pub(super) fn outvoted(round: &ProbeRound) -> Option<&PeerInfo> {
         let voters = me.deciding_voters(other);
         let agrees = |node: &u64| *node == other.node || other.agrees_with.contains(node);
         // A replica that lags behind the point of divergence agrees with both sides.
-        voters.iter().filter(|node| agrees(node) && differs(node)).count() * 2 > voters.len()
+        voters.iter().filter(|node| agrees(node) && differs(node)).count() >= majority(voters.len())
     };
     round.responding_members().filter(|peer| differs(&peer.node)).find(has_quorum)
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::clients::{Client, History};
 use super::nemesis::is_leader;
 use super::net::NetConditions;
+use super::partial::TIMING;
 use super::world::{NODES, World};
 use super::{FORMING, is_healthy, simulated, until};
 use crate::storage::power::CrashKind;
@@ -34,6 +35,34 @@ fn distant_replicas_soon_elect_a_stable_leader() {
             panic!("{}", failure.report());
         }
     }
+}
+
+#[test]
+fn a_round_trip_above_the_election_timeout_slows_pushes_and_is_reported() {
+    if let Err(failure) = simulated(1, raise_latency) {
+        panic!("{}", failure.report());
+    }
+}
+
+async fn raise_latency(world: World) -> Result<(), Vec<String>> {
+    let world = world.with_cluster(NODES, TIMING);
+    (0..NODES).for_each(|index| world.start(index));
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    tokio::time::sleep(SETTLING).await;
+    let elected = leader(&world);
+    world
+        .net
+        .set_conditions(NetConditions { latency_ms: Some((195, 205)), ..NetConditions::default() });
+    let mut client = Client::new(world.clone(), History::default(), 1);
+    for index in 0..NODES {
+        tokio::time::sleep(2 * IDLE_TIME).await;
+        assert!(client.push_new_group(index, PUSH_MAX).await, "{index}");
+        let status = world.replica(index).unwrap().0.status();
+        assert!(status.healthy && status.failure_tolerance == 0, "{status:?}");
+        assert!(status.troubles[0].text.contains("--cluster.election-timeout"), "{status:?}");
+    }
+    assert_eq!(leader(&world), elected);
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }
 
 async fn lose_leader(world: World) -> Result<(), Vec<String>> {

@@ -49,7 +49,7 @@ use run_log::{RunLog, log_event};
 pub(crate) use runtime::Runtime;
 use world::{NODES, World};
 
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::replica::Replica;
 use crate::telemetry::HealthIssue;
 

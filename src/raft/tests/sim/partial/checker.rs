@@ -11,7 +11,7 @@ use super::super::run_log::log_event;
 use super::super::world::World;
 use super::case::{Case, Kind, MTU, Target, leader, term};
 use crate::group::{Change, GroupingKey, Outcome};
-use crate::raft::fault::Fault;
+use crate::quorum::Fault;
 use crate::raft::replica::status::ClusterStatus;
 use crate::storage::power::CrashKind;
 use crate::telemetry::HealthIssue;

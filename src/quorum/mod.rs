@@ -1,0 +1,17 @@
+//! What a set of voters can do, given the evidence about each member. Pure.
+//!
+//! The server collects a [`Quorum`] from its probes, and the tools build the same value from the API.
+//! No other code decides whether a voter counts, or how many are a majority.
+
+mod api;
+mod fault;
+mod history;
+mod model;
+mod operations;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use fault::{Ability, Fault};
+pub(crate) use history::{History, STEADY_AFTER};
+pub(crate) use model::{ALIVE_FOR, Evidence, Quorum, majority};
+pub(crate) use operations::Objection;
