@@ -19,10 +19,16 @@ pub(crate) enum Defect {
     HungSync,
     HungReads,
     FullDisk,
-    /// All links of the affected replicas drop large packets.
+    /// All links of the affected replicas drop large packets or new connections.
     Links,
     /// Only the link between the two affected followers does.
     FollowerLink,
+    /// The affected replica can be called, but cannot call.
+    Calls,
+    /// The affected follower catches up over a slow link.
+    SlowLink,
+    /// The affected disks were restored, and the operator has followed the advice.
+    Restored,
     Dns,
 }
 
@@ -33,13 +39,18 @@ impl Defect {
             Defect::HungSync | Defect::HungReads => Some("disk"),
             Defect::FullDisk => Some("space"),
             Defect::Links => Some("link"),
-            Defect::SlowSync(_) | Defect::FollowerLink | Defect::Dns => None,
+            Defect::Calls => Some("unreachable"),
+            Defect::SlowLink
+            | Defect::Restored
+            | Defect::SlowSync(_)
+            | Defect::FollowerLink
+            | Defect::Dns => None,
         }
     }
 
     /// Whether the cluster must tolerate as many failures as without it.
     pub(crate) fn keeps_tolerance(self) -> bool {
-        matches!(self, Defect::SlowSync(_) | Defect::Dns)
+        matches!(self, Defect::SlowSync(_) | Defect::SlowLink | Defect::Restored | Defect::Dns)
     }
 }
 

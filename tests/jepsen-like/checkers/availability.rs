@@ -1,5 +1,5 @@
 //! While a majority can write and exchange log entries, its replicas serve within 10 s of any fault.
-//! A slow disk causes no election, and prevents none.
+//! A slow disk or link causes no election, and prevents none.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,8 +28,8 @@ fn needless_election(case: &Case<'_>, audit: &Audit) -> Option<String> {
     let samples = case.evidence.status_samples.iter();
     let during = samples.filter(|sample| (audit.from..audit.to).contains(&sample.at));
     let terms: BTreeSet<u64> = during.map(|sample| sample.term).collect();
-    (matches!(audit.defect, Defect::SlowSync(_)) && terms.len() > 1)
-        .then(|| format!("a slow disk caused elections, in the terms {terms:?}"))
+    (matches!(audit.defect, Defect::SlowSync(_) | Defect::SlowLink) && terms.len() > 1)
+        .then(|| format!("a slow link or a slow disk caused elections, in the terms {terms:?}"))
 }
 
 /// The workload must get a write and a scrape through within the limit, and see no failure after it.

@@ -31,7 +31,9 @@ fn wrong_view(audit: &Audit, at: &str, view: &View) -> Option<String> {
         (None, false) if !is_exempt(at) => return Some(format!("{at} is still ready")),
         _ => {}
     }
-    for member in audit.views.keys().filter(|member| !is_exempt(member)) {
+    // A replica that cannot call the others cannot know their health.
+    let is_blind = audit.defect == Defect::Calls && audit.cause_of(at).is_some();
+    for member in audit.views.keys().filter(|member| !is_exempt(member) && !is_blind) {
         for (signal, causes) in [("`ctl status`", &view.status), ("the metric", &view.metric)] {
             let shown = causes.get(member).map_or("none", String::as_str);
             let real = audit.cause_of(member).unwrap_or("none");

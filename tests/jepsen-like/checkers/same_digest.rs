@@ -40,13 +40,15 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 
 /// Describes two samples from the run that have different digests at one index.
 fn fork(case: &Case<'_>) -> Option<String> {
-    let mut known: BTreeMap<u64, (&str, &str)> = BTreeMap::new();
+    // A recovered cluster hashes with another key.
+    let mut known: BTreeMap<(&str, u64), (&str, &str)> = BTreeMap::new();
     for sample in &case.evidence.status_samples {
         let checkpoint =
             sample.checkpoint.as_ref().map(|(index, digest)| (*index, digest.as_str()));
         let digests = [(sample.applied, sample.digest.as_str())].into_iter().chain(checkpoint);
         for (index, digest) in digests.filter(|(_, digest)| !digest.is_empty()) {
-            let (replica, first) = *known.entry(index).or_insert((&sample.replica, digest));
+            let (replica, first) =
+                *known.entry((&sample.cluster, index)).or_insert((&sample.replica, digest));
             if first != digest {
                 return Some(format!(
                     "at index {index} {replica} had {first}, {} had {digest}",

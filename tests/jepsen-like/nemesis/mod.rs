@@ -2,6 +2,7 @@
 //! nemesis injects it, verifies that it took effect, and heals it.
 
 mod candidate;
+mod catch_up;
 mod cgroups;
 mod clock;
 mod connections;
@@ -11,7 +12,7 @@ mod disks;
 mod kill;
 mod member;
 pub(crate) mod mixed;
-mod network;
+pub(crate) mod network;
 pub(crate) mod operator;
 mod overload;
 pub(crate) mod partition;
@@ -19,6 +20,7 @@ mod pause;
 pub(crate) mod power;
 mod proxy;
 mod read;
+mod restore;
 mod rolling;
 mod rotate;
 pub(crate) mod runaway;
@@ -40,7 +42,7 @@ use crate::replica::StepId;
 use crate::world::{Setup, World};
 use connections::{RefuseFollower, ResetConnections};
 use delete_dir::DeleteDataDir;
-use network::Degrade;
+use network::{Degrade, Dropped};
 use operator::OperatorAction;
 use partition::Split;
 use targets::{Role, Selector};
@@ -71,8 +73,12 @@ pub(crate) enum Fault {
     Overload,
     /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
     Network { target: Selector, shape: Shape },
-    /// Peer links drop large packets.
-    Mtu { target: Selector },
+    /// Peer links drop some packets.
+    Filter { target: Selector, dropped: Dropped },
+    /// A follower catches up over a slow link with a deep queue.
+    SlowCatchUp { target: Selector, delay_ms: u64 },
+    /// This many disks are restored from snapshots that were taken `apart_ms` apart.
+    Restore { disks: usize, apart_ms: u64 },
     /// DNS lookups fail.
     DnsError { target: Selector },
     /// DNS lookups hang.
@@ -192,6 +198,7 @@ pub(crate) trait Nemesis {
 
 impl Fault {
     /// Creates the nemesis for this fault. `holder` is the number of its step.
+    #[expect(clippy::too_many_lines, reason = "one arm for each fault")]
     pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
         use targets::Targets;
         let hit = |target: &Selector| Targets::new(*target, holder);
@@ -229,7 +236,13 @@ impl Fault {
             Fault::HungReads { target } => preloaded(target, "hang-reads"),
             Fault::DnsError { target } => preloaded(target, "dns-fail"),
             Fault::HungDns { target } => preloaded(target, "dns-hang"),
-            Fault::Mtu { target } => Box::new(network::Mtu(hit(target))),
+            Fault::Filter { target, dropped } => Box::new(network::Filter(hit(target), *dropped)),
+            Fault::SlowCatchUp { target, delay_ms } => {
+                Box::new(catch_up::SlowCatchUp(hit(target), *delay_ms))
+            }
+            &Fault::Restore { disks, apart_ms } => {
+                Box::new(restore::Restore { holder, disks, apart_ms, commands: 0 })
+            }
             Fault::SlowDisk { target, writes } => {
                 Box::new(cgroups::SlowDisk::new(hit(target), *writes))
             }
@@ -272,8 +285,13 @@ impl Fault {
             Fault::HungSync { .. } | Fault::HungDisk { .. } => Defect::HungSync,
             Fault::HungReads { .. } => Defect::HungReads,
             Fault::FullDisk { .. } => Defect::FullDisk,
-            Fault::Mtu { target } if target.role == Role::TwoFollowers => Defect::FollowerLink,
-            Fault::Mtu { .. } => Defect::Links,
+            Fault::SlowCatchUp { .. } => Defect::SlowLink,
+            Fault::Restore { .. } => Defect::Restored,
+            Fault::Filter { dropped: Dropped::OutboundCalls, .. } => Defect::Calls,
+            Fault::Filter { target, .. } if target.role == Role::TwoFollowers => {
+                Defect::FollowerLink
+            }
+            Fault::Filter { .. } => Defect::Links,
             Fault::DnsError { .. } | Fault::HungDns { .. } => Defect::Dns,
             _ => return None,
         })

@@ -1,6 +1,8 @@
-//! Degrades peer links: delay, loss, duplication, reordering, throttling, a wrong MTU and resets.
+//! Degrades peer links: delay, loss, duplication, reordering, throttling, packet filters and resets.
 
 use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
@@ -50,10 +52,37 @@ impl Nemesis for Degrade {
     }
 }
 
-/// Drops large packets on the links between the targets, or on all links of a single target.
-pub(super) struct Mtu(pub(super) Targets);
+/// What a [`Filter`] drops.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Dropped {
+    LargePackets,
+    NewConnections,
+    NewInbound,
+    NewOutbound,
+    OutboundCalls,
+}
 
-impl Nemesis for Mtu {
+impl Dropped {
+    fn cuts(self, target: usize, other: usize) -> Vec<Cut> {
+        let (outbound, inbound) = ((target, other), (other, target));
+        let new = |(from, to)| Cut::NewConnections { from, to };
+        match self {
+            Dropped::LargePackets => {
+                [outbound, inbound].map(|(from, to)| Cut::LargePackets { from, to }).into()
+            }
+            Dropped::NewConnections => vec![new(outbound), new(inbound)],
+            Dropped::NewInbound => vec![new(inbound)],
+            Dropped::NewOutbound => vec![new(outbound)],
+            Dropped::OutboundCalls => vec![Cut::Calls { from: target, to: other }],
+        }
+    }
+}
+
+/// Drops some packets on the links between the targets, or on all links of a single target.
+pub(super) struct Filter(pub(super) Targets, pub(super) Dropped);
+
+impl Nemesis for Filter {
     fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         if let Some(missing) = world.no_namespaces() {
             return Err(InjectError::Unsupported(missing.to_owned()));
@@ -61,8 +90,8 @@ impl Nemesis for Mtu {
         self.0.resolve(world)?;
         let on = &self.0.on;
         let others = if on.len() == 1 { (0..world.founders).collect() } else { on.clone() };
-        let links = on.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
-        let cuts: BTreeSet<Cut> = links.map(|(from, to)| Cut::LargePackets { from, to }).collect();
+        let cuts: BTreeSet<Cut> =
+            on.iter().flat_map(|a| others.iter().flat_map(|b| self.1.cuts(*a, *b))).collect();
         world.cut(self.0.holder, cuts.into_iter().collect())?;
         Ok(Affected::on(on.clone()))
     }

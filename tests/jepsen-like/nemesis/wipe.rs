@@ -84,11 +84,7 @@ impl Nemesis for OldDisk {
             .await_full_redundancy()
             .map_err(|_| format!("the others may not hold all that {name} would lose"))?;
         world.kill(self.hit.holder, &[number]);
-        world.wipe(number)?;
-        let disk = &world.replicas[number].disk;
-        tools::copy_dir(&disk.backup_path(), &disk.data())?;
-        // Sync as an operator would; otherwise a power cut leaves empty files.
-        tools::run("sync", &["-f", &disk.data().display().to_string()])?;
+        world.roll_back(number)?;
         Ok(format!("{name} was rolled back from index {now} to {}", self.copied_at))
     }
 

@@ -36,6 +36,10 @@ pub(crate) enum Cut {
     Link { from: usize, to: usize },
     /// Its packets of over 1,400 bytes, without an ICMP error. Needs namespaces.
     LargePackets { from: usize, to: usize },
+    /// Its new connections to the other. Needs namespaces.
+    NewConnections { from: usize, to: usize },
+    /// All its connections to the other, but not those that the other opens. Needs namespaces.
+    Calls { from: usize, to: usize },
     /// Traffic from clients to a replica.
     Clients { to: usize },
 }

@@ -96,6 +96,12 @@ impl Netns {
             Cut::LargePackets { from, to } => {
                 format!("{} meta length > 1400", self.rule(Cut::Link { from, to }))
             }
+            Cut::NewConnections { from, to } => {
+                format!("{} tcp flags syn", self.rule(Cut::Calls { from, to }))
+            }
+            Cut::Calls { from, to } => {
+                format!("{} tcp dport {PEER_PORT}", self.rule(Cut::Link { from, to }))
+            }
             Cut::Clients { to } => {
                 format!("clients oifname \"{}\" tcp dport {WEB_PORT}", self.port(to))
             }
@@ -149,7 +155,14 @@ impl Netns {
         let inside = |tool: &str, args: &[&str]| self.inside(replica, tool, args);
         if let Some(kilobits) = shape.kilobits {
             let rate = format!("{kilobits}kbit");
-            let bucket = ["rate", &rate, "burst", "16kb", "latency", "400ms"];
+            let bucket = [
+                "rate",
+                &rate,
+                "burst",
+                "16kb",
+                "latency",
+                if shape.deep_queue { "5s" } else { "400ms" },
+            ];
             inside("tc", &[&["qdisc", "add", "dev", "eth0", "root", "tbf"], &bucket[..]].concat())?;
         }
         if shape.duplicate_percent > 0 {

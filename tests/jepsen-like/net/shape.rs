@@ -13,6 +13,8 @@ pub(crate) struct Shape {
     pub(crate) reorder_percent: u64,
     pub(crate) duplicate_percent: u64,
     pub(crate) kilobits: Option<u64>,
+    /// Whether packets over that rate wait for seconds instead of being dropped.
+    pub(crate) deep_queue: bool,
     /// Flips a bit in each packet that starts a snapshot file.
     pub(crate) corrupt_snapshots: bool,
 }

@@ -93,6 +93,7 @@ const SHAPE: Shape = Shape {
     reorder_percent: 0,
     duplicate_percent: 0,
     kilobits: None,
+    deep_queue: false,
     corrupt_snapshots: false,
 };
 

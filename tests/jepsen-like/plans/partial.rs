@@ -2,6 +2,7 @@
 
 use super::{DEFAULTS, Plan, select};
 use crate::nemesis::Fault;
+use crate::nemesis::network::Dropped;
 use crate::nemesis::targets::Role;
 
 /// The target of each round.
@@ -45,7 +46,51 @@ pub(super) const ALL: &[Plan] = &[
         name: "partial-mtu",
         description: "links drop large packets, finally only between two followers",
         audits: 4,
-        fault: |r, round| Fault::Mtu { target: select(r, ROLES[round]) },
+        fault: |r, round| Fault::Filter {
+            target: select(r, ROLES[round]),
+            dropped: Dropped::LargePackets,
+        },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-firewall",
+        description: "links keep open connections and drop new ones",
+        audits: 4,
+        fault: |r, round| Fault::Filter {
+            target: select(r, ROLES[round]),
+            dropped: Dropped::NewConnections,
+        },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-one-way",
+        description: "one replica's new connections fail in one direction, and finally all its calls",
+        audits: 4,
+        fault: |r, round| Fault::Filter {
+            target: select(r, ROLES[round % 2]),
+            dropped: [Dropped::NewInbound, Dropped::NewOutbound, Dropped::OutboundCalls]
+                [round.min(2)],
+        },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-deep-queue",
+        description: "a follower catches up over links of 20 Mbit/s with deep queues",
+        audits: 2,
+        fault: |r, round| Fault::SlowCatchUp {
+            target: select(r, Role::Follower),
+            delay_ms: [0, 100][round],
+        },
+        ..AUDITED
+    },
+    Plan {
+        name: "partial-restore",
+        description: "one, two and all disks are restored from snapshots of different times",
+        audits: 4,
+        fault: |r, round| Fault::Restore {
+            disks: [1, 2, 7, 7][round],
+            apart_ms: [500, 500, 100, 6000][round] + r.below(300),
+        },
         ..AUDITED
     },
     Plan {

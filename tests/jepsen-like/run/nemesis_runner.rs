@@ -234,7 +234,8 @@ impl<'a> NemesisRunner<'a> {
 fn name(fault: &Fault) -> String {
     let json = serde_json::to_value(fault).unwrap();
     let targets = json["target"]["role"].as_str().or_else(|| json["split"].as_str());
-    let detail = ["failpoint", "part", "action"].iter().find_map(|key| json[key].as_str());
+    let detail =
+        ["failpoint", "part", "action", "dropped"].iter().find_map(|key| json[key].as_str());
     let words = [json["kind"].as_str(), targets, detail];
     words.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::checkers::Guarantee;
+use crate::nemesis::Fault;
 use crate::schedule::Schedule;
 use crate::workload::{Kind, WRITER_RETENTION};
 
@@ -41,6 +42,9 @@ pub(super) fn memory_limits(schedule: &Schedule) -> Vec<u64> {
 pub(super) fn flags(schedule: &Schedule, kind: Kind) -> Vec<String> {
     // Otherwise a replica with a runaway job would write snapshots without a pause.
     let factor = if memory_limits(schedule).is_empty() { 1 } else { 10 };
+    let needs_log =
+        schedule.steps.iter().any(|step| matches!(step.fault, Fault::SlowCatchUp { .. }));
+    let factor = if needs_log { 100 } else { factor };
     let entries = schedule.snapshot_entries.unwrap_or(factor * SNAPSHOT_ENTRIES);
     let mut flags = vec![
         format!("--storage.snapshot-entries={entries}"),

@@ -53,7 +53,7 @@ impl Certificates {
             .map_err(|err| format!("{name}: {err}"))
     }
 
-    pub(super) fn flags(&self, number: usize) -> [String; 3] {
+    pub(crate) fn flags(&self, number: usize) -> [String; 3] {
         let dir = self.dir.display();
         [("ca", "ca"), ("cert", "own"), ("key", "own")]
             .map(|(flag, file)| format!("--cluster.tls.{flag}-file={dir}/{number}.{file}"))

@@ -80,6 +80,15 @@ impl World {
         }
     }
 
+    /// Replaces a stopped replica's disk with its copy.
+    pub(crate) fn roll_back(&mut self, number: usize) -> Result<(), String> {
+        self.wipe(number)?;
+        let disk = &self.replicas[number].disk;
+        tools::copy_dir(&disk.backup_path(), &disk.data())?;
+        // Sync as an operator would; otherwise a power cut leaves empty files.
+        tools::run("sync", &["-f", &disk.data().display().to_string()]).map(drop)
+    }
+
     /// Takes a point-in-time copy of each disk, like a volume snapshot.
     pub(crate) fn copy_disks(&mut self, holder: StepId, numbers: &[usize]) -> Result<(), String> {
         numbers.iter().try_for_each(|number| {
