@@ -185,8 +185,8 @@ pub(super) enum Member {
     },
     /// Remove a member, whether or not it is running.
     ///
-    /// Fails if the remaining voters would have no quorum. The target voter count stays the same;
-    /// to scale down, use `ctl member keep`.
+    /// Fails if the remaining voters would have no quorum, or might stop accepting pushes. The target
+    /// voter count stays the same; to scale down, use `ctl member keep`.
     #[command(after_help = online(
         &["ctl member remove gate-3 --dry-run", "ctl member remove 5a0c6ae1f3b2d907"],
         &[],

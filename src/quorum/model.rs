@@ -102,11 +102,16 @@ impl Quorum {
             Some(fault) if fault.is_latent() && is_new => Ability::Elect,
             Some(fault) => fault.leaves(),
         };
-        // A voter that is catching up lags under any leader. Only the lag of all points to the leader.
-        let keeps_up = |it: &Evidence| Some(it.id) != self.leader && self.is_up(it);
-        let lag = self
-            .fault_of(voter)
-            .filter(|it| *it == Fault::Lag && (!is_new || self.voters().any(keeps_up)));
+        // A full disk explains a lag. A voter that is catching up lags under any leader, so only the lag
+        // of all points to the leader.
+        let lags = self.leader.and_then(|it| voter.links.get(&it)) == Some(&Fault::Lag)
+            && voter.fault != Some(Fault::Space);
+        let is_leaders_fault = || {
+            is_new
+                && self.ability_now() < Ability::Commit
+                && !self.voters().any(|it| Some(it.id) != self.leader && self.is_up(it))
+        };
+        let lag = (lags && !is_leaders_fault()).then_some(Fault::Lag);
         voter.fault.into_iter().chain(lag).map(Fault::leaves).fold(link, Ability::min)
     }
 

@@ -60,6 +60,15 @@ fn clusters(size: usize) -> impl Iterator<Item = Quorum> {
     );
     all.into_iter().map(|kinds| cluster(&kinds)).flat_map(move |intact| {
         let faults = cuts.iter().flat_map(|cut| LINKS.map(|fault| (cut, fault)));
+        // With five voters, one condition stands for all that leave the same ability.
+        let is_alike = |it: &Evidence| {
+            it.is_unsteady
+                || matches!(
+                    it.fault,
+                    Some(Fault::Dns | Fault::Stopped | Fault::DiskWrites | Fault::DiskSlow)
+                )
+        };
+        let faults = faults.filter(|_| size < 5 || !intact.members.iter().any(is_alike));
         let possible =
             faults.filter(|(cut, it)| *it != Fault::Lag || cut.iter().all(|it| it.0 == 0));
         let cut = possible.map(|(cut, fault)| broken(intact.clone(), cut, fault));

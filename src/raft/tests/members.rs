@@ -228,7 +228,7 @@ async fn a_promotion_does_not_count_a_member_that_just_died() {
     }
     let result = cluster.replica("a").change_members(MemberChange::Promote(id), soon()).await;
     assert!(
-        matches!(&result, Err(MembershipError::Permanent(text)) if text.contains("1 of 2 voters")),
+        matches!(&result, Err(MembershipError::Permanent(text)) if text.contains("1 of the 2")),
         "{result:?}"
     );
     cluster.push("a", 1, "job", 1.0).await;

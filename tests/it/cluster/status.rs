@@ -32,6 +32,7 @@ fn check_member(member: &Value, leader: &str) {
         "address",
         "applied_index",
         "digest",
+        "evidence",
         "id",
         "lag",
         "match_index",

@@ -125,7 +125,9 @@ impl HealthInputs {
     pub(super) fn quorum(&self) -> Quorum {
         let evidence = |it: &MemberStatus| {
             let fault = it.fault.filter(|fault| {
-                it.id != self.me || !(fault.is_silence() || *fault == Fault::Stopped)
+                it.id != self.me
+                    || !it.reachable
+                    || !(fault.is_silence() || *fault == Fault::Stopped)
             });
             Evidence { id: it.id, is_voter: it.voter, fault, ..Evidence::default() }
         };
