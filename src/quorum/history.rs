@@ -16,8 +16,7 @@ pub(crate) struct History(BTreeMap<u64, Record>);
 
 #[derive(Debug, Default, Clone, Copy)]
 struct Record {
-    process: u64,
-    /// `None` until this process is first up, because its start is no fault.
+    /// `None` until it is first up, because a start or a graceful restart is no fault.
     is_up: Option<bool>,
     recovered_at: Option<Instant>,
     is_unsteady: bool,
@@ -25,23 +24,17 @@ struct Record {
 }
 
 impl History {
-    /// Records a sample of replica `me`. `process` returns the id of a member's latest process.
-    pub(crate) fn observe(
-        &mut self,
-        quorum: &Quorum,
-        me: u64,
-        process: impl Fn(u64) -> u64,
-        now: Instant,
-    ) {
+    /// Records a sample of replica `me`.
+    pub(crate) fn observe(&mut self, quorum: &Quorum, me: u64, now: Instant) {
         self.0.retain(|id, _| quorum.member(*id).is_some());
         for member in &quorum.members {
-            let (record, process) = (self.0.entry(member.id).or_default(), process(member.id));
+            let record = self.0.entry(member.id).or_default();
             let is_silent = quorum.leader == Some(me) && !member.is_alive();
             let silent_since = is_silent.then(|| record.silent_since.unwrap_or(now));
-            let before = if record.process == process { *record } else { Record::default() };
-            *record = Record { process, silent_since, ..before };
+            let before = if member.is_stopping { Record::default() } else { *record };
+            *record = Record { silent_since, ..before };
             let recovered_within = |time| before.recovered_at.is_some_and(|at| now - at < time);
-            let is_up = quorum.is_up(member);
+            let is_up = quorum.is_up(member) && !member.is_stopping;
             match (before.is_up, is_up) {
                 (None, false) => continue,
                 (Some(true), false) => record.is_unsteady = recovered_within(RELAPSE_WITHIN),

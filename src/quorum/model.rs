@@ -98,7 +98,8 @@ impl Quorum {
     fn contribution(&self, voter: &Evidence, leader: u64) -> Ability {
         let is_new = self.leader != Some(leader);
         let link = match voter.links.get(&leader) {
-            None | Some(Fault::Lag) => Ability::AcceptPushes,
+            None => Ability::AcceptPushes,
+            Some(Fault::Lag) if !is_new => Ability::AcceptPushes,
             Some(fault) if fault.is_latent() && is_new => Ability::Elect,
             Some(fault) => fault.leaves(),
         };

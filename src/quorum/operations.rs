@@ -48,7 +48,8 @@ impl Quorum {
         let (after, reliable) = (self.with_voters(voters), self.reliable());
         let has_quorum = self.ability_now() >= Ability::Commit;
         let is_worse = during < self.ability_now()
-            || reliable.with_voters(voters).ability() < reliable.ability();
+            || voters.len() < self.voters().count()
+                && reliable.with_voters(voters).ability() < reliable.ability();
         if voters.is_empty() {
             Err(Objection::NoVoter)
         } else if after.ability() < Ability::Commit || has_quorum && during < Ability::Commit {

@@ -212,19 +212,40 @@ fn a_stopping_voter_waits_only_while_that_keeps_a_quorum() {
 #[test]
 fn after_a_relapse_only_sustained_health_counts() {
     let (mut history, start) = (History::default(), Instant::now());
-    for (second, kinds, process, is_unsteady) in [
-        (0, "+.", 1, false),
-        (1, "++", 1, false),
-        (2, "+w", 1, false),
-        (3, "++", 1, false),
-        (20, "+w", 1, true),
-        (21, "++", 1, true),
-        (30, "++", 1, true),
-        (31, "++", 1, false),
-        (32, "+-", 1, true),
-        (33, "++", 2, false),
+    for (second, kinds, is_unsteady) in [
+        (0, "+.", false),
+        (1, "++", false),
+        (2, "+w", false),
+        (3, "++", false),
+        (20, "+w", true),
+        (21, "++", true),
+        (30, "++", true),
+        (31, "++", false),
+        (32, "+-", true),
+        (33, "+x", false),
+        (34, "+-", false),
+        (35, "++", false),
+        (36, "+-", false),
     ] {
-        history.observe(&cluster(kinds), LEADER, |_| process, start + Duration::from_secs(second));
+        history.observe(&cluster(kinds), LEADER, start + Duration::from_secs(second));
         assert_eq!(history.is_unsteady(1), is_unsteady, "{second}");
     }
+}
+
+#[test]
+fn a_leader_steps_down_for_lag_only_if_the_others_are_a_quorum() {
+    for (kinds, lagging, reason) in [
+        ("+++", &[(0, 1), (0, 2)][..], Some(Fault::Lag)),
+        ("++-", &[(0, 1)], None),
+        ("++", &[(0, 1)], None),
+    ] {
+        let quorum = broken(cluster(kinds), lagging, Fault::Lag);
+        assert_eq!(quorum.reason_to_step_down(&quorum.members[1]), reason, "{kinds}");
+    }
+}
+
+#[test]
+fn a_slow_learner_can_be_promoted_but_not_a_full_one() {
+    let promote = |kinds| cluster(kinds).with_voters(&[0]).check_change(&[0, 1], false);
+    assert_eq!([promote("+s"), promote("+f")], [Ok(()), Err(Objection::RisksPushes)]);
 }

@@ -11,7 +11,7 @@ use crate::api::cluster::Member;
 use crate::ctl::args::Format;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, table};
-use crate::quorum::{ALIVE_FOR, Quorum, majority};
+use crate::quorum::{ALIVE_FOR, Ability, Quorum, majority};
 
 /// Which members stay and which are removed, according to one replica's view of the cluster.
 pub(in crate::ctl) struct RemovalPlan {
@@ -61,16 +61,20 @@ impl RemovalPlan {
         names(&self.remove, |_| true)
     }
 
-    /// Plans again for a moment while `check` fails: the status may predate a restart or an election.
+    /// Plans again for a moment while `check` fails: the status may predate a restart or an election, or
+    /// come from a replica that is cut off.
     pub(super) async fn settled(
         cluster: &mut Cluster,
         plan: impl Fn(&Cluster) -> RemovalPlan,
         check: impl Fn(&RemovalPlan) -> Result<(), Failure>,
     ) -> RemovalPlan {
         let deadline = Instant::now() + ALIVE_FOR.min(cluster.timeout);
+        let mut endpoints = cluster.endpoints.clone();
         while check(&plan(cluster)).is_err() && Instant::now() < deadline {
             sleep(RETRY_PAUSE).await;
-            let Ok(newer) = Cluster::find(&cluster.endpoints, cluster.timeout).await else { break };
+            endpoints
+                .rotate_left(usize::from(cluster.info.quorum().ability_now() < Ability::Commit));
+            let Ok(newer) = Cluster::find(&endpoints, cluster.timeout).await else { break };
             *cluster = newer;
         }
         plan(cluster)

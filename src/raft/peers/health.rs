@@ -103,11 +103,6 @@ impl PeerTable {
         })
     }
 
-    /// The id of the process that last responded for a member.
-    pub(super) fn process(&self, node: u64) -> Option<u64> {
-        Some(self.lock().members.get(&node)?.last.as_ref()?.response.process)
-    }
-
     pub(in crate::raft) fn has_full_disk(&self) -> bool {
         self.lock()
             .members

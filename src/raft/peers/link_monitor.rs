@@ -161,12 +161,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
                 (Some(AbortOnDropHandle::new(check)), Some((now, view.clone())));
         }
         let quorum = core.quorum(&metrics);
-        core.history.lock().observe(
-            &quorum,
-            core.me,
-            |id| table.process(id).unwrap_or(0),
-            now.into_std(),
-        );
+        core.history.lock().observe(&quorum, core.me, now.into_std());
     }
 }
 
@@ -193,9 +188,9 @@ async fn check(
     }
     let small_took = is_retry.then(|| start.elapsed());
     // A new connection with TLS takes four round trips.
-    let timeout = LINK_CHECK_TIMEOUT + 4 * start.elapsed();
+    let timeout = || LINK_CHECK_TIMEOUT + 4 * start.elapsed();
     let large = peers.request_node(id, &address, Lane::Check, |it| {
-        send(it, Bytes::from_static(&PADDING), timeout)
+        send(it, Bytes::from_static(&PADDING), timeout())
     });
     let response = large.await.map_err(|err| {
         if matches!(err, CallError::Refused(_)) {
@@ -216,7 +211,7 @@ async fn check(
         return Err(Fault::Latency);
     }
     if connects {
-        send(&*peers.connect_node(id, &address, Lane::Check), Bytes::new(), timeout)
+        send(&*peers.connect_node(id, &address, Lane::Check), Bytes::new(), timeout())
             .await
             .map_err(|_| Fault::Connect)?;
     }
