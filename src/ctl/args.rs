@@ -246,7 +246,8 @@ pub(super) struct Save {
     #[arg(long = "storage.path", value_name = "DIR", value_parser = non_empty::<PathBuf>)]
     #[arg(conflicts_with_all = ["endpoint", "stale"])]
     pub(super) storage_path: Option<PathBuf>,
-    /// Print which files would be written and deleted, and fetch no snapshot
+    /// Print which files would be written and deleted, and fetch no snapshot. It assumes that the
+    /// newest backup is of the same cluster
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Name a snapshot without groups `empty.snapshot`, and delete no backup for it

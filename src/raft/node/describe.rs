@@ -24,7 +24,7 @@ impl NodeState {
         let holds_cluster = has_cluster && !matches!(self.disk, Disk::Empty);
         let distrusted = match (&self.phase, &self.disk) {
             (Phase::Fenced { .. }, _) => self.wait_reason(),
-            (_, Disk::Corrupt(why)) => why.clone(),
+            (_, Disk::Corrupt(why, _)) => why.clone(),
             _ => self.metadata.distrust_reason.clone(),
         };
         let persisted = self.persisted();
@@ -112,9 +112,9 @@ impl NodeState {
     /// The highest index known to be durable on a peer, while Raft is not running here.
     pub(in crate::raft) fn known_index(&self, node: u64) -> u64 {
         match &self.disk {
-            Disk::Unread(known) => known.get(&node),
+            Disk::Unread(known) | Disk::Corrupt(_, known) => known.get(&node),
             Disk::Intact(persisted) => persisted.peer_indexes.get(&node),
-            Disk::Empty | Disk::Corrupt(_) | Disk::InUse => None,
+            Disk::Empty | Disk::InUse => None,
         }
         .map_or(0, |index| *index)
     }

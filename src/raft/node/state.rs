@@ -50,8 +50,8 @@ pub(in crate::raft) enum Disk {
     /// Holds no entries of any cluster's log.
     Empty,
     Intact(Arc<PersistedMemberState>),
-    /// Holds a member's data, which cannot be read. Contains the error.
-    Corrupt(String),
+    /// Holds a member's data, which cannot be read. Contains the error, and the indexes as in `Unread`.
+    Corrupt(String, PeerDurableIndexes),
     /// Raft is running on the directory.
     InUse,
 }

@@ -183,7 +183,8 @@ impl Supervisor {
             _ => match starting.recover(&identity).await {
                 Err(err) if err.is_untrusted_disk() => {
                     tracing::error!(err = %err, "this replica's disk cannot be trusted; it rejoins empty if that is safe, or else logs what to do");
-                    Disk::Corrupt(err.to_string())
+                    let known = blocking::in_place(|| starting.data_dir.peer_durable_indexes())?;
+                    Disk::Corrupt(err.to_string(), known)
                 }
                 Err(err) => return Err(err),
                 // The replica had found a cluster, but has none of its log yet.

@@ -175,9 +175,11 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
 /// different times, an older one could win the election and discard acknowledged pushes.
 pub(in crate::raft::start) fn has_newer_candidate(round: &ProbeRound) -> bool {
     let is_voter = |peer: &&PeerInfo| peer.membership.voter_ids().any(|id| id == peer.node);
+    let last =
+        |it: &PeerInfo| (it.last_term, it.last_leader.or(round.me.last_leader), it.last_index);
     let mut voters = round.responding_members().filter(is_voter);
     !voters.clone().any(PeerInfo::has_live_leader)
-        && voters.any(|peer| !peer.is_fenced && peer.last_entry() > round.me.last_entry())
+        && voters.any(|peer| !peer.is_fenced && last(peer) > last(&round.me))
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.

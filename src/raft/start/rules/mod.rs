@@ -81,12 +81,12 @@ pub(super) fn decide(state: &NodeState, round: &ProbeRound) -> Action {
         Disk::Unread(_) => return Action::Hold,
         Disk::Empty => return bootstrap::decide(&input),
         Disk::Intact(_) if fault_injection::bug(Bug::WipedNodeVotes) => return Action::Resume,
-        Disk::Intact(_) | Disk::Corrupt(_) | Disk::InUse => {}
+        Disk::Intact(_) | Disk::Corrupt(..) | Disk::InUse => {}
     }
     let fence = MEMBER_RULES.iter().find_map(|rule| rule(&input));
     fence.unwrap_or_else(|| match (&state.disk, state.watchdog()) {
         (Disk::Intact(persisted), _) => disk::intact(&input, persisted),
-        (Disk::Corrupt(why), _) => disk::untrusted(&input, Distrust::Corrupt(why.clone())),
+        (Disk::Corrupt(why, _), _) => disk::untrusted(&input, Distrust::Corrupt(why.clone())),
         (_, Some(watchdog)) => running::decide(&input, watchdog),
         (_, None) => Action::Hold,
     })

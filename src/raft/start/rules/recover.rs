@@ -41,11 +41,14 @@ pub(in crate::raft::start) fn check_recovery(
         return Err(Permanent("enough disks are usable to elect a leader".to_owned()));
     };
     let mut survivors = round.responding_members().filter(|peer| peer.initialized);
-    if let Some(peer) = survivors.find(|peer| peer.last_term.is_none()) {
+    let older = survivors
+        .find(|peer| peer.last_term.is_none())
+        .map(|peer| (&peer.member.name, "runs an older version"));
+    let corrupt = best.unknown.first().filter(|_| state.metadata.is_old_copy);
+    if let Some((name, why)) = older.or_else(|| corrupt.zip(Some("cannot read its disk"))) {
         return Err(Permanent(format!(
-            "{} runs an older version and may have the newest log; stop all replicas, and compare \
-             their disks with `quorumgate recover --dry-run`",
-            peer.member.name
+            "{name} {why} and may have the newest log; stop all replicas, and compare \
+             their disks with `quorumgate recover --dry-run`"
         )));
     }
     if best.replica != me.member.name {

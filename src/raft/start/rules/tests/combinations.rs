@@ -49,7 +49,9 @@ fn state_of(node: u64, start: Start) -> NodeState {
         Start::Recovered | Start::Restored => restored(node + 10, start == Start::Recovered),
         Start::Member => member(50),
         Start::OldCopy => member(4),
-        Start::Corrupt => NodeState { disk: Disk::Corrupt("holes".to_owned()), ..member(50) },
+        Start::Corrupt => {
+            NodeState { disk: Disk::Corrupt("holes".to_owned(), BTreeMap::new()), ..member(50) }
+        }
     }
 }
 

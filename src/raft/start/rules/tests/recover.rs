@@ -78,6 +78,12 @@ fn an_old_copy_is_recovered_only_if_no_newer_disk_is_left() {
     let (me, other) = (old_copy(1), info(&old_copy(2)));
     waits(&me, action(&me, std::slice::from_ref(&other), &[3], LATE), "gate-3 is unknown");
     assert_eq!(rejection(&me, &[other.clone(), info(&empty(13))], &[]), "");
+    let corrupt =
+        NodeState { disk: Disk::Corrupt("cut".into(), [(1, 60)].into()), ..stopped(3, OLD, THREE) };
+    assert_eq!(corrupt.known_index(1), 60);
+    assert!(
+        rejection(&me, &[other.clone(), info(&corrupt)], &[]).starts_with("gate-3 cannot read")
+    );
     let newer = PeerInfo { last_index: 51, ..info(&stopped(3, OLD, THREE)) };
     assert!(rejection(&me, &[other, newer], &[]).starts_with("gate-3 has the newest log"));
 }
