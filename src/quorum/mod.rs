@@ -8,6 +8,7 @@ mod fault;
 mod history;
 mod model;
 mod operations;
+pub(crate) mod slots;
 #[cfg(test)]
 mod tests;
 

@@ -49,13 +49,13 @@ mod timings;
 mod transport;
 mod types;
 
+pub(crate) use crate::quorum::slots::Policy as VoterPolicy;
 pub(crate) use error::{Error, Unavailable};
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
 pub(crate) use leader::upgrade::{UpgradePhase, UpgradeStatus};
 pub(crate) use members::autopilot::CleanUp;
 pub(crate) use members::error::MembershipError;
-pub(crate) use members::slots::Policy as VoterPolicy;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use crate::pb::internal::v1;
+use crate::quorum::slots::slot_for;
 use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
-use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
 use crate::raft::peers::followers::matched;
-use crate::raft::types::Metrics;
+use crate::raft::types::{Metrics, voters_of};
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{UnixNanos, rfc3339};
 
@@ -81,7 +81,7 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     set_lag(&mut members);
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
-    let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
+    let voters = voters_of(membership, |id| is_down(id).then_some(Duration::ZERO));
     let target = running.members.target_voters(membership);
     let replace_after = running.members.policy.replace_after;
     for learner in members.iter_mut().filter(|member| !member.voter && member.follows()) {

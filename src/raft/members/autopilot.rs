@@ -9,11 +9,11 @@ use tokio::time::Instant;
 use crate::pb::internal::v1::change_members_request::Change;
 use crate::quorum::ALIVE_FOR;
 use crate::raft::runtime::log_throttle::LogThrottle;
-use crate::raft::types::{Membership, Metrics};
+use crate::raft::types::{Membership, Metrics, voters_of};
 
 use super::error::MembershipError;
-use super::slots::{Voter, VoterSlot, slot_for};
 use super::{changes::Members, lag::lag_reason, target::stored_target};
+use crate::quorum::slots::{VoterSlot, slot_for};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a learner has to keep up before it becomes a voter.
@@ -92,7 +92,7 @@ impl Autopilot<'_> {
     /// The highest-priority slot that a stable learner can take, and that learner.
     fn next_promotion(&self, membership: &Membership) -> Option<(VoterSlot, u64)> {
         let Members { core, policy, .. } = self.members;
-        let voters = Voter::all(membership, |id| core.down_for(id));
+        let voters = voters_of(membership, |id| core.down_for(id));
         let mut invited = self.members.invited_learners(membership);
         invited.retain(|id| core.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
         let target = self.members.target_voters(membership);

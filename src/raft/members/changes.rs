@@ -26,8 +26,8 @@ use crate::telemetry::trace::Span;
 
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::error::error_from_pb;
-use super::slots::Policy;
 use super::transfer::{Cause, LeaderTransfer};
+use crate::quorum::slots::Policy;
 
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -8,7 +8,6 @@ pub(super) mod changes;
 pub(super) mod error;
 mod joins;
 pub(super) mod lag;
-pub(super) mod slots;
 pub(super) mod step_down;
 pub(super) mod target;
 pub(super) mod transfer;

@@ -6,13 +6,13 @@ use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
 use crate::raft::peers::followers::is_member_alive;
-use crate::raft::types::{Membership, Metrics, NodeId};
+use crate::raft::types::{Membership, Metrics, NodeId, voters_of};
 
 use super::changes::Members;
 use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
-use super::slots::{PromotionBlocker, Voter, VoterSlot, slot_for};
 use super::target::{effective_target, members_with_target, raise_target, stored_target};
+use crate::quorum::slots::{PromotionBlocker, VoterSlot, slot_for};
 
 impl Members {
     /// The target voter count of this membership; 0: every caught-up learner is promoted.
@@ -23,7 +23,7 @@ impl Members {
     /// Whether this replica, a learner, could be promoted if all voters were up.
     pub(in crate::raft) fn may_be_promoted(&self, membership: &Membership) -> bool {
         let Some(me) = membership.get_node(&self.core.me) else { return false };
-        let voters = Voter::all(membership, |_| None);
+        let voters = voters_of(membership, |_| None);
         let slot = slot_for(&me.name, &voters, self.target_voters(membership), None);
         !matches!(slot, Err(PromotionBlocker::Full(_)))
     }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::Limits;
-use crate::quorum::{Ability, Fault};
+use crate::quorum::{Ability, Fault, slots};
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::campaign::Campaign;
 use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
@@ -27,8 +27,8 @@ use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::votes::Votes;
 use crate::raft::members::autopilot::{self, CleanUp};
 use crate::raft::members::changes::Members;
+use crate::raft::members::step_down;
 use crate::raft::members::target::members_with_target;
-use crate::raft::members::{slots, step_down};
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::core::Core;
 use crate::raft::peers::election_timer::ElectionTimer;

@@ -111,6 +111,7 @@ pub(in crate::raft) struct Connection {
     member: Arc<Member>,
     lane: Lane,
     created_at: Instant,
+    /// The lock only makes this `Sync`.
     heartbeats: Mutex<Heartbeats>,
 }
 

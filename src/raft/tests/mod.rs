@@ -25,7 +25,6 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::members::slots::Policy as VoterPolicy;
 use super::node::housekeeping::Policy;
 use super::node::running;
 use super::recovery::data_dir;
@@ -37,6 +36,7 @@ use super::transport::Transport;
 use crate::group::{Change, GroupingKey, PushMode, PushRules, RequestId, prepare_push};
 use crate::limits::Limits;
 use crate::pb::client::{Gauge, Metric, MetricFamily, MetricType};
+use crate::quorum::slots::Policy as VoterPolicy;
 use crate::storage::DataDir;
 use crate::telemetry::Metrics;
 use crate::time::clock::Clock;

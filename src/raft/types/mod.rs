@@ -7,11 +7,12 @@ pub(super) mod convert;
 pub(super) mod traces;
 
 use std::fmt;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::group::Outcome;
-use crate::quorum::majority;
+use crate::quorum::{majority, slots::Voter};
 use crate::telemetry::trace::Context;
 
 openraft::declare_raft_types!(
@@ -115,6 +116,15 @@ impl fmt::Display for NodeId {
 pub(super) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
     membership.voter_ids().filter(|id| counts(*id)).count()
         >= majority(membership.voter_ids().count())
+}
+
+/// The voters of a membership. `down_for` returns how long a node has been unresponsive.
+pub(super) fn voters_of(
+    members: &Membership,
+    down_for: impl Fn(u64) -> Option<Duration>,
+) -> Vec<Voter<'_>> {
+    let voter = |id| Some(Voter { id, name: &members.get_node(&id)?.name, down_for: down_for(id) });
+    members.voter_ids().filter_map(voter).collect()
 }
 
 /// A member's name, or its node id if it is not a member.

@@ -16,7 +16,7 @@ use super::random::Random;
 use super::run_log::log_event;
 use crate::group::{JobLimit, JobQuota};
 use crate::limits::Limits;
-use crate::raft::members::slots::Policy as VoterPolicy;
+use crate::quorum::slots::Policy as VoterPolicy;
 use crate::raft::node::housekeeping::Policy;
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::raft::types::Membership;
+use super::model::majority;
 
 /// The operator's settings for voters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -18,28 +18,16 @@ pub(crate) struct Policy {
 
 /// A voter as another member sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::raft) struct Voter<'a> {
-    pub(in crate::raft) id: u64,
-    pub(in crate::raft) name: &'a str,
+pub(crate) struct Voter<'a> {
+    pub(crate) id: u64,
+    pub(crate) name: &'a str,
     /// How long the voter has been unresponsive; `None`: it responds.
-    pub(in crate::raft) down_for: Option<Duration>,
-}
-
-impl<'a> Voter<'a> {
-    /// The voters of a membership. `down_for` returns how long a node has been unresponsive.
-    pub(in crate::raft) fn all(
-        members: &'a Membership,
-        down_for: impl Fn(u64) -> Option<Duration>,
-    ) -> Vec<Voter<'a>> {
-        let voter =
-            |id| Some(Voter { id, name: &members.get_node(&id)?.name, down_for: down_for(id) });
-        members.voter_ids().filter_map(voter).collect()
-    }
+    pub(crate) down_for: Option<Duration>,
 }
 
 /// The voter slot that a learner is promoted into, highest priority first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::raft) enum VoterSlot {
+pub(crate) enum VoterSlot {
     /// The slot of an unresponsive voter with the learner's name.
     SameName,
     /// A vacant slot.
@@ -50,7 +38,7 @@ pub(in crate::raft) enum VoterSlot {
 
 /// Why a learner is not promoted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(in crate::raft) enum PromotionBlocker {
+pub(crate) enum PromotionBlocker {
     #[error("it does not vote, since a voter has the same name")]
     DuplicateName,
     #[error(
@@ -65,7 +53,7 @@ pub(in crate::raft) enum PromotionBlocker {
 }
 
 /// Finds a slot for the caught-up learner `name`. `target` is the target voter count; 0: unlimited.
-pub(in crate::raft) fn slot_for(
+pub(crate) fn slot_for(
     name: &str,
     voters: &[Voter<'_>],
     target: usize,
@@ -81,8 +69,7 @@ pub(in crate::raft) fn slot_for(
     let Some((down_for, down)) = longest.max_by_key(|(down_for, _)| *down_for) else {
         return has_vacancy.then_some(VoterSlot::Vacant).ok_or(PromotionBlocker::Full(target));
     };
-    // With an even number of voters, one more does not raise the quorum size.
-    let keeps_quorum = voters.len().is_multiple_of(2);
+    let keeps_quorum = majority(voters.len() + 1) == majority(voters.len());
     if target == 0 || (has_vacancy && keeps_quorum) {
         return Ok(VoterSlot::Vacant);
     }
