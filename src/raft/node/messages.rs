@@ -361,9 +361,9 @@ impl fmt::Display for Unconfirmed {
         let others: Vec<_> = foreign.chain(silent.iter().map(SilentAddress::to_string)).collect();
         write!(
             f,
-            "{confirmed} of {needed} other voters have confirmed this disk ({}); if they are \
+            "{confirmed} of {needed} other voters have confirmed this disk{}; if they are \
              permanently lost, `quorumgate recover` continues without them",
-            others.join("; ")
+            if others.is_empty() { String::new() } else { format!(" ({})", others.join("; ")) }
         )?;
         recovery.as_ref().map_or(Ok(()), |recovery| write!(f, ". {recovery}"))
     }

@@ -41,7 +41,10 @@ pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Act
         // A stale leader may just not know this replica yet.
         let is_sure = excluding_me(input).any(|peer| peer.quorum_age < input.elapsed());
         let name = peer.member.name.clone();
-        return if is_sure && input.state.options.rejoins() {
+        // The disk predates a replacement, and the cluster expects a member here.
+        let is_expected = !input.state.options.join.is_empty()
+            && peer.membership.nodes().any(|(_, it)| me.member.has_same_name_and_address(it));
+        return if is_sure && (is_expected || input.state.options.rejoins()) {
             Action::Reset(Reset::Removed(name))
         } else {
             Action::Wait(Reason::Removed(name))
@@ -187,8 +190,8 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
     let me = input.me;
     let members = input.round.responding_members();
     let has_voters = |peer: &&PeerInfo| peer.membership.voter_ids().next().is_some();
-    let newest = members.clone().filter(has_voters).max_by_key(|it| (!it.is_fenced, it.last_index));
-    let membership = &newest.or_else(|| Some(me).filter(has_voters))?.membership;
+    let known = [me].into_iter().chain(members.clone()).filter(has_voters);
+    let membership = &known.max_by_key(|it| (!it.is_fenced, it.last_index))?.membership;
     let is_mine_usable = me.initialized
         && input.state.metadata.distrust_reason.is_empty()
         && members.clone().all(|peer| peer.known_index <= me.last_index);

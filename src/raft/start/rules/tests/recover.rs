@@ -107,3 +107,14 @@ fn a_disk_joins_a_recovered_cluster_only_if_that_has_its_pushes() {
         assert!(!format!("{action:?}").contains("RecoveryCandidate"), "{action:?}");
     }
 }
+
+/// Node 12 has replaced node 2, whose disk is then restored.
+#[test]
+fn a_disk_from_before_a_replacement_neither_prevents_a_recovery_nor_stays_out() {
+    let (mut newest, mut replaced) = (stopped(1, OLD, &[1, 12, 3]), stopped(2, OLD, THREE));
+    change_log(&mut newest, |log| log.last_index = 60);
+    assert_eq!(rejection(&newest, &[info(&replaced), info(&old_copy(3))], &[]), "");
+    replaced.options.rejoin = false;
+    let action = action(&replaced, &[led(newest)], &[], LATE);
+    assert_eq!(action, Action::Reset(Reset::Removed("gate-1".into())));
+}
