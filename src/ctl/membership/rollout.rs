@@ -189,6 +189,10 @@ fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
         info.healthy && info.failure_tolerance < quorum.failure_tolerance().min(enough) as u64;
     let issues =
         info.troubles.iter().map(|issue| issue.text.clone()).chain(describe_unsteady(info));
+    let stopping = info
+        .voters()
+        .filter(|it| it.reachable && quorum.member(it.id).is_some_and(|it| it.is_stopping));
+    let issues = issues.chain(stopping.map(|voter| format!("{} is stopping", voter.name)));
     let why: String = issues.flat_map(|text| ["; ".to_owned(), text]).collect();
     let unsafe_now = Verdict::Rejected(format!("the cluster may not survive a restart{why}."));
     if has_hidden_fault || quorum.reliable().ability() < needed {

@@ -170,9 +170,10 @@ impl LeaderTransfer {
                 return Err(Permanent(rejection(stall.text())));
             }
             if !quorum.can_take_over(voter) {
-                return Err(Retryable(rejection(
+                return Err(Retryable(rejection(quorum.fault_of(voter).map_or(
                     "it is stopping, or reaches no quorum; see `quorumgate ctl status`",
-                )));
+                    Fault::text,
+                ))));
             }
         }
         self.record(metrics.current_term, cause);

@@ -59,15 +59,16 @@ impl Core {
         let last_ack = time_since_ack(metrics, id);
         let acked_at = last_ack.and_then(|age| Instant::now().checked_sub(age));
         let reported = self.peer_table.evidence(id, acked_at);
-        let is_reported = reported.is_some();
+        let is_silent = reported.as_ref().is_none_or(|it| it.fault == Some(Fault::Unreachable));
         let mut evidence = Evidence { last_ack, ..reported.unwrap_or_default() };
         // On a lossy link, probes can time out while heartbeats or forwarded pushes get responses.
         let forwards = || {
             metrics.current_leader != Some(self.me)
                 && self.peers.has_just_responded(id, &member.address, Lane::Log)
         };
-        if !is_reported && !evidence.is_alive() && !forwards() {
-            evidence.fault = Some(self.peers.why_silent(&member.address));
+        if is_silent {
+            evidence.fault = (!evidence.is_alive() && !forwards())
+                .then(|| self.peers.why_silent(&member.address));
         }
         evidence
     }

@@ -88,17 +88,17 @@ impl PeerTable {
         recent.ok_or_else(|| failure.map_or(NoReport::NotProbed, NoReport::Failed))
     }
 
-    /// What a member has recently reported. It has acknowledged the heartbeat that was sent at `acked_at`.
+    /// What a member has reported. It has acknowledged the heartbeat that was sent at `acked_at`.
     pub(super) fn evidence(&self, node: u64, acked_at: Option<Instant>) -> Option<Evidence> {
         let entries = self.lock();
         let member = entries.members.get(&node)?;
-        let report = member.recent()?;
-        let has_started_since =
-            report.incarnation == 0 && acked_at > Some(member.last.as_ref()?.sent.at);
+        let Report { sent, response, .. } = member.last.as_ref()?;
+        let has_started_since = response.incarnation == 0 && acked_at > Some(sent.at);
+        let fault = Fault::from_report(response).filter(|_| !has_started_since);
         Some(Evidence {
-            fault: Fault::from_report(report).filter(|_| !has_started_since),
-            is_full: report.disk_full,
-            is_stopping: report.stopping_since_nanos.is_some(),
+            fault: member.recent().map_or(Some(Fault::Unreachable), |_| fault),
+            is_full: response.disk_full,
+            is_stopping: response.stopping_since_nanos.is_some(),
             ..Evidence::default()
         })
     }

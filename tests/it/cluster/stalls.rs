@@ -195,3 +195,21 @@ fn a_voter_is_not_removed_beside_a_very_slow_or_hung_disk() {
     }
     disk(&cluster, followers[0]).off();
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_stopping_voter_does_not_count_again_when_it_exits() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    cluster.kill(follower);
+    cluster.start_with(follower, &["--cluster.shutdown-delay=3s"]);
+    assert_recovers(&cluster);
+    cluster.server(follower).signal("TERM");
+    eventually(WAIT_TIMEOUT, "the stop", || {
+        (cluster.member(leader, follower, "evidence")["stopping"] == true).then_some(())
+    });
+    eventually(WAIT_TIMEOUT, "the exit", || {
+        assert_eq!(cluster.status(leader)["failure_tolerance"], 0);
+        (cluster.member(leader, follower, "reachable") == false).then_some(())
+    });
+}
