@@ -76,6 +76,10 @@ impl DiskContent {
         if is_db_needed {
             StateDb::forget_interrupted_open(data_dir)?;
         }
+        if newest.is_none() && unusable.is_empty() && purged.is_some() {
+            // An old checkpoint is better than none. If this fails, the database must be current.
+            drop(StateDb::forget_flushes(data_dir));
+        }
         let (db, loaded) = match (!without_state).then(|| load_state(data_dir, hash_key)) {
             Some(Err(err)) if err.is_disk_full() && !is_db_needed => (None, None),
             loaded => loaded.transpose()?.unwrap_or_default(),

@@ -101,7 +101,7 @@ impl Checksums {
             let found = self.totals.items;
             let expected = claimed.items;
             return Err(Corrupt(format!(
-                "its items do not match the stored totals: {found} found, {expected} expected"
+                "its items do not match the stored totals in count ({found} of {expected}) or in checksum"
             )));
         }
         if claimed.sequence < flushed {

@@ -129,6 +129,11 @@ impl StateDb {
         Files::new(data_dir).clear_open_marker()
     }
 
+    /// Makes the next [`StateDb::open`] accept a consistent database that lacks its newest writes.
+    pub(crate) fn forget_flushes(data_dir: &DataDir) -> Result<(), Error> {
+        Files::new(data_dir).create_mark()
+    }
+
     /// The disk usage, including garbage; 0 if it is unknown.
     pub(crate) fn bytes_on_disk(&self) -> u64 {
         fsutil::bytes_on_disk(self.files.dir()).unwrap_or(0)

@@ -16,7 +16,7 @@ fn the_tools_read_a_copy_in_any_order_of_files() {
     let at = |name: &str| home.path().join(name);
     // The log is compacted between the two.
     for moment in ["early", "late"] {
-        let server = Server::start_in(home.path(), &["--storage.snapshot-entries=10"]);
+        let mut server = Server::start_in(home.path(), &["--storage.snapshot-entries=10"]);
         for n in 0..40 {
             assert_eq!(
                 server.send("PUT", &format!("/metrics/job/{moment}-{n}"), "m 1\n").status,
@@ -24,10 +24,12 @@ fn the_tools_read_a_copy_in_any_order_of_files() {
             );
             std::thread::sleep(std::time::Duration::from_millis(30));
         }
-        drop(server);
+        server.signal("TERM");
+        assert!(server.wait().success());
         copy(&at("data"), &at(moment));
     }
-    for early_parts in 0..8 {
+    // In the last copy, the snapshots were deleted before the copying tool reached them.
+    for early_parts in (0..8).chain([11]) {
         let mixed = at(&format!("mixed-{early_parts}"));
         copy(&at("late"), &mixed);
         for (bit, part) in ["raft-log", "state", "snapshots"].into_iter().enumerate() {
@@ -35,6 +37,10 @@ fn the_tools_read_a_copy_in_any_order_of_files() {
                 std::fs::remove_dir_all(mixed.join(part)).unwrap();
                 copy(&at("early").join(part), &mixed);
             }
+        }
+        for file in std::fs::read_dir(mixed.join("snapshots")).unwrap().filter(|_| early_parts > 8)
+        {
+            std::fs::remove_file(file.unwrap().path()).unwrap();
         }
         let file = mixed.with_extension("snapshot");
         let [file, mixed] = [&file, &mixed].map(|path| path.to_str().unwrap());
