@@ -213,3 +213,24 @@ fn a_stopping_voter_does_not_count_again_when_it_exits() {
         (cluster.member(leader, follower, "reachable") == false).then_some(())
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_catch_up_through_a_deep_queue_causes_no_election() {
+    let mut cluster = Cluster::start_with_links(THREE, &[]);
+    cluster.kill("g3");
+    cluster.push("g1", "job/small", "b 1\n");
+    let lines = (0..1000).map(|n| format!("a{{id=\"{n:01000}\"}} 1\n"));
+    let body = lines.collect::<Vec<_>>().concat();
+    (0..12).for_each(|n| cluster.push("g1", &format!("job/large-{n}"), &body));
+    cluster.links().limit_rate(cluster.leader(), 40);
+    let follower = cluster.follower();
+    cluster.kill(follower);
+    cluster.start(follower);
+    cluster.until_ready(&["g1", "g2"]);
+    cluster.push("g1", "job/small", "b 1\n");
+    let term = cluster.status("g1")["term"].clone();
+    cluster.start("g3");
+    cluster.until_ready(THREE);
+    assert_eq!(cluster.status("g1")["term"], term);
+}

@@ -4,9 +4,11 @@
 //! that owns the client socket. A cut link silently discards data, like packet loss.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, mpsc};
+use std::time::Duration;
 
 use crate::support::proxy::{Proxy, relay};
 use crate::support::{POLL_INTERVAL, sockets};
@@ -17,6 +19,26 @@ pub(crate) struct Links {
     inner: Arc<Inner>,
 }
 
+/// Chunks and their destinations. An empty chunk closes the connection.
+type Queue = mpsc::SyncSender<(Arc<TcpStream>, Vec<u8>)>;
+
+fn relay_through(queue: &Queue, mut client: &TcpStream, server: &Arc<TcpStream>) {
+    drop((client.set_nonblocking(false), client.set_nodelay(true), server.set_nodelay(true)));
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            drop((std::io::copy(&mut &**server, &mut client), client.shutdown(Shutdown::Both)));
+        });
+        let mut buffer = vec![0; 64 << 10];
+        loop {
+            let count = client.read(&mut buffer).unwrap_or(0);
+            queue.send((server.clone(), buffer[..count].to_vec())).unwrap();
+            if count == 0 {
+                break;
+            }
+        }
+    });
+}
+
 #[derive(Default)]
 struct Inner {
     /// The cut links, as (sender, receiver).
@@ -24,6 +46,8 @@ struct Inner {
     /// The size of the largest chunk that crosses a cut link.
     spared_bytes: AtomicUsize,
     rejects_connections: AtomicBool,
+    /// The replica with a slow link, and the one queue of its calls.
+    queue: OnceLock<(String, Queue)>,
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
@@ -52,6 +76,22 @@ impl Links {
     /// Makes cut links carry small chunks, and stall at the first larger one, as with a wrong MTU.
     pub(crate) fn spare_chunks_up_to(&self, bytes: usize) {
         self.inner.spared_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Sends the calls on later connections of `from` through one deep queue, as a traffic shaper does.
+    pub(crate) fn limit_rate(&self, from: &str, megabits: u64) {
+        let (queue, chunks): (Queue, _) = mpsc::sync_channel(4096);
+        self.inner.queue.set((from.to_owned(), queue)).unwrap();
+        std::thread::spawn(move || {
+            for (to, chunk) in chunks {
+                std::thread::sleep(Duration::from_micros(chunk.len() as u64 * 8 / megabits));
+                drop(if chunk.is_empty() {
+                    to.shutdown(Shutdown::Both)
+                } else {
+                    (&*to).write_all(&chunk)
+                });
+            }
+        });
     }
 
     /// Closes new connections, and keeps open ones.
@@ -97,6 +137,11 @@ impl Links {
             std::thread::sleep(POLL_INTERVAL);
         }
         let Ok(server) = TcpStream::connect(to) else { return };
+        if let Some((slow, queue)) = self.inner.queue.get()
+            && self.owner(from, proxy_addr).as_ref() == Some(slow)
+        {
+            return relay_through(queue, client, &Arc::new(server));
+        }
         let passes = |to_server, chunk: &[u8]| {
             let is_lost = is_cut(to_server, chunk.len());
             if is_lost {
