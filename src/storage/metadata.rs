@@ -7,6 +7,7 @@ use super::codec::{self, FieldReader};
 use super::data_dir::DataDir;
 use super::error::{Error, Subject};
 use super::identity::Identity;
+use super::leader_marks::{EntryId, LeaderMarks};
 
 const NAME: &str = "NOTES";
 const MAGIC: &[u8; 8] = b"QG-NOTES";
@@ -19,6 +20,7 @@ const FENCED: &str = "a newer version has fenced this disk: start that version t
 
 /// The origin of a cluster, shared by its members and used to resolve a split brain.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Lineage {
     /// The clusters that it was recovered or restored from, the newest first.
     pub(crate) sources: Vec<[u8; 16]>,
@@ -34,27 +36,27 @@ pub(crate) struct Lineage {
     pub(crate) name: String,
     /// False only for a standalone gateway that has never run with a peer port.
     pub(crate) settled: bool,
-    /// Set if it was recovered from a disk of its first source.
-    pub(crate) recovered: Option<RecoveryPoint>,
-}
-
-/// How much of its source's log a recovered cluster has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct RecoveryPoint {
-    /// The term, the leader's node id and the index of the last entry.
-    pub(crate) last_entry: [u64; 3],
-    /// Whether the recovery compared the disks of all voters, as `ctl recover` does.
+    /// The last entry that it has of each source, as far as those were recovered from their disks.
+    pub(crate) recovered_at: Vec<EntryId>,
+    /// Whether the last recovery compared the disks of all voters, as `ctl recover` does.
     pub(crate) is_compared: bool,
 }
 
 impl Lineage {
+    /// Whether it was recovered from a disk of `cluster` that is as new as one that ends with `entry`.
+    pub(crate) fn covers(&self, cluster: [u8; 16], entry: Option<EntryId>) -> bool {
+        let mut recovered = self.sources.iter().zip(&self.recovered_at);
+        recovered.any(|(source, last)| *source == cluster && entry.is_some_and(|it| it <= *last))
+    }
+
     /// Merges the lineages of two members of one cluster. An older version may report fewer fields.
     pub(crate) fn merge(self, other: Lineage) -> Lineage {
         let rank = |it: &Lineage| (it.settled, it.sources.len(), it.groups, it.name.clone());
         let (mut best, rest) =
             if rank(&other) > rank(&self) { (other, self) } else { (self, other) };
         best.replaces_sources |= rest.replaces_sources;
-        best.recovered = best.recovered.or(rest.recovered);
+        best.recovered_at = best.recovered_at.max(rest.recovered_at);
+        best.is_compared |= rest.is_compared;
         best.unserved &= rest.unserved;
         best.overridden.extend(rest.overridden);
         best.overridden.sort_unstable();
@@ -136,6 +138,7 @@ pub(crate) struct NodeMetadata {
     pub(crate) unserved_since: Option<u64>,
     /// The node id and the last reported memory limit of each other member that has one.
     pub(crate) memory_limits: Vec<(u64, u64)>,
+    pub(crate) leader_marks: LeaderMarks,
 }
 
 impl NodeMetadata {
@@ -239,11 +242,11 @@ fn read_newer_fields(
     let format = fields.u32();
     metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
     metadata.memory_limits = read_list(fields, |it| it.u64().zip(it.u64())).unwrap_or_default();
-    let [is_old_copy, is_compared] = fields.array().unwrap_or_default().map(|it: u8| it == 1);
-    metadata.is_old_copy = is_old_copy;
-    let last_entry = read_list(fields, FieldReader::u64).and_then(|it| it.try_into().ok());
-    metadata.lineage.recovered =
-        last_entry.map(|last_entry| RecoveryPoint { last_entry, is_compared });
+    [metadata.is_old_copy, metadata.lineage.is_compared] =
+        fields.array().unwrap_or_default().map(|it: u8| it == 1);
+    let entry = |it: &mut FieldReader<'_>| Some([it.u64()?, it.u64()?, it.u64()?]);
+    metadata.lineage.recovered_at = read_list(fields, entry).unwrap_or_default();
+    metadata.leader_marks.add(read_list(fields, entry).unwrap_or_default());
     Some(metadata)
 }
 
@@ -298,10 +301,10 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     put_list(&mut out, &metadata.memory_limits, |(node, limit)| {
         [*node, *limit].map(u64::to_le_bytes).concat()
     });
-    let is_compared = lineage.recovered.is_some_and(|it| it.is_compared);
-    out.extend([metadata.is_old_copy, is_compared].map(u8::from));
-    let last_entry: Vec<u64> = lineage.recovered.iter().flat_map(|it| it.last_entry).collect();
-    put_list(&mut out, &last_entry, |number| number.to_le_bytes().to_vec());
+    out.extend([metadata.is_old_copy, lineage.is_compared].map(u8::from));
+    let entry = |id: &EntryId| id.map(u64::to_le_bytes).concat();
+    put_list(&mut out, &lineage.recovered_at, entry);
+    put_list(&mut out, &metadata.leader_marks.0.iter().copied().collect::<Vec<_>>(), entry);
     out
 }
 
@@ -335,7 +338,8 @@ mod tests {
             groups: 12,
             name: "gate-0".to_owned(),
             settled: true,
-            recovered: Some(RecoveryPoint { last_entry: [2, 8, 40], is_compared: true }),
+            recovered_at: vec![[2, 8, 40]],
+            is_compared: true,
         };
         let [name, address, label] = ["gate-1", "gate-1:9092", "prod"].map(str::to_owned);
         let by = ReplicaRef { cluster: [4; 16], name, address, label };
@@ -352,6 +356,7 @@ mod tests {
             moves: vec![5, 6],
             unserved_since: Some(41),
             memory_limits: vec![(8, 1 << 27)],
+            leader_marks: LeaderMarks([[2, 8, 40], [3, 9, 41]].into()),
         }
     }
 
@@ -386,10 +391,11 @@ mod tests {
     fn a_rollback_drops_only_the_newer_fields() {
         let mut older =
             NodeMetadata { memory_limits: Vec::new(), is_old_copy: false, ..metadata() };
-        older.lineage.recovered = None;
+        (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
+        older.leader_marks = LeaderMarks::default();
         let mut rewritten = encode(&identity(), &older);
-        // Two empty lists and two flags.
-        rewritten.truncate(rewritten.len() - 2 * size_of::<u16>() - 2);
+        // Three empty lists and two flags.
+        rewritten.truncate(rewritten.len() - 3 * size_of::<u16>() - 2);
         let mut of_0_4_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_4_0);
         assert_eq!(parse(&of_0_4_0, &identity()), Some(older.clone()));

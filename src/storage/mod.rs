@@ -47,6 +47,7 @@ mod hard_state;
 mod high_water;
 mod identity;
 mod join;
+mod leader_marks;
 mod metadata;
 mod panics;
 mod peer_indexes;
@@ -70,9 +71,9 @@ pub(crate) use data_dir::{DataDir, is_replica_file};
 pub(crate) use error::{Error, Kind};
 pub(crate) use fsutil::replace_file;
 pub(crate) use identity::{Identity, NO_CLUSTER};
+pub(crate) use leader_marks::{EntryId, LeaderMarks, entries_conflict};
 pub(crate) use metadata::{
-    Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, RecoveryPoint, ReplicaRef,
-    UpgradeRecord,
+    Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, ReplicaRef, UpgradeRecord,
 };
 pub(crate) use panics::is_panic_tolerated;
 pub(crate) use peer_indexes::PeerDurableIndexes;

@@ -19,9 +19,9 @@ const WARNING: &str = "\
 WARNING: use this only if the cluster has permanently lost its quorum.
 - Writes that only the lost replicas had are lost, even if acknowledged.
 - Entries of this log that were never acknowledged become part of the state.
-- The other old members cannot join the new cluster with their data. Move their
-  data directories away before they start again, and keep them: they may hold
-  pushes that this disk lacks.
+- The other old members cannot join the new cluster with their data. Unless they
+  were fenced as old copies, move their data directories away before they start
+  again, and keep them: they may hold pushes that this disk lacks.
 - Run this on ONE replica: the one with the highest term below, then the highest
   last leader, then the highest index.
 - Back up this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.

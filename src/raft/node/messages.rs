@@ -322,7 +322,7 @@ impl fmt::Display for Reset {
         match self {
             Reset::Untrusted { why, .. } => write!(f, "its disk cannot be trusted: {why}"),
             Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
-            Reset::Recovered(peer) => write!(f, "{peer} has recovered its cluster"),
+            Reset::Recovered { by, .. } => write!(f, "{by} has recovered its cluster"),
             Reset::KnownNodeId => {
                 f.write_str("its node id may already be in use, and it holds no log")
             }

@@ -146,7 +146,7 @@ pub(in crate::raft) enum Reset {
     /// The named peer reports that this replica was removed.
     Removed(String),
     /// See [`Reason::Recovered`].
-    Recovered(String),
+    Recovered { by: String, is_redundant: bool },
     /// The replica holds no log, but peers may know its node id.
     KnownNodeId,
     /// The replica formed a cluster that never served, next to the one that it is configured for.

@@ -7,7 +7,7 @@ use openraft::vote::RaftLeaderId as _;
 use crate::group::{Batch, GroupStore, Mutation, PushRules, RequestId, StateLimits};
 use crate::persistence::{self, FileContents};
 use crate::raft::types::{LeaderId, LogId};
-use crate::storage::Identity;
+use crate::storage::{Identity, LeaderMarks, Lineage};
 use crate::telemetry;
 use crate::time::clock::Clock;
 
@@ -53,12 +53,6 @@ pub(super) fn initial_state(contents: FileContents, identity: &Identity) -> Init
     drop(store.take_dirty());
     let leader = LeaderId::new(TERM, identity.node);
     let applied = LogId::new(leader.to_committed(), last);
-    InitialState {
-        store,
-        applied,
-        term: TERM,
-        sources: None,
-        replaces_sources: false,
-        recovered: None,
-    }
+    let leader_marks = LeaderMarks::default();
+    InitialState { store, applied, term: TERM, lineage: Lineage::default(), leader_marks }
 }

@@ -14,8 +14,8 @@ use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::types::{LeaderId, LogId, Member, Membership, StoredMembership, Vote, convert};
 use crate::storage::{
-    DataDir, Identity, Lineage, NodeMetadata, OnDurable, Options as LogOptions, RaftLog,
-    RecoveryPoint, SnapshotFile, Snapshots as SnapshotDir,
+    DataDir, Identity, LeaderMarks, Lineage, NodeMetadata, OnDurable, Options as LogOptions,
+    RaftLog, SnapshotFile, Snapshots as SnapshotDir,
 };
 
 use super::error::Error;
@@ -29,11 +29,9 @@ pub(super) struct InitialState {
     pub(super) applied: LogId,
     /// The highest term in which any node is known to have voted.
     pub(super) term: u64,
-    /// The clusters that the state comes from; `None` for an import from the Pushgateway.
-    pub(super) sources: Option<Vec<[u8; 16]>>,
-    /// Whether the new cluster replaces its sources. Otherwise it is a copy.
-    pub(super) replaces_sources: bool,
-    pub(super) recovered: Option<RecoveryPoint>,
+    /// Where the state comes from. It is not settled after an import from the Pushgateway.
+    pub(super) lineage: Lineage,
+    pub(super) leader_marks: LeaderMarks,
 }
 
 /// What to do with the existing content of the data directory.
@@ -79,7 +77,7 @@ pub(super) fn write(
     identity: &Identity,
     start: InitialState,
 ) -> Result<StateSummary, Error> {
-    let InitialState { store, applied, term, sources, replaces_sources, recovered } = start;
+    let InitialState { store, applied, term, lineage, leader_marks } = start;
     new.prepare()?;
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
@@ -94,16 +92,15 @@ pub(super) fn write(
     let written = snapshots.write(&view, &last_applied);
     let written = written.map_err(|source| ReplicaError::Write { what: "a snapshot", source })?;
     let lineage = Lineage {
-        settled: sources.is_some(),
-        unserved: sources.is_some(),
-        sources: sources.unwrap_or_default(),
-        replaces_sources,
-        recovered,
-        overridden: Vec::new(),
+        unserved: lineage.settled,
         groups: view.group_count(),
         name: identity.name.clone(),
+        ..lineage
     };
-    new.write_metadata(identity, &NodeMetadata { lineage, ..NodeMetadata::default() })?;
+    new.write_metadata(
+        identity,
+        &NodeMetadata { lineage, leader_marks, ..NodeMetadata::default() },
+    )?;
     // Verify before the old data is moved: this snapshot is the new replica's only data.
     SnapshotFile::verify(&written.path)?;
     new.write_identity(identity)?;

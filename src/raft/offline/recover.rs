@@ -10,10 +10,8 @@ use crate::raft::recovery::content::{Checkpoint, DiskContent};
 use crate::raft::recovery::recovered::for_each_record;
 use crate::raft::replica::export::SnapshotExport;
 use crate::raft::state::machine::Machine;
-use crate::raft::types::{LogId, convert};
-use crate::storage::{
-    DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog, RecoveryPoint,
-};
+use crate::raft::types::{LogId, convert, entry_id};
+use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, Options as LogOptions, RaftLog};
 use crate::telemetry::Metrics;
 
 use super::error::Error;
@@ -119,7 +117,14 @@ impl OfflineReplica {
 
     fn into_successor(self, is_compared: bool) -> Result<(Identity, InitialState), Error> {
         let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
-        let sources = Some(clusters_of(&data_dir, &identity)?);
+        let mut lineage =
+            Lineage { is_compared, replaces_sources: true, settled: true, ..Lineage::default() };
+        lineage.sources = clusters_of(&data_dir, &identity)?;
+        let stored = data_dir.metadata(&identity)?;
+        let leader_marks =
+            machine.leader_marks().merge(&stored.leader_marks).up_to(entry_id(applied));
+        lineage.recovered_at = stored.lineage.recovered_at;
+        lineage.recovered_at.insert(0, entry_id(applied));
         let identity = new_identity(&identity.name);
         let mut items = Restore::under_new_key(identity.cluster);
         let inconsistent = |err: crate::group::RestoreError| {
@@ -129,12 +134,7 @@ impl OfflineReplica {
         drop(machine);
         view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        let last_entry = [applied.leader_id.term, applied.leader_id.node_id, applied.index];
-        let recovered = Some(RecoveryPoint { last_entry, is_compared });
-        Ok((
-            identity,
-            InitialState { store, applied, term, sources, replaces_sources: true, recovered },
-        ))
+        Ok((identity, InitialState { store, applied, term, lineage, leader_marks }))
     }
 }
 

@@ -6,7 +6,9 @@ use std::path::Path;
 use crate::group::Restore;
 use crate::raft::served::BACKUP_JOB;
 use crate::raft::state::last_applied::LastApplied;
-use crate::storage::{self, DataDir, Identity, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared};
+use crate::storage::{
+    self, DataDir, Identity, LeaderMarks, Lineage, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared,
+};
 
 use super::error::Error;
 use super::file_kind::FileKind;
@@ -77,9 +79,10 @@ pub(super) fn read_state(source: &Path, identity: &Identity) -> Result<InitialSt
         let store = read_items(&file, identity.cluster)?.finish_under_new_key();
         let store = store.map_err(|err| state(err.to_string()))?;
         // The source cluster's replicas may return with their old disks.
-        let sources = Some(summary.cluster.into_iter().collect());
-        let term = applied.leader_id.term;
-        Ok(InitialState { store, applied, term, sources, replaces_sources: false, recovered: None })
+        let sources = summary.cluster.into_iter().collect();
+        let lineage = Lineage { sources, settled: true, ..Lineage::default() };
+        let leader_marks = LeaderMarks::default();
+        Ok(InitialState { store, applied, term: applied.leader_id.term, lineage, leader_marks })
     })
 }
 
@@ -123,10 +126,9 @@ pub(crate) fn restore(
     };
     let old = existing_data(found, path, force)?;
     // The other members of this directory's former cluster may return as well.
-    if !before.is_empty() {
-        start.sources.get_or_insert_default().extend(before);
-    }
-    start.replaces_sources = replace_cluster;
+    start.lineage.settled |= !before.is_empty();
+    start.lineage.sources.extend(before);
+    start.lineage.replaces_sources = replace_cluster;
     rebuild(&data_dir, old, identity, start)
 }
 

@@ -10,8 +10,8 @@ use crate::raft::log::sample::Sample;
 use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Member, Membership, convert, is_majority};
-use crate::storage::{Lineage, NO_CLUSTER, RecoveryPoint, ReplicaRef};
+use crate::raft::types::{Member, Membership, convert, entry_id, is_majority};
+use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef, entries_conflict};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -237,6 +237,16 @@ impl PeerInfo {
         Some([self.last_term?, self.last_leader?, self.last_index])
     }
 
+    /// Whether this fenced disk ends with an entry that conflicts with what the trusted `other` has
+    /// committed. Old copies that have elected a leader have such logs, which only look newer.
+    pub(in crate::raft) fn is_overruled_by(&self, other: &PeerInfo) -> bool {
+        let entries = self.last_entry().zip(other.committed.map(|it| entry_id(it.id)));
+        self.is_fenced
+            && !other.is_fenced
+            && self.cluster == other.cluster
+            && entries.is_some_and(|(last, committed)| entries_conflict(last, committed))
+    }
+
     pub(in crate::raft) fn is_leader(&self) -> bool {
         self.leader == Some(self.node)
     }
@@ -291,14 +301,13 @@ pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
         settled: lineage.settled,
         served: Some(!lineage.unserved),
         overridden: bytes(&lineage.overridden),
-        recovered_at: lineage.recovered.iter().flat_map(|it| it.last_entry).collect(),
-        compared: lineage.recovered.is_some_and(|it| it.is_compared),
+        recovered_at: lineage.recovered_at.concat(),
+        compared: lineage.is_compared,
     }
 }
 
 /// Older versions do not distinguish `recover` from a plain restore, so both count as copies.
 fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
-    let last_entry = pb.recovered_at.as_slice().try_into().ok();
     let never_started = last_incarnation == 0 && !pb.replaces.is_empty();
     Lineage {
         sources: [cluster_ids(&pb.replaces), cluster_ids(&pb.copy_of)].concat(),
@@ -308,8 +317,8 @@ fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
         groups: pb.groups,
         name: pb.name.clone(),
         settled: pb.settled,
-        recovered: last_entry
-            .map(|last_entry| RecoveryPoint { last_entry, is_compared: pb.compared }),
+        recovered_at: pb.recovered_at.as_chunks().0.to_vec(),
+        is_compared: pb.compared,
     }
 }
 

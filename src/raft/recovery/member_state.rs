@@ -4,7 +4,7 @@ use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::log::store::{known_committed, last_log_id};
 use crate::raft::state::history::History;
-use crate::raft::types::{LeaderId, Membership};
+use crate::raft::types::{LeaderId, LogId, Membership};
 use crate::storage::PeerDurableIndexes;
 
 use super::recovered::{Recovered, unreadable_entry};
@@ -27,6 +27,8 @@ pub(in crate::raft) struct PersistedMemberState {
     pub(in crate::raft) history: History,
     /// The newest entry with changes that is known to be committed.
     pub(in crate::raft) committed: Option<Sample>,
+    /// The newest entry of any kind that is known to be committed.
+    pub(in crate::raft) last_committed: Option<LogId>,
     pub(in crate::raft) groups: u64,
 }
 
@@ -35,7 +37,8 @@ impl PersistedMemberState {
         let last_applied = recovered.machine.last_applied();
         let mut memberships = recovered.memberships()?;
         let committed = known_committed(&recovered.log).map_err(unreadable_entry)?;
-        let committed = committed.map(|id| id.index).max(last_applied.index());
+        let last_committed = committed.max(last_applied.log_id);
+        let committed = last_committed.map(|id| id.index);
         let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
         let last_id = last_log_id(&recovered.log).map_err(unreadable_entry)?;
@@ -50,6 +53,7 @@ impl PersistedMemberState {
             peer_indexes: recovered.data_dir.peer_durable_indexes()?,
             history,
             committed: Sample::newest(&recovered.log).map_err(unreadable_entry)?,
+            last_committed,
             groups: recovered.machine.view().group_count(),
         })
     }

@@ -12,6 +12,7 @@ use crate::group::decode_mutations;
 use crate::pb::internal::v1;
 use crate::pb::internal::v1::change_members_request::Change;
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::storage::LeaderMarks;
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::log::sample::Sample;
@@ -27,7 +28,7 @@ use super::requests::{attempt, reader::ReadIndex};
 use super::runtime::blocking;
 use super::state::snapshots;
 use super::transport::{CallError, ResponseStream, Route};
-use super::types::{NodeId, convert};
+use super::types::{NodeId, convert, entry_id};
 
 /// Handles calls from peers and from `ctl`. Cheap to clone.
 #[derive(Clone)]
@@ -92,15 +93,20 @@ impl Service {
         if request.sender.is_none() && table.is_unlabelled(route.from) {
             description.label.clear();
         }
+        let state = self.replica.state();
+        let marks = &state.metadata.leader_marks;
+        let remote = sample_from_pb(request.committed.as_ref(), request.committed_crc);
         let Ok(running) = self.replica.running() else {
-            let known_index = self.replica.state().known_index(route.from);
-            return v1::IdentifyResponse { known_index, ..description };
+            let last = state.persisted().and_then(|it| it.last_committed).map(entry_id);
+            let contradicts = remote.is_some_and(|it| marks.contradict(last, entry_id(it.id)));
+            let known_index = state.known_index(route.from);
+            return v1::IdentifyResponse { known_index, contradicts, ..description };
         };
         // A lagging replica may have admitted a clone's calls before it could recognize the clone.
         for (node, incarnation) in table.clones() {
             running.incarnations.forget(node, incarnation);
         }
-        let (newest, contradicts) = compare_logs(&running, request);
+        let (newest, contradicts) = compare_logs(&running, marks, remote);
         v1::IdentifyResponse {
             agrees: running.machine.agrees(request.applied_index, &request.digest),
             known_index: running.known_index(route.from),
@@ -310,15 +316,21 @@ impl Service {
 
 /// Returns a sample of the local log for the caller to check, and whether the local log has
 /// committed a different entry at the index of the caller's sample.
-fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
-    let remote = sample_from_pb(request.committed.as_ref(), request.committed_crc);
+fn compare_logs(
+    running: &Running,
+    stored: &LeaderMarks,
+    remote: Option<Sample>,
+) -> (Option<Sample>, bool) {
     let Some(remote) = remote.filter(|_| running.disk.is_readable()) else {
         return (None, false);
     };
+    let marks = running.machine.leader_marks().merge(stored);
+    let last = running.machine.last_applied().log_id.map(entry_id);
+    let has_other_leader = marks.contradict(last, entry_id(remote.id));
     // An unreadable entry does not count as a conflict.
     blocking::in_place(|| {
         let local = Sample::newest(&running.log).unwrap_or(None);
-        (local, remote.is_contradicted_by(&running.log).unwrap_or(false))
+        (local, has_other_leader || remote.is_contradicted_by(&running.log).unwrap_or(false))
     })
 }
 

@@ -160,17 +160,21 @@ impl Monitor {
         if self.storing.as_ref().is_some_and(|task| !task.is_finished()) {
             return;
         }
-        let known = Some(running.peer_table.known_indexes())
-            .filter(|known| *known != self.stored && self.rounds % FULL_PROBE_EVERY == 1);
+        let is_due = self.rounds % FULL_PROBE_EVERY == 1;
+        let known =
+            Some(running.peer_table.known_indexes()).filter(|it| is_due && *it != self.stored);
+        let stored = &self.replica.state().metadata;
+        let History(spans) = round.me.history.clone();
+        let limits = running.peer_table.memory_limits();
+        let marks = running.machine.leader_marks().merge(&stored.leader_marks);
         // Only a new membership needs storing. The log shows how long it has been in effect.
-        let stored = self.replica.state().metadata.memberships.last().map(|span| span.first);
-        let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
+        let has_changed = round.me.history.newest() != stored.memberships.last().map(|it| it.first)
+            || limits != stored.memory_limits
+            || is_due && marks != stored.leader_marks;
         let stored_addresses = Arc::clone(&self.stored_addresses);
         let addresses = Some(self.prober.known_addresses(&round.me))
             .filter(|it| !it.is_empty() && *it != *stored_addresses.lock());
-        let limits = Some(running.peer_table.memory_limits())
-            .filter(|it| *it != self.replica.state().metadata.memory_limits);
-        if known.is_none() && history.is_none() && addresses.is_none() && limits.is_none() {
+        if known.is_none() && addresses.is_none() && !has_changed {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
@@ -182,14 +186,12 @@ impl Monitor {
             if replica.state().identity.node == node {
                 let written = known.map_or(Ok(()), |it| data_dir.write_peer_durable_indexes(&it));
                 log_store_error(&throttle, written);
-                if let Some(limits) = limits {
-                    let written =
-                        replica.local().update_metadata(|it| it.memory_limits.clone_from(&limits));
-                    log_store_error(&throttle, written);
-                }
-                if let Some(History(spans)) = history {
-                    let written =
-                        replica.local().update_metadata(|it| it.memberships.clone_from(&spans));
+                if has_changed {
+                    let written = replica.local().update_metadata(|it| {
+                        it.memberships.clone_from(&spans);
+                        it.memory_limits.clone_from(&limits);
+                        it.leader_marks.clone_from(&marks);
+                    });
                     log_store_error(&throttle, written);
                 }
             }
@@ -214,8 +216,8 @@ fn log_store_error(throttle: &LogThrottle, result: Result<(), storage::Error>) {
     }
 }
 
-/// Marks the peers whose committed entries conflict with this log. Of its compacted part, only the
-/// memberships can be compared.
+/// Marks the peers whose committed entries conflict with this log. Of its compacted part, this
+/// compares the memberships; the peer has compared the leaders.
 fn mark_contradictions(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> {
     let me = &round.me;
     let committed = me.committed.map_or(0, |newest| newest.id.index);

@@ -225,10 +225,12 @@ impl Supervisor {
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
             Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
-            Reset::Untrusted { is_redundant: false, .. } => DataDir::keep_as_diverged(&moved_to),
-            Reset::Untrusted { .. } | Reset::Recovered(_) | Reset::KnownNodeId | Reset::Unused => {
-                data_dir.keep_as_redundant(&moved_to)
-            }
+            Reset::Untrusted { is_redundant: false, .. }
+            | Reset::Recovered { is_redundant: false, .. } => DataDir::keep_as_diverged(&moved_to),
+            Reset::Untrusted { .. }
+            | Reset::Recovered { .. }
+            | Reset::KnownNodeId
+            | Reset::Unused => data_dir.keep_as_redundant(&moved_to),
         })?;
         Ok(())
     }

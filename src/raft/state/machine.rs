@@ -20,7 +20,8 @@ use crate::limits::BATCH_BYTES_MAX;
 use crate::memory;
 use crate::os::allocator;
 use crate::raft::runtime::{blocking, random::random, watch};
-use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
+use crate::raft::types::{Entry, LogId, Reply, StoredMembership, entry_id};
+use crate::storage::LeaderMarks;
 use crate::telemetry;
 use crate::time::clock::{Clock, UnixNanos};
 
@@ -54,6 +55,7 @@ struct State {
     deletions: Deletions,
     /// The memberships that were applied to this state.
     history: History,
+    leader_marks: LeaderMarks,
 }
 
 /// The group store, or a view of it while it is moved out of the lock.
@@ -104,6 +106,7 @@ impl State {
             digests: Digests::default(),
             deletions: Deletions::default(),
             history: History::default(),
+            leader_marks: LeaderMarks::default(),
         };
         state.record_digest();
         state
@@ -191,6 +194,10 @@ impl Machine {
         state.history.clone()
     }
 
+    pub(in crate::raft) fn leader_marks(&self) -> LeaderMarks {
+        self.lock().leader_marks.clone()
+    }
+
     /// Whether an expensive entry is being applied.
     #[cfg(test)]
     pub(in crate::raft) fn is_applying(&self) -> bool {
@@ -215,7 +222,9 @@ impl Machine {
                 state.last_applied.membership =
                     StoredMembership::new(Some(entry.log_id), membership.clone());
             }
-            state.last_applied.log_id = Some(entry.log_id);
+            // A leader's first entry is blank.
+            let before = state.last_applied.log_id.replace(entry.log_id);
+            state.leader_marks.add(before.into_iter().chain([entry.log_id]).map(entry_id));
             state.record_digest();
             Reply::default()
         };

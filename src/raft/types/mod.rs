@@ -127,6 +127,10 @@ pub(super) fn voters_of(
     members.voter_ids().filter_map(voter).collect()
 }
 
+pub(in crate::raft) fn entry_id(id: LogId) -> crate::storage::EntryId {
+    [id.leader_id.term, id.leader_id.node_id, id.index]
+}
+
 /// A member's name, or its node id if it is not a member.
 pub(super) fn name_of(metrics: &Metrics, id: u64) -> String {
     let member = metrics.membership_config.membership().get_node(&id);

@@ -1,6 +1,7 @@
 //! Replicas return on old copies of their disks.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use crate::ctl::ctl_ok;
 use crate::harness::cluster::{Cluster, THREE};
@@ -11,6 +12,8 @@ use crate::support::tools::copy_dir;
 const FLAGS: &[&str] = &["--cluster.rejoin", "--storage.snapshot-entries=10"];
 /// Enough pushes for several snapshots, so that the log is compacted.
 const MANY: usize = 100;
+/// A replica stores the leader changes and its peers' indexes every 5 s, and no signal shows when.
+const METADATA_DELAY: Duration = Duration::from_secs(8);
 
 fn push(cluster: &Cluster, at: &str, job: &str, count: usize) {
     (0..count).for_each(|value| cluster.push(at, &format!("job/{job}"), &format!("m {value}\n")));
@@ -127,6 +130,15 @@ fn assert_all_serve(cluster: &Cluster, job: &str) {
     }
 }
 
+fn recover_as_advised(cluster: &Cluster, name: &str) {
+    let advice = format!("ctl recover --force-new-cluster` on {name}");
+    eventually(WAIT_TIMEOUT, &advice, || {
+        cluster.ready(name).text().contains(&advice).then_some(())
+    });
+    ctl_ok(&["recover", "--force-new-cluster", "--endpoint", &cluster.web_address(name)]);
+    cluster.until_voters(THREE, THREE);
+}
+
 /// Copies the disks of g1 and g2, pushes the job `newest`, and later puts the copies back.
 fn roll_back_two(cluster: &mut Cluster) {
     let copies = ["g1", "g2"].map(|name| {
@@ -135,8 +147,9 @@ fn roll_back_two(cluster: &mut Cluster) {
         cluster.until_ready(THREE);
         (name, copy)
     });
-    push(cluster, "g3", "newest", 3);
+    push(cluster, "g3", "newest", 20);
     cluster.assert_converged(THREE);
+    std::thread::sleep(METADATA_DELAY);
     for (name, copy) in copies {
         cluster.kill(name);
         restore_copy(cluster, name, copy);
@@ -174,7 +187,126 @@ fn the_newest_disk_wins_although_it_starts_last_and_cannot_tell_that_the_others_
         // As if the copies were less than 5 s apart.
         drop(std::fs::remove_file(cluster.data_dir(name).join("WITNESS")));
         cluster.start(name);
-        std::thread::sleep(std::time::Duration::from_millis(700));
+        std::thread::sleep(Duration::from_millis(700));
     }
     assert_all_serve(&cluster, "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn snapshots_from_before_and_after_a_recovery_need_one_command() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    roll_back_two(&mut cluster);
+    let before = tempfile::tempdir().unwrap();
+    for name in ["g1", "g2"] {
+        copy_dir(&cluster.data_dir(name), &before.path().join(name)).unwrap();
+        cluster.start(name);
+    }
+    recover_as_advised(&cluster, "g3");
+    push(&cluster, "g3", "recovered", 1);
+    for name in THREE {
+        cluster.kill(name);
+    }
+    cluster.start("g3");
+    for name in ["g1", "g2"] {
+        cluster.wipe_disk(name);
+        copy_dir(&before.path().join(name), &cluster.data_dir(name)).unwrap();
+        cluster.start(name);
+        cluster.server(name).wait_for_log("waiting to join it");
+    }
+    recover_as_advised(&cluster, "g3");
+    assert_all_serve(&cluster, "recovered");
+}
+
+/// g1 and g2 serve on old copies, while g3 is down with the job `newest`.
+fn old_copies_serve(flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::start_all(THREE, flags);
+    roll_back_two(&mut cluster);
+    cluster.kill("g3");
+    for name in ["g1", "g2"] {
+        drop(std::fs::remove_file(cluster.data_dir(name).join("WITNESS")));
+        cluster.start(name);
+    }
+    cluster.until_ready(&["g1", "g2"]);
+    cluster
+}
+
+fn compact_old_copies(cluster: &Cluster) {
+    eventually(WAIT_TIMEOUT, "the compaction", || {
+        push(cluster, "g1", "later", 10);
+        let is_purged = |name| cluster.status(name)["log"]["purged_index"].as_u64() > Some(80);
+        (is_purged("g1") && is_purged("g2")).then_some(())
+    });
+}
+
+/// Checks that `name` raises the alert, and that the runbook's import brings `job` back.
+fn assert_importable(cluster: &Cluster, name: &str, job: &str) {
+    cluster.until_ready(THREE);
+    eventually(WAIT_TIMEOUT, "the alert", || has_diverged(cluster, name).then_some(()));
+    let kept = cluster.data_dir(name).join("set-aside-1");
+    ctl_ok(&["group", "import", kept.to_str().unwrap(), "--endpoint", &cluster.web_address("g1")]);
+    assert!(cluster.scrape("g1").contains(&format!("job=\"{job}\"")));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_late_newest_disk_keeps_its_data_after_the_others_have_compacted_their_logs() {
+    let mut cluster = old_copies_serve(FLAGS);
+    compact_old_copies(&cluster);
+    cluster.start("g3");
+    assert_importable(&cluster, "g3", "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newest_disk_keeps_its_data_if_it_starts_before_old_copies_that_have_served() {
+    let mut cluster = old_copies_serve(FLAGS);
+    compact_old_copies(&cluster);
+    std::thread::sleep(METADATA_DELAY);
+    cluster.kill("g1");
+    cluster.kill("g2");
+    // g3 stops waiting for g2 before g1 does, so only a replica that is starting can confirm its disk.
+    for name in ["g3", "g1", "g2"] {
+        cluster.start(name);
+        std::thread::sleep(Duration::from_secs(2));
+    }
+    assert_importable(&cluster, "g3", "newest");
+}
+
+#[test]
+#[ignore = "slow"]
+fn old_copies_with_a_later_term_are_not_recommended_for_the_recovery() {
+    let mut cluster = old_copies_serve(&[]);
+    push(&cluster, "g1", "later", 1);
+    cluster.assert_converged(&["g1", "g2"]);
+    cluster.kill("g1");
+    cluster.kill("g2");
+    for name in ["g3", "g1", "g2"] {
+        cluster.start(name);
+    }
+    recover_as_advised(&cluster, "g3");
+    assert!(cluster.scrape("g3").contains("job=\"newest\""));
+    assert_importable(&cluster, "g1", "later");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_newest_disk_raises_the_alert_if_an_old_copy_with_a_later_term_was_recovered() {
+    let mut cluster = old_copies_serve(&[]);
+    push(&cluster, "g1", "later", 40);
+    std::thread::sleep(METADATA_DELAY);
+    let newest = tempfile::tempdir().unwrap();
+    copy_dir(&cluster.data_dir("g3"), &newest.path().join("g3")).unwrap();
+    cluster.kill("g1");
+    cluster.kill("g2");
+    cluster.start("g1");
+    for name in ["g2", "g3"] {
+        cluster.wipe_disk(name);
+        cluster.start(name);
+    }
+    recover_as_advised(&cluster, "g1");
+    cluster.kill("g3");
+    restore_copy(&cluster, "g3", newest.path().join("g3"));
+    cluster.start("g3");
+    assert_importable(&cluster, "g3", "newest");
 }

@@ -27,24 +27,24 @@ pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
     })
 }
 
-/// Needs no operator if the successor has all pushes of this disk, and the disk cannot be needed to
-/// undo the recovery: it is an old copy, or the recovery has proved that the quorum is lost.
+/// Needs no operator if the disk cannot be needed to undo the recovery. Any two of these show that: the
+/// recovered log is as new, this disk is an old copy, and the recovery has compared all disks.
 fn join_successor(input: &Input<'_>) -> Option<Action> {
     let me = input.me;
-    let last_entry = me.last_entry()?;
-    let has_all = |peer: &&PeerInfo| {
-        let point = peer.lineage.recovered.filter(|it| last_entry <= it.last_entry);
-        point.is_some_and(|it| it.is_compared || input.state.metadata.is_old_copy)
-            && peer.lineage.sources.first() == Some(&me.cluster)
+    let covers = |peer: &PeerInfo| peer.lineage.covers(me.cluster, me.last_entry());
+    let may_join = |peer: &&PeerInfo| {
+        let signs = [covers(peer), input.state.metadata.is_old_copy, peer.lineage.is_compared];
+        signs.into_iter().filter(|it| *it).count() >= 2
             && !peer.is_fenced
             && is_linked_to(input, peer.cluster)
     };
-    let successor = descendants(input).filter(has_all).max_by_key(|peer| input.is_live(peer))?;
+    let successor = descendants(input).filter(may_join).max_by_key(|peer| input.is_live(peer))?;
     let has_leader = input.round.in_cluster(me.cluster).chain([me]).any(PeerInfo::has_live_leader);
     (!has_leader && is_redundant(input) && !input.state.options.join.is_empty()).then(|| {
         let name = successor.member.name.clone();
         if input.is_live(successor) && !input.is_running() {
-            Action::Reset(Reset::Recovered(name))
+            let is_redundant = covers(successor) && !descendants(input).any(|it| it.contradicts);
+            Action::Reset(Reset::Recovered { by: name, is_redundant })
         } else {
             Action::Fence(Reason::Recovered(name))
         }

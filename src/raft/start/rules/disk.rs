@@ -217,7 +217,8 @@ pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate>
     // acknowledged pushes. The name breaks a tie, so that all replicas choose the same disk.
     let has_terms = disks.clone().all(|peer| peer.last_term.is_some());
     let has_leaders = disks.clone().all(|peer| peer.last_leader.is_some());
-    let best = disks.clone().max_by_key(|&it| {
+    let eligible = disks.clone().filter(|it| !disks.clone().any(|other| it.is_overruled_by(other)));
+    let best = eligible.max_by_key(|&it| {
         let leader = (it.last_term.filter(|_| has_terms), it.last_leader.filter(|_| has_leaders));
         (leader, it.last_index, !it.is_fenced, Reverse(&it.member.name))
     })?;

@@ -79,7 +79,11 @@ fn check_peers(round: &ProbeRound) -> Result<(), MembershipError> {
     }
     let conflicts =
         |peer: &&PeerInfo| peer.contradicts || ![NO_CLUSTER, me.cluster].contains(&peer.cluster);
-    let others = round.peers.values().filter(conflicts);
+    let will_join = |peer: &PeerInfo| {
+        peer.is_overruled_by(me)
+            || peer.is_fenced && me.lineage.covers(peer.cluster, peer.last_entry())
+    };
+    let others = round.peers.values().filter(conflicts).filter(|peer| !will_join(peer));
     match others.chain(&round.duplicates).chain(&round.clones).next() {
         Some(peer) => Err(Permanent(format!(
             "{} has another cluster's log, a conflicting one or a copy of this one; stop all \

@@ -3,7 +3,6 @@
 use super::super::check_recovery;
 use super::*;
 use crate::raft::node::reason::{Distrust, Reset};
-use crate::storage::RecoveryPoint;
 
 const FIVE: &[u64] = &[1, 2, 3, 4, 5];
 
@@ -89,21 +88,28 @@ fn an_old_copy_is_recovered_only_if_no_newer_disk_is_left() {
 }
 
 #[test]
-fn a_disk_joins_a_recovered_cluster_only_if_that_has_its_pushes() {
+fn a_disk_joins_a_recovered_cluster_only_if_the_recovery_is_final() {
     let mut diverged = stopped(1, OLD, THREE);
     Distrust::Outvoted("gate-3".to_owned()).store(&mut diverged.metadata);
-    for (me, index, is_compared, joins) in [
-        (old_copy(1), 50, false, true),
-        (old_copy(1), 49, true, false),
-        (stopped(1, OLD, THREE), 50, true, true),
-        (stopped(1, OLD, THREE), 50, false, false),
-        (diverged, 50, true, false),
+    for (me, index, is_compared, is_redundant) in [
+        (old_copy(1), 50, false, Some(true)),
+        (old_copy(1), 49, true, Some(false)),
+        (old_copy(1), 49, false, None),
+        (stopped(1, OLD, THREE), 50, true, Some(true)),
+        (stopped(1, OLD, THREE), 49, true, None),
+        (stopped(1, OLD, THREE), 50, false, None),
+        (diverged, 50, true, None),
     ] {
         let mut successor = restored(13, true);
-        successor.metadata.lineage.recovered =
-            Some(RecoveryPoint { last_entry: [2, 1, index], is_compared });
+        successor.metadata.lineage.recovered_at = vec![[2, 1, index]];
+        successor.metadata.lineage.is_compared = is_compared;
         let action = action(&me, &[led(successor), info(&old_copy(2))], &[], LATE);
-        assert_eq!(matches!(action, Action::Reset(Reset::Recovered(_))), joins, "{action:?}");
+        match action {
+            Action::Reset(Reset::Recovered { is_redundant: it, .. }) => {
+                assert_eq!(Some(it), is_redundant);
+            }
+            _ => assert_eq!(None, is_redundant, "{action:?}"),
+        }
         assert!(!format!("{action:?}").contains("RecoveryCandidate"), "{action:?}");
     }
 }
