@@ -6,6 +6,7 @@
 mod api;
 mod fault;
 mod history;
+mod link;
 mod model;
 mod operations;
 pub(crate) mod slots;
@@ -14,5 +15,6 @@ mod tests;
 
 pub(crate) use fault::{Ability, Fault};
 pub(crate) use history::{History, STEADY_AFTER};
+pub(crate) use link::{LinkHealth, Progress};
 pub(crate) use model::{ALIVE_FOR, Evidence, Quorum, majority};
 pub(crate) use operations::Objection;

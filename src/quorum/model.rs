@@ -58,10 +58,22 @@ impl Quorum {
         self.voters().filter(|voter| counts(voter)).count() >= majority(self.voters().count())
     }
 
-    /// Why a member does not count as up: its own fault, or that of its link to the leader.
+    /// Why a member does not count as up: its own fault, or that of its link to the leader, or to
+    /// a majority while there is none.
     pub(crate) fn fault_of(&self, member: &Evidence) -> Option<Fault> {
-        let link = self.leader.and_then(|leader| member.links.get(&leader).copied());
+        let link = match self.leader {
+            Some(leader) => member.links.get(&leader).copied(),
+            None => self.isolation(member.id),
+        };
         member.fault.filter(|it| !it.is_latent()).or(link).or(member.fault)
+    }
+
+    /// The fault that keeps a member's log entries from a majority, although it may get their votes.
+    pub(crate) fn isolation(&self, id: u64) -> Option<Fault> {
+        let fault = |voter: &Evidence| {
+            voter.links.get(&id).copied().filter(|it| matches!(it, Fault::Link | Fault::Connect))
+        };
+        self.voters().find_map(fault).filter(|_| !self.is_majority(|it| fault(it).is_none()))
     }
 
     pub(crate) fn is_up(&self, member: &Evidence) -> bool {

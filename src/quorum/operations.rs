@@ -1,5 +1,7 @@
 //! Whether a membership change, a transfer, a shutdown or a rollout is safe.
 
+use std::time::Duration;
+
 use super::fault::{Ability, Fault};
 use super::model::{Evidence, Quorum, majority};
 
@@ -107,6 +109,13 @@ impl Quorum {
     /// Whether the others can reliably do without this voter what the cluster can do with it.
     pub(crate) fn can_spare(&self, id: u64) -> bool {
         self.reliable().without(|it| it.id == id).ability() >= self.ability().max(Ability::Commit)
+    }
+
+    /// The members that have not acknowledged the leader within `limit`, provided that a majority has.
+    pub(crate) fn silent_members(&self, limit: Duration) -> Vec<u64> {
+        let responds = |it: &Evidence| it.last_ack.is_some_and(|age| age < limit);
+        let silent = self.members.iter().filter(|it| !responds(it) && self.is_majority(responds));
+        silent.map(|it| it.id).collect()
     }
 
     /// Whether a stopping voter should keep running. The voters in `lost` are not expected back, and

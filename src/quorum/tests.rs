@@ -249,3 +249,19 @@ fn a_slow_learner_can_be_promoted_but_not_a_full_one() {
     let promote = |kinds| cluster(kinds).with_voters(&[0]).check_change(&[0, 1], false);
     assert_eq!([promote("+s"), promote("+f")], [Ok(()), Err(Objection::RisksPushes)]);
 }
+
+#[test]
+fn an_isolated_voter_stays_down_during_an_election() {
+    let quorum = Quorum { leader: None, ..broken(cluster("+++"), &[(0, 2), (1, 2)], Fault::Link) };
+    let faults: Vec<_> = quorum.members.iter().map(|it| quorum.fault_of(it)).collect();
+    assert_eq!(faults, [None, None, Some(Fault::Link)]);
+}
+
+#[test]
+fn members_count_as_silent_only_beside_a_majority_that_responds() {
+    for (kinds, silent) in
+        [("+++", &[][..]), ("+-f", &[1]), ("+--", &[]), ("+-+-+", &[1, 3]), ("+-", &[])]
+    {
+        assert_eq!(cluster(kinds).silent_members(Duration::from_secs(1)), silent, "{kinds}");
+    }
+}

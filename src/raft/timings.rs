@@ -43,8 +43,6 @@ pub(super) const SLOW_DISK_COMMIT_TIMEOUT: Duration = Duration::from_millis(7500
 pub(super) const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout of one link check.
 pub(super) const LINK_CHECK_TIMEOUT: Duration = Duration::from_millis(950);
-/// A link is down once no check has passed for this long after one has failed.
-pub(super) const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A member lags once it takes this long to acknowledge an entry.
 pub(super) const LAG_TIMEOUT: Duration = Duration::from_secs(6);
 /// Replaces `LAG_TIMEOUT` for a slow disk. An entry that starts a new log file waits for four fsyncs.
@@ -74,6 +72,11 @@ impl Timing {
     /// append. It expires before the first candidate asks for votes. No read depends on it.
     pub(super) fn lease(self) -> Duration {
         self.election * 7 / 5
+    }
+
+    /// How long a member may be silent before the leader reports that: as long as the leader may be.
+    pub(super) fn silence(self) -> Duration {
+        self.election * 2
     }
 
     /// How long the response to a heartbeat still counts.

@@ -119,7 +119,8 @@ fn member(
     let fault = quorum.fault_of(evidence);
     let detail = fault.map(|fault| match &report {
         _ if evidence.fault != Some(fault) => {
-            format!("{} (between it and the leader)", fault.text())
+            let to = if quorum.leader.is_some() { "the leader" } else { "the others" };
+            format!("{} (between it and {to})", fault.text())
         }
         _ if fault.is_latent() => fault.text().to_owned(),
         _ if is_me => running.follow_error(metrics),

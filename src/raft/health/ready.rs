@@ -79,7 +79,10 @@ pub(in crate::raft) fn from_running(
         |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
     let diverged =
         describe(&[HealthIssue::Disagrees]).filter(|_| !inputs.leader.is_some_and(agrees));
-    let stalled = describe(&[HealthIssue::Behind]).filter(|_| inputs.own_fault().is_some());
+    // This replica knows before the leader that it has caught up after a restart.
+    let is_stall = |fault| fault != Fault::Lag || running.peer_table.links.is_late(inputs.me);
+    let stalled =
+        describe(&[HealthIssue::Behind]).filter(|_| inputs.own_fault().is_some_and(is_stall));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, describe(&[HealthIssue::Removed, HealthIssue::NoCluster]))),

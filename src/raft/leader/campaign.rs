@@ -14,7 +14,7 @@ use crate::raft::peers::core::Core;
 use crate::raft::peers::network::Network;
 use crate::raft::timings::MONITOR_INTERVAL;
 use crate::raft::transport::{CallError, Lane};
-use crate::raft::types::{Member, Metrics, Vote, is_majority, name_of};
+use crate::raft::types::{Member, Metrics, Vote, name_of};
 
 /// How many turns a replica that would be a bad leader leaves to the others.
 const TURNS_SKIPPED: u32 = 4;
@@ -160,14 +160,8 @@ impl Campaign {
     }
 
     fn could_lead(&self, metrics: &Metrics) -> bool {
-        let is_linked = |id| {
-            !matches!(
-                self.core.peer_table.links.between(metrics.id, id),
-                Some(Fault::Link | Fault::Connect)
-            )
-        };
         self.core.disk.fault().is_none()
-            && is_majority(metrics.membership_config.membership(), is_linked)
+            && self.core.quorum(metrics).isolation(metrics.id).is_none()
     }
 
     /// Lets the voters save their votes while this candidate's slow disk saves its own. Their responses

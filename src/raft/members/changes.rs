@@ -218,7 +218,9 @@ impl Members {
         force: bool,
         changed: &str,
     ) -> Result<Vec<u64>, MembershipError> {
-        let start = Instant::now();
+        let (start, table) = (Instant::now(), &self.core.peer_table);
+        // Only a probe shows that a voter has just begun to stop.
+        table.request_probe();
         loop {
             let waited = start.elapsed();
             let known = self.core.quorum(&self.core.metrics());
@@ -226,8 +228,11 @@ impl Members {
                 return Err(Retryable("this replica is no longer the leader".to_owned()));
             }
             let fresh = known.without(|it| it.last_ack.is_none_or(|age| age > waited));
-            let (ability, leaders) = fresh.during_change(voters);
-            if ability == known.during_change(voters).0 && known.check_change(voters, force).is_ok()
+            let (_, leaders) = fresh.during_change(voters);
+            let probed = fresh
+                .without(|it| it.id != self.core.me && !table.has_responded_since(it.id, start));
+            if probed.during_change(voters).0 == known.during_change(voters).0
+                && known.check_change(voters, force).is_ok()
             {
                 return Ok(leaders);
             }

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
@@ -18,20 +17,16 @@ use super::followers::{is_member_alive, matched};
 use super::links::View;
 use super::snapshot_transfer::transfer_time;
 use crate::pb::links::CheckRequest;
-use crate::quorum::Fault;
+use crate::quorum::{Fault, LinkHealth, Progress};
 use crate::raft::timings::{
-    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, LINK_TIMEOUT, MONITOR_INTERVAL,
-    SLOW_DISK_LAG_TIMEOUT,
+    LAG_TIMEOUT, LINK_CHECK_INTERVAL, LINK_CHECK_TIMEOUT, MONITOR_INTERVAL, SLOW_DISK_LAG_TIMEOUT,
 };
 use crate::raft::transport::{CallError, Lane, Peer};
-use crate::raft::types::Metrics;
 
 /// Larger than a jumbo frame, and smaller than TCP's initial congestion window.
 static PADDING: [u8; 10 << 10] = [0; 10 << 10];
-/// A link has stalled after this many large messages were lost, each right after a small one arrived.
-const LOSSES_MIN: u32 = 2;
 
-/// What is known about the link to one member.
+/// The checks of the link to one member.
 #[derive(Default)]
 struct Link {
     check: Option<AbortOnDropHandle<Result<(), Fault>>>,
@@ -39,75 +34,15 @@ struct Link {
     sent: Option<(Instant, View)>,
     /// Whether that check opened a new connection. To save CPU time, only every second one does.
     connects: bool,
-    failure: Option<Failure>,
-    awaited: Option<AwaitedEntry>,
-    /// Whether the entry before the awaited one was acknowledged too late.
-    was_late: bool,
-}
-
-/// The checks since the last one that passed.
-struct Failure {
-    /// Counted in ticks, so that a pause of this process does not count.
-    duration: Duration,
-    losses: u32,
-    latest: Fault,
-}
-
-/// An entry that the leader has appended, and the member has not acknowledged.
-struct AwaitedEntry {
-    index: u64,
-    waited: Duration,
-    timeout: Duration,
+    health: LinkHealth,
 }
 
 impl Link {
-    fn record(&mut self, result: Result<(), Fault>) {
-        let (duration, losses) =
-            self.failure.as_ref().map_or((Duration::ZERO, 0), |it| (it.duration, it.losses));
-        self.failure = result.err().map(|latest| Failure {
-            duration,
-            losses: if latest.is_latent() { 0 } else { losses + u32::from(latest == Fault::Link) },
-            latest,
-        });
-    }
-
-    /// Counts one tick. `timeout` is how long the entries that are being sent may take.
-    fn tick(&mut self, metrics: &Metrics, id: u64, timeout: Duration) {
-        if let Some(failure) = &mut self.failure {
-            failure.duration += MONITOR_INTERVAL;
-        }
-        let has = |index| matched(metrics, id).is_some_and(|it| it.index >= index);
-        if let Some(done) = self.awaited.take_if(|entry| has(entry.index)) {
-            self.was_late = done.waited > done.timeout;
-        }
-        // Only a leader sees members as alive.
-        let last = metrics.last_log_index.filter(|it| is_member_alive(metrics, id) && !has(*it));
-        let Some(index) = last else { return (self.awaited, self.was_late) = (None, false) };
-        let entry =
-            self.awaited.get_or_insert(AwaitedEntry { index, waited: Duration::ZERO, timeout });
-        (entry.waited, entry.timeout) =
-            (entry.waited + MONITOR_INTERVAL, entry.timeout.max(timeout));
-    }
-
-    fn fault(&self) -> Option<Fault> {
-        let is_late = self.awaited.as_ref().is_some_and(|entry| entry.waited > entry.timeout);
-        match self.failure.as_ref().filter(|failure| failure.duration >= LINK_TIMEOUT) {
-            Some(failure) if failure.losses >= LOSSES_MIN => Some(Fault::Link),
-            Some(failure) if failure.latest == Fault::Connect && is_late => Some(Fault::Link),
-            Some(failure)
-                if failure.latest != Fault::Link && !(failure.latest.is_latent() && is_late) =>
-            {
-                Some(failure.latest)
-            }
-            _ => (is_late || self.was_late).then_some(Fault::Lag),
-        }
-    }
-
     fn is_check_due(&self, now: Instant, view: &View) -> bool {
         let is_current =
             |(at, sent): &(Instant, _)| now < *at + LINK_CHECK_INTERVAL && sent == view;
         self.check.is_none()
-            && (self.failure.is_some() || !self.sent.as_ref().is_some_and(is_current))
+            && (self.health.is_failing() || !self.sent.as_ref().is_some_and(is_current))
     }
 }
 
@@ -121,35 +56,51 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         let metrics = raft.metrics().borrow_watched().clone();
         let members = metrics.membership_config.membership();
         let others = || members.nodes().filter(|(id, _)| **id != metrics.id);
+        let fault = |link: &Link| link.health.fault(metrics.state.is_leader());
+        let committed = metrics.local_committed.map(|it| it.index);
         links.retain(|id, _| members.get_node(id).is_some());
         let transfer = transfer_time(followers.take_largest_append());
         for (id, member) in others() {
-            let link = links.entry(*id).or_default();
+            let link = links.entry(*id).or_insert_with(|| {
+                let expected = committed.filter(|_| members.voter_ids().any(|it| it == *id));
+                Link { health: LinkHealth::expecting(expected), ..Link::default() }
+            });
             if let Some(check) = link.check.take_if(|check| check.is_finished()) {
                 let result = check.await.unwrap_or(Err(Fault::Unreachable));
-                if result.is_ok() && link.fault() == Some(Fault::Link) {
+                if result.is_ok() && fault(link) == Some(Fault::Link) {
                     // These may still be waiting for a lost packet.
                     peers.disconnect(*id, &member.address, &[Lane::Log, Lane::Snapshot]);
                 }
-                link.record(result);
+                link.health.record(result);
             }
             let timeout =
                 if table.links.has_slow_disk(*id) { SLOW_DISK_LAG_TIMEOUT } else { LAG_TIMEOUT };
-            link.tick(&metrics, *id, timeout + transfer);
-            if link.awaited.as_ref().is_some_and(|entry| entry.waited == LAG_TIMEOUT) {
+            let report = link.health.has_missed_entries().then(|| table.report(*id).ok());
+            let progress = Progress {
+                appended: metrics.last_log_index,
+                committed,
+                acknowledged: matched(&metrics, *id).map(|it| it.index),
+                reported: report.flatten().map(|it| it.last_log_index),
+                is_alive: is_member_alive(&metrics, *id),
+                timeout: timeout + transfer,
+            };
+            link.health.tick(MONITOR_INTERVAL, progress);
+            if link.health.waited() == Some(LAG_TIMEOUT) {
                 // The append is about to time out, and only its connection may have stalled.
                 peers.disconnect(*id, &member.address, &[Lane::Log]);
             }
         }
-        let faults = links.iter().filter_map(|(id, it)| Some((*id, it.fault()?))).collect();
-        let view = View { faults, slow_disk: !disk.latency().is_zero() };
+        let faults = links.iter().filter_map(|(id, it)| Some((*id, fault(it)?))).collect();
+        let catching_up = links.iter().filter(|(_, it)| it.health.is_catching_up());
+        let catching_up = catching_up.map(|(id, _)| *id).collect();
+        let view = View { faults, slow_disk: !disk.latency().is_zero(), catching_up };
         table.links.record(metrics.id, view.clone());
         for (id, member) in others() {
             let Some(link) = links.get_mut(id).filter(|it| it.is_check_due(now, &view)) else {
                 continue;
             };
-            let is_retry = link.failure.is_some() && table.report(*id).is_ok();
-            link.connects = !link.connects || link.failure.is_some();
+            let is_retry = link.health.is_failing() && table.report(*id).is_ok();
+            link.connects = !link.connects || link.health.is_failing();
             let check = tokio::spawn(check(
                 Arc::clone(&core),
                 *id,

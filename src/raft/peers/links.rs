@@ -16,6 +16,7 @@ pub(in crate::raft) struct View {
     /// The members to which it cannot send log entries, by node id.
     pub(in crate::raft) faults: BTreeMap<u64, Fault>,
     pub(in crate::raft) slow_disk: bool,
+    pub(in crate::raft) catching_up: Vec<u64>,
 }
 
 impl View {
@@ -25,7 +26,8 @@ impl View {
             .iter()
             .take(MEMBERS_MAX)
             .map(|(id, it)| (*id, Fault::try_from(*it).unwrap_or_default()));
-        View { faults: faults.collect(), slow_disk: pb.slow_disk }
+        let catching_up = pb.catching_up.iter().take(MEMBERS_MAX).copied().collect();
+        View { faults: faults.collect(), slow_disk: pb.slow_disk, catching_up }
     }
 }
 
@@ -43,13 +45,20 @@ impl Links {
 
     /// A member's view, as a link check carries it.
     pub(in crate::raft) fn to_pb(&self, member: u64) -> Option<CheckRequest> {
-        let (_, View { faults, slow_disk }) = self.0.lock().get(&member)?.clone();
+        let (_, View { faults, slow_disk, catching_up }) = self.0.lock().get(&member)?.clone();
         let faults = faults.into_iter().map(|(id, fault)| (id, fault.into())).collect();
-        Some(CheckRequest { faults, slow_disk, ..CheckRequest::default() })
+        Some(CheckRequest { faults, slow_disk, catching_up, ..CheckRequest::default() })
     }
 
     pub(in crate::raft) fn has_slow_disk(&self, member: u64) -> bool {
         self.0.lock().get(&member).is_some_and(|(_, view)| view.slow_disk)
+    }
+
+    /// Whether some leader has waited too long for this member to acknowledge an entry.
+    pub(in crate::raft) fn is_late(&self, member: u64) -> bool {
+        self.0.lock().values().any(|(_, view)| {
+            view.faults.get(&member) == Some(&Fault::Lag) && !view.catching_up.contains(&member)
+        })
     }
 
     /// The worst fault of the link between two members. Lag is only a symptom, so its causes come first.

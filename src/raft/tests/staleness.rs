@@ -32,7 +32,7 @@ async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
     .await;
     let result = cluster.replica(next).read(fresh, soon()).await.map(|reading| reading.age);
     assert!(matches!(result, Err(Unavailable::TooStale { .. })), "{result:?}");
-    assert!(cluster.replica(next).status().healthy, "the leader has a quorum");
+    assert!(cluster.replica(next).running().unwrap().has_quorum());
     cluster.net.heal();
     cluster.assert_converged(THREE).await;
     assert!(cluster.replica(next).read(fresh, soon()).await.is_ok());

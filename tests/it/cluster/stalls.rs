@@ -214,16 +214,22 @@ fn a_stopping_voter_does_not_count_again_when_it_exits() {
     });
 }
 
-#[test]
-#[ignore = "slow"]
-fn a_catch_up_through_a_deep_queue_causes_no_election() {
+/// A cluster whose leader has a slow link, and in which g3 is down and lacks 12 MB.
+fn before_a_slow_catch_up(megabits: u64) -> Cluster {
     let mut cluster = Cluster::start_with_links(THREE, &[]);
     cluster.kill("g3");
     cluster.push("g1", "job/small", "b 1\n");
     let lines = (0..1000).map(|n| format!("a{{id=\"{n:01000}\"}} 1\n"));
     let body = lines.collect::<Vec<_>>().concat();
     (0..12).for_each(|n| cluster.push("g1", &format!("job/large-{n}"), &body));
-    cluster.links().limit_rate(cluster.leader(), 40);
+    cluster.links().limit_rate(cluster.leader(), megabits);
+    cluster
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_catch_up_through_a_deep_queue_causes_no_election() {
+    let mut cluster = before_a_slow_catch_up(40);
     let follower = cluster.follower();
     cluster.kill(follower);
     cluster.start(follower);
@@ -233,4 +239,60 @@ fn a_catch_up_through_a_deep_queue_causes_no_election() {
     cluster.start("g3");
     cluster.until_ready(THREE);
     assert_eq!(cluster.status("g1")["term"], term);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_returning_voter_counts_only_once_it_has_caught_up() {
+    let mut cluster = before_a_slow_catch_up(20);
+    let leader = cluster.leader();
+    eventually(WAIT_TIMEOUT, "the link checks of both other members fail", || {
+        let links = cluster.member(leader, "g3", "evidence")["links"].clone();
+        links.as_object().is_some_and(|it| it.len() == 2).then_some(())
+    });
+    let missed = cluster.member(leader, leader, "match_index").as_u64().unwrap();
+    cluster.start("g3");
+    assert_g3_counts_from(&cluster, leader, missed);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_voter_that_is_behind_does_not_count_after_a_restart_of_all_replicas() {
+    let mut cluster = before_a_slow_catch_up(20);
+    cluster.links().limit_rate(cluster.follower(), 20);
+    let missed = cluster.member("g1", "g1", "match_index").as_u64().unwrap();
+    cluster.stop("g1");
+    cluster.stop("g2");
+    for name in ["g3", "g1", "g2"] {
+        cluster.start(name);
+    }
+    cluster.until_ready(&["g1", "g2"]);
+    let leader = cluster.leader();
+    // A new leader reports the lag with its next sample of the links.
+    std::thread::sleep(Duration::from_secs(1));
+    // The commit index on disk may be one entry behind.
+    assert_g3_counts_from(&cluster, leader, missed - 1);
+}
+
+fn assert_g3_counts_from(cluster: &Cluster, leader: &str, missed: u64) {
+    eventually(WAIT_TIMEOUT, "g3 counts", || {
+        (cluster.status(leader)["failure_tolerance"] == 1).then_some(())
+    });
+    // Ask g3, because its acknowledgement may still be on the way to the leader.
+    assert!(cluster.member("g3", "g3", "match_index").as_u64().unwrap() >= missed);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_removal_does_not_count_a_voter_that_has_just_begun_to_stop() {
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    let (leader, stops) = (cluster.leader(), cluster.follower());
+    let other = THREE.iter().find(|it| ![leader, stops].contains(it)).unwrap();
+    cluster.kill(stops);
+    cluster.start_with(stops, &["--cluster.shutdown-delay=20s"]);
+    assert_recovers(&cluster);
+    cluster.server(stops).signal("TERM");
+    let error =
+        ctl_fails(1, &["member", "remove", other, "--endpoint", &cluster.web_address(leader)]);
+    assert!(error.contains("stopping"), "{error}");
 }

@@ -46,8 +46,8 @@ struct Inner {
     /// The size of the largest chunk that crosses a cut link.
     spared_bytes: AtomicUsize,
     rejects_connections: AtomicBool,
-    /// The replica with a slow link, and the one queue of its calls.
-    queue: OnceLock<(String, Queue)>,
+    /// For each replica with a slow link, the one queue of its calls.
+    queues: Mutex<BTreeMap<String, Queue>>,
     pids: Mutex<BTreeMap<String, u32>>,
     /// Connections that have lost data.
     broken: Mutex<Vec<TcpStream>>,
@@ -81,7 +81,7 @@ impl Links {
     /// Sends the calls on later connections of `from` through one deep queue, as a traffic shaper does.
     pub(crate) fn limit_rate(&self, from: &str, megabits: u64) {
         let (queue, chunks): (Queue, _) = mpsc::sync_channel(4096);
-        self.inner.queue.set((from.to_owned(), queue)).unwrap();
+        self.inner.queues.lock().unwrap().insert(from.to_owned(), queue);
         std::thread::spawn(move || {
             for (to, chunk) in chunks {
                 std::thread::sleep(Duration::from_micros(chunk.len() as u64 * 8 / megabits));
@@ -137,8 +137,9 @@ impl Links {
             std::thread::sleep(POLL_INTERVAL);
         }
         let Ok(server) = TcpStream::connect(to) else { return };
-        if let Some((slow, queue)) = self.inner.queue.get()
-            && self.owner(from, proxy_addr).as_ref() == Some(slow)
+        let queues = self.inner.queues.lock().unwrap().clone();
+        if !queues.is_empty()
+            && let Some(queue) = self.owner(from, proxy_addr).and_then(|it| queues.get(&it))
         {
             return relay_through(queue, client, &Arc::new(server));
         }

@@ -312,7 +312,14 @@ fn voters_reachable(inputs: &HealthInputs) -> String {
 fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
     // Voters that respond but accept no entries can still elect a leader.
     let responding = voters(inputs).filter(|it| !it.fault.is_some_and(Fault::is_silence)).count();
-    let is_certain = responding >= majority(voters(inputs).count());
+    // The leader may reach a voter that this follower cannot.
+    let may_follow = |it: &MemberStatus| {
+        let link =
+            inputs.leader.filter(|id| ![inputs.me, it.id].contains(id)).zip(it.evidence.as_ref());
+        !it.reachable && link.is_some_and(|(leader, it)| !it.links.contains_key(&leader))
+    };
+    let is_certain =
+        responding >= majority(voters(inputs).count()) && !voters(inputs).any(may_follow);
     let silent = inputs.leaderless_for > grace;
     let stuck = inputs.uncommitted > inputs.commit_timeout;
     let summary = describe_voters(inputs);

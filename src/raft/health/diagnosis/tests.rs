@@ -336,3 +336,12 @@ fn a_503_is_one_short_line_without_operator_advice() {
         assert_eq!(has_prefix, not_proposed, "{text}");
     }
 }
+
+#[test]
+fn a_follower_reports_no_outage_for_a_voter_that_only_it_cannot_reach() {
+    for (link, is_outage) in [(None, false), (Some((1, Fault::Unreachable)), true)] {
+        let evidence = Some(Evidence { links: link.into_iter().collect(), ..Evidence::default() });
+        let facts = facts_of([member(1), full(2), MemberStatus { evidence, ..down(3) }]);
+        assert_eq!(findings(&facts)[0].0 == "no_quorum", is_outage);
+    }
+}
