@@ -63,10 +63,13 @@ fn a_panicking_fail_point_aborts_the_process_and_loses_no_acknowledged_push() {
     for fail_point in STANDALONE_FAIL_POINTS {
         let dir = tempfile::tempdir().unwrap();
         // Fail points that are hit repeatedly fire at random, so that some pushes succeed first.
-        let once = ["vote", "membership", "identity", "initialize"];
-        let probability =
-            if once.iter().any(|prefix| fail_point.starts_with(prefix)) { "" } else { "5%" };
-        let mut run = run(dir.path(), "FAILPOINTS", &format!("{fail_point}={probability}panic"));
+        let when = match fail_point.split('-').next().unwrap() {
+            "vote" | "membership" | "identity" | "initialize" => "",
+            // These are too rare to fire in time by chance.
+            "snapshot" | "purge" => "2*off->",
+            _ => "5%",
+        };
+        let mut run = run(dir.path(), "FAILPOINTS", &format!("{fail_point}={when}panic"));
         let acknowledged = push_until_abort(&mut run);
         assert!(run.stderr().contains("broken invariant"), "{fail_point}");
         let server = Server::start_in(dir.path(), FLAGS);

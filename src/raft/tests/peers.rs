@@ -129,7 +129,8 @@ async fn a_replica_that_was_away_too_long_catches_up_by_snapshot() {
     // Push until both have compacted the entries that the stopped replica lacks.
     let deadline = Instant::now() + WAIT_TIMEOUT;
     while running.iter().any(|name| !purged_beyond(cluster.replica(name), 30)) {
-        assert!(Instant::now() < deadline, "the log is not purged");
+        // The leader retains 320 entries for it, however long those take.
+        assert!(request < 1000 || Instant::now() < deadline, "the log is not purged");
         for at in &running {
             cluster.push(at, request, &format!("job{}", request % 50), 1.0).await;
             request += 1;

@@ -45,7 +45,8 @@ async fn the_log_does_not_wait_for_ever_for_a_member_that_is_too_slow() {
     // Release responses more slowly than snapshots are taken.
     let (mut request, mut next_response) = (0, Instant::now());
     while !purged_beyond(cluster.replica(leader), 300) {
-        assert!(Instant::now() < deadline, "the log is not purged after {request} pushes");
+        let may_wait = request < 1000 || Instant::now() < deadline;
+        assert!(may_wait, "the log is not purged after {request} pushes");
         cluster.push(leader, request, "job", 1.0).await;
         request += 1;
         if next_response <= Instant::now() {

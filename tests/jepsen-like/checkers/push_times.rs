@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::Finding;
 use super::case::{Case, Read};
-use crate::history::{Action, Cells, Group, Request, ScrapedGroup, values};
+use crate::history::{Action, Cells, Group, Outcome, Request, ScrapedGroup, values};
 
 pub(super) const NAME: &str = "push_times";
 
@@ -39,7 +39,7 @@ fn slack(case: &Case<'_>, called: u64) -> (f64, f64) {
 }
 
 #[expect(clippy::float_cmp, reason = "the same time must be shown with the same digits")]
-fn check_group(case: &Case<'_>, group: &Group, failures: &Failures<'_>) -> Option<String> {
+fn check_group(case: &Case<'_>, group: &Group, failures: &Failures) -> Option<String> {
     let mut by_contents: BTreeMap<&Cells, (f64, &Read<'_>)> = BTreeMap::new();
     let mut newest: Option<(f64, &Read<'_>)> = None;
     // A push to another group may have been dated that far ahead, after which all times are reset.
@@ -95,14 +95,15 @@ fn out_of_range(case: &Case<'_>, read: &Read<'_>, shown: &ScrapedGroup) -> Optio
 }
 
 /// The failed pushes that a group's failure time must reflect.
-struct Failures<'a> {
+struct Failures {
     /// By log index, the latest invocation time of the failed pushes up to that index.
     known: BTreeMap<u64, u64>,
-    possible: Vec<&'a Request<'a>>,
+    /// When the first push that may have failed was invoked.
+    first_possible: Option<u64>,
 }
 
-impl<'a> Failures<'a> {
-    fn new(case: &'a Case<'_>, group: &Group) -> Failures<'a> {
+impl Failures {
+    fn new(case: &Case<'_>, group: &Group) -> Failures {
         let changes = case.writes(group);
         let is_failure = |r: &&Request<'_>| matches!(r.action(), Action::Inconsistent { .. });
         let forgets = |r: &Request<'_>| matches!(r.action(), Action::Delete { .. } | Action::Wipe);
@@ -117,7 +118,13 @@ impl<'a> Failures<'a> {
             latest = latest.max(called);
             known.insert(index, latest);
         }
-        Failures { known, possible }
+        // A push that exceeds a limit also marks its group as failed.
+        let over_limit = case.history.ops.iter().filter(|op| {
+            matches!(&op.outcome, Outcome::Rejected(it) if it.status == Some(507))
+                && op.action.group() == Some(group)
+        });
+        let invoked = possible.iter().map(|it| it.called).chain(over_limit.map(|op| op.called));
+        Failures { known, first_possible: invoked.min() }
     }
 
     fn violation(&self, case: &Case<'_>, read: &Read<'_>, shown: &ScrapedGroup) -> Option<String> {
@@ -127,7 +134,7 @@ impl<'a> Failures<'a> {
                 return Some(format!("failure time {} should be {least} or more", shown.failed));
             }
         }
-        let was_invoked = self.possible.iter().any(|request| request.called <= read.op.returned);
+        let was_invoked = self.first_possible.is_some_and(|called| called <= read.op.returned);
         (shown.failed > 0.0 && !was_invoked)
             .then(|| "a failure time without a failed push".to_owned())
     }

@@ -140,7 +140,7 @@ impl Netns {
         self.altering[replica] = None;
         // Each of these exists only if the shaping needed it.
         let _gone = self.inside(replica, "tc", &["qdisc", "del", "dev", "eth0", "root"]);
-        let _gone = self.inside(replica, "iptables", &["-F", "OUTPUT"]);
+        let _gone = self.inside(replica, "iptables", &["-F"]);
         let _gone = self.inside(replica, "nft", &["delete", "table", "ip", "again"]);
     }
 
@@ -180,11 +180,13 @@ impl Netns {
             tools::run_with_input("nsenter", &[&net, "nft", "-f", "-"], &rules)?;
         }
         if shape.needs_queue() {
+            // TCP counts packets that wait in the sender's kernel, and then sends only a few per delay.
+            let chain = if shape.deep_queue { "INPUT" } else { "OUTPUT" };
             for side in ["--dport", "--sport"] {
                 let port = PEER_PORT.to_string();
                 let number = QUEUE.to_string();
                 let queue = ["-j", "NFQUEUE", "--queue-num", &number, "--queue-bypass"];
-                let rule = ["-A", "OUTPUT", "-p", "tcp", side, &port];
+                let rule = ["-A", chain, "-p", "tcp", side, &port];
                 inside("iptables", &[&rule[..], &queue[..]].concat())?;
             }
             self.altering[replica] = Some(PacketMangler::start(&space, shape)?);

@@ -115,10 +115,19 @@ async fn disturb_leader(world: &World, _history: &History) {
                 .for_each(|to| others(to).for_each(|from| reset_and_refuse(from, to))),
         }
         sleep(OUTAGE).await;
-        for to in others(leader).filter(|_| round % 4 == 3) {
-            others(to)
-                .filter(|from| *from != leader)
-                .for_each(|from| net.reopen(&address(from), &address(to)));
+        if round % 4 == 3 {
+            // A cut ends a stream only at its next message, but a proxy ends all streams when it stops.
+            // A stream that ended after the other proxies have returned would be evidence of an exit.
+            net.heal();
+            (0..world.size).for_each(|to| {
+                others(to).for_each(|from| net.refuse(&address(from), &address(to)));
+            });
+            sleep(Duration::from_millis(1)).await;
+            for to in others(leader) {
+                others(to)
+                    .filter(|from| *from != leader)
+                    .for_each(|from| net.reopen(&address(from), &address(to)));
+            }
         }
         sleep(world.random.millis(0, 20)).await;
         net.heal();
