@@ -42,6 +42,10 @@ impl Connections {
         let pool = transport::pool(false, close.clone(), Arc::clone(&route), tls);
         Connections { pool, route, guard: close.drop_guard() }
     }
+
+    pub(super) fn is_forwarded(&self) -> bool {
+        self.route.lock().is_forwarded
+    }
 }
 
 /// Reuses `idle` if it has the same route.

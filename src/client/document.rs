@@ -11,7 +11,7 @@ use tower::BoxError;
 use super::access::read_line_from_file;
 use super::endpoint::{Endpoint, Scheme};
 use super::proxy::Proxy;
-use super::{AGENT, open};
+use super::{AGENT, Client, NoResponse};
 use crate::tls::client::{ClientFlags, ClientTls};
 
 const BYTES_MAX: usize = 1 << 20;
@@ -65,8 +65,9 @@ impl DocumentUrl {
         let download = async {
             let path = self.uri.path_and_query().map_or("/", |it| it.as_str());
             let headers = [(USER_AGENT, AGENT)];
-            let mut stream =
-                open(&server, &Method::GET, path, &headers, Bytes::new(), TIMEOUT).await?;
+            let client = Client::new(server.clone());
+            let sent = client.stream(&Method::GET, path, &headers, Bytes::new(), TIMEOUT).await;
+            let mut stream = sent.map_err(|cause| NoResponse { url: server.url.clone(), cause })?;
             if stream.status() != StatusCode::OK {
                 return Err(DocumentError::Status(shown(), stream.status()).into());
             }
@@ -84,7 +85,8 @@ impl DocumentUrl {
             .map_err(|_| DocumentError::Timeout(shown()))?
     }
 
-    fn load_access(
+    /// The URL's server, with the present content of these files.
+    pub(crate) fn load_access(
         mut self,
         ca_file: Option<PathBuf>,
         token_file: Option<PathBuf>,

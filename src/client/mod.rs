@@ -11,6 +11,7 @@ pub(crate) mod document;
 pub(crate) mod endpoint;
 mod error;
 mod fallback;
+mod hedge;
 mod proxy;
 mod request;
 mod response;
@@ -23,7 +24,8 @@ use http::HeaderName;
 
 pub(crate) use self::endpoint::Endpoint;
 pub(crate) use self::error::{NoResponse, Rejection, RequestError, SetupError};
-pub(crate) use self::request::{Client, Headers, fetch, open};
+pub(crate) use self::hedge::{fetch, hedged, open};
+pub(crate) use self::request::{Client, Headers};
 pub(crate) use self::response::{Response, ResponseStream};
 
 /// The `User-Agent` of the requests that have one.

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::connections::Connections;
 use super::endpoint::Endpoint;
-use super::error::{NoResponse, RequestError};
+use super::error::RequestError;
 use super::fallback::send;
 use super::response::{Response, ResponseStream};
 use super::transport::Timeout;
@@ -20,7 +20,7 @@ pub(crate) type Headers<'a> = &'a [(HeaderName, &'a str)];
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) endpoint: Endpoint,
-    idle: Option<Connections>,
+    pub(super) idle: Option<Connections>,
 }
 
 impl Client {
@@ -45,32 +45,19 @@ impl Client {
         self.idle = Some(connections);
         Ok(response)
     }
-}
 
-/// Sends one request on a new connection. `wait` applies to each step.
-pub(crate) async fn open(
-    endpoint: &Endpoint,
-    method: &Method,
-    path: &str,
-    headers: Headers<'_>,
-    body: Bytes,
-    wait: Duration,
-) -> Result<ResponseStream, NoResponse> {
-    let timeout = Timeout::PerStep(wait);
-    let request = endpoint.request(method, path, headers, Full::new(body));
-    let outcome = send(endpoint, None, request, timeout).await;
-    let (head, connections) =
-        outcome.map_err(|cause| NoResponse { url: endpoint.url.clone(), cause })?;
-    Ok(ResponseStream::new(endpoint, head, timeout, Some(connections.guard)))
-}
-
-/// Sends a GET request to one endpoint and reads the response. An error names the endpoint.
-pub(crate) async fn fetch(
-    endpoint: &Endpoint,
-    path: &str,
-    wait: Duration,
-) -> Result<Response, String> {
-    let read =
-        async { open(endpoint, &Method::GET, path, &[], Bytes::new(), wait).await?.read().await };
-    read.await.map_err(|err| err.to_string())
+    /// Sends a last request. `wait` applies to each step.
+    pub(crate) async fn stream(
+        self,
+        method: &Method,
+        path: &str,
+        headers: Headers<'_>,
+        body: Bytes,
+        wait: Duration,
+    ) -> Result<ResponseStream, RequestError> {
+        let timeout = Timeout::PerStep(wait);
+        let request = self.endpoint.request(method, path, headers, Full::new(body));
+        let (head, connections) = send(&self.endpoint, self.idle, request, timeout).await?;
+        Ok(ResponseStream::new(&self.endpoint, head, timeout, Some(connections.guard)))
+    }
 }

@@ -134,7 +134,8 @@ impl Response {
     /// The first line of the body, or the title of a web page such as a proxy's.
     pub(crate) fn first_line(&self) -> String {
         let text = String::from_utf8_lossy(&self.body);
-        let title = || Some(text.split_once("<title>")?.1.split_once("</title>")?.0.trim());
+        let inside = |tag| Some(text.split_once(tag)?.1.split_once("</")?.0.trim());
+        let title = || inside("<title>").or_else(|| inside("<h1>"));
         let shown = self.is_web_page().then(title).flatten().unwrap_or(&text);
         shown.lines().next().unwrap_or_default().to_owned()
     }

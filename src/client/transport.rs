@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::{FutureExt as _, TryFutureExt as _};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _};
 use http::Uri;
 use http::uri::Authority;
 use http_body_util::Full;
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
@@ -30,8 +31,11 @@ use crate::tls::client::{ClientTls, explain_with_hint};
 
 /// Caps the time for connecting, after the DNS lookup, if there may be another endpoint or route.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// After this time, a second attempt joins, in which all addresses share as much time again.
+/// After this time, further attempts join. In each, all addresses share as much time again.
 const SLOW_CONNECT: Duration = Duration::from_millis(500);
+/// The time between overlapping attempts, each of which a Service may route to a dead node.
+pub(super) const STAGGER: Duration = Duration::from_millis(200);
+const OVERLAP_MAX: usize = 4;
 
 pub(super) type Connector<Io = BoxedIo> = BoxCloneSyncService<Uri, TokioIo<Io>, BoxError>;
 
@@ -149,6 +153,23 @@ pub(super) fn host_and_port(authority: &Authority, default_port: u16) -> Option<
     Some(format!("{}:{port}", authority.host()))
 }
 
+/// Starts overlapping attempts until one has a result.
+pub(crate) async fn first_of_repeated<T, F: Future<Output = Option<T>>>(
+    attempt: impl Fn() -> F,
+) -> T {
+    let mut running = FuturesUnordered::new();
+    let mut next = Instant::now();
+    loop {
+        tokio::select! {
+            () = sleep_until(next), if running.len() < OVERLAP_MAX => {
+                running.push(attempt());
+                next = Instant::now() + STAGGER;
+            }
+            Some(result) = running.next() => if let Some(value) = result { return value },
+        }
+    }
+}
+
 /// Opens the connection below TLS. hyper-util tries a name's addresses in turn, and divides the time.
 fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>> {
     if let Some(proxy) = route.proxy {
@@ -159,12 +180,13 @@ fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>>
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_connect_timeout(Some(SLOW_CONNECT));
-    let quick = tcp.clone().oneshot(uri.clone());
+    let quick = (tcp.clone(), uri.clone());
+    let quick = move || quick.0.clone().oneshot(quick.1.clone()).map(Result::ok);
     tcp.set_connect_timeout(route.timeout.left().map(|left| left.min(cap)));
     let first = async move {
         tokio::select! {
             result = tcp.oneshot(uri) => result,
-            Ok(io) = sleep(SLOW_CONNECT).then(|()| quick) => Ok(io),
+            io = sleep(SLOW_CONNECT).then(|()| first_of_repeated(quick)) => Ok(io),
         }
     };
     first.map_ok(|io| Box::new(io.into_inner()) as BoxedIo).err_into().boxed()

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use http::HeaderMap;
 use http::header::RETRY_AFTER;
-use http::{HeaderMap, StatusCode};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::error::PushError;
 use crate::client::access::reload_token;
-use crate::client::{Client, Endpoint, RequestError, Response};
+use crate::client::{Client, Endpoint, RequestError, Response, hedged};
 use crate::time::clock::{self, Clock, UnixNanos};
 
 /// How long an endpoint may be silent before the next one joins.
@@ -81,8 +81,9 @@ async fn retry(
         reload_token(&mut endpoint);
         let until = deadline.min(Instant::now() + timeout);
         // A new connection each time, so that a load balancer can choose another replica.
-        let (error, asked) = match attempt(Client::new(endpoint.clone()), until).await {
-            Ok(response) if !is_transient(response.status) => return Ok(response),
+        let sent = hedged(&endpoint, time_until(until), |client| attempt(client, until), is_final);
+        let (error, asked) = match Box::pin(sent).await {
+            Ok(response) if is_final(&response) => return Ok(response),
             Ok(response) => {
                 (response.summary(), retry_after(&response.headers, Clock::System.now()))
             }
@@ -113,9 +114,9 @@ fn time_until(deadline: Instant) -> Duration {
     deadline.saturating_duration_since(Instant::now())
 }
 
-/// Whether a retry may get another status. A 507 reports a storage limit, which needs an operator.
-fn is_transient(status: StatusCode) -> bool {
-    matches!(status.as_u16(), 408 | 429 | 500 | 502..=504 | 508..)
+/// Whether a retry would get the same status. A 507 reports a storage limit, which needs an operator.
+fn is_final(response: &Response) -> bool {
+    !matches!(response.status.as_u16(), 408 | 429 | 500 | 502..=504 | 508..)
 }
 
 /// The wait that `Retry-After` asks for, in seconds or as a date; zero without a valid one.

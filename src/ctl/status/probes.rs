@@ -23,7 +23,8 @@ pub(in crate::ctl) async fn health(remote: &Remote, path: &str) -> Result<Answer
     if response.status.is_success() {
         return Ok(Answer::ok(format!("{}\n", text.trim_end())));
     }
-    Err(response.rejection(text.into_owned()).into())
+    let text = if response.is_web_page() { response.first_line() } else { text.into_owned() };
+    Err(response.rejection(text).into())
 }
 
 /// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.

@@ -1,6 +1,7 @@
 //! How the tools connect: URLs, names, headers and proxies.
 
 mod direct;
+mod hanging;
 mod proxies;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

@@ -79,6 +79,7 @@ impl Pusher {
         loop {
             let client = self.clients.first_mut().ok_or_else(|| Failure::local("no endpoint"))?;
             let until = deadline.min(Instant::now() + attempt_timeout);
+            client.connect(until.saturating_duration_since(Instant::now())).await;
             let response = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
             let endpoint = &client.endpoint.url;
             let is_late = Instant::now() + RETRY_PAUSE >= deadline;
