@@ -1259,6 +1259,17 @@ components:
               severity: {enum: [critical, warning]}
               text: {type: string}
               remedy: {type: string}
+        notices:
+          description: Risks that do not make the cluster less healthy, such as `shared_node`.
+          type: array
+          items:
+            type: object
+            required: [reason, severity, text, remedy]
+            properties:
+              reason: {type: string}
+              severity: {enum: [notice]}
+              text: {type: string}
+              remedy: {type: string}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         stored_members:
           description: The members according to the disk, while a restarted replica waits for them and `members` is empty.
@@ -1274,6 +1285,13 @@ components:
             waiting_for: {type: string}
             downgrade_window_ends_at: *time
         socket: {type: string, description: The Unix socket that stands in for the peer port.}
+    Heartbeats:
+      description: The `data` of `/-/heartbeats` on the internal listener. Only a leader with a quorum lists members.
+      type: object
+      required: [responding, silent]
+      properties:
+        responding: {type: array, items: {type: string}}
+        silent: {type: array, items: {type: string}}
     Member:
       type: object
       required: [name, id, address, role, voter, reachable, version]

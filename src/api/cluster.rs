@@ -1,10 +1,19 @@
 //! `GET /api/v1/cluster`: the members and their health.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) const CLUSTER_PATH: &str = "/api/v1/cluster";
+/// On the internal listener.
+pub(crate) const HEARTBEATS_PATH: &str = "/-/heartbeats";
+
+/// The names of the members, for `ctl sidecar`. Only a leader with a quorum lists any.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Heartbeats {
+    pub(crate) responding: BTreeSet<String>,
+    pub(crate) silent: BTreeSet<String>,
+}
 
 /// One replica's view of the cluster. `cluster_id` and `leader` are empty while there is none.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -37,6 +46,9 @@ pub(crate) struct ClusterInfo {
     /// The most severe issue comes first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) troubles: Vec<Issue>,
+    /// Risks that do not make the cluster less healthy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) notices: Vec<Issue>,
     /// Empty if Raft is not running. Every version of `ctl` then tries the next endpoint.
     pub(crate) members: Vec<Member>,
     /// The members according to the disk, while a restarted replica waits for them.
@@ -107,7 +119,7 @@ pub(crate) struct Waiting {
 }
 
 /// A health issue. `reason` and `severity` are the labels of `quorumgate_trouble`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Issue {
     pub(crate) reason: String,

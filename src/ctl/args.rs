@@ -131,6 +131,30 @@ pub(super) struct Rollout {
     pub(super) hook_advice: Option<String>,
 }
 
+/// `ctl sidecar`.
+#[derive(Debug, Args)]
+pub(super) struct Sidecar {
+    /// The name of this pod
+    #[arg(value_name = "POD", value_parser = non_empty::<String>)]
+    pub(super) pod: String,
+    /// The namespace of the replicas
+    #[arg(long, value_name = "NAME", value_parser = non_empty::<String>)]
+    pub(super) namespace: String,
+    /// The port of every replica's --web.internal-listen-address
+    #[arg(long, value_name = "PORT", default_value = "9093")]
+    pub(super) internal_port: u16,
+    /// The address of the Kubernetes API server
+    #[arg(long, value_name = "HOST:PORT", default_value = "kubernetes.default.svc:443")]
+    pub(super) api_server: String,
+    /// The directory with the service account's token and ca.crt
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "/var/run/secrets/kubernetes.io/serviceaccount"
+    )]
+    pub(super) service_account: PathBuf,
+}
+
 /// `ctl upgrade finish`.
 #[derive(Debug, Args)]
 pub(super) struct Finish {

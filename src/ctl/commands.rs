@@ -99,6 +99,12 @@ pub(super) enum Ctl {
     /// Check that a rolling restart keeps the quorum
     #[command(subcommand)]
     Rollout(Rollout),
+    /// Take the pods of dead replicas out of their Kubernetes Services.
+    ///
+    /// Runs beside every replica, as with the chart's `markDeadPods.enabled`. Members must be named
+    /// after their pods, and the service account needs get and patch on their pods/status.
+    #[command(after_help = offline(&["ctl sidecar pushgateway-0 --namespace monitoring"], &[]))]
+    Sidecar(args::Sidecar),
     /// Finish an upgrade
     #[command(subcommand)]
     Upgrade(Upgrade),
@@ -356,7 +362,7 @@ pub(super) struct Recover {
 }
 
 impl Ctl {
-    /// The replicas to call; `None` if the subcommand only works on files.
+    /// The replicas to call; `None` if the subcommand has no `--endpoint`.
     pub(super) fn remote(&mut self) -> Option<&mut Remote> {
         match self {
             Ctl::Healthy(remote)
@@ -384,9 +390,12 @@ impl Ctl {
             )
             | Ctl::Leader(Leader::Transfer { args, .. }) => Some(&mut args.remote),
             Ctl::Group(Group::List(args) | Group::Delete { args, .. }) => Some(&mut args.remote),
-            Ctl::Snapshot(_) | Ctl::Certs(_) | Ctl::Secret | Ctl::Token(_) | Ctl::Password(_) => {
-                None
-            }
+            Ctl::Snapshot(_)
+            | Ctl::Sidecar(_)
+            | Ctl::Certs(_)
+            | Ctl::Secret
+            | Ctl::Token(_)
+            | Ctl::Password(_) => None,
         }
     }
 }

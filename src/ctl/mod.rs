@@ -14,6 +14,7 @@ pub(crate) mod hints;
 mod local_path;
 pub(crate) mod membership;
 mod parse;
+mod pods;
 mod progress;
 mod remote;
 mod security;
@@ -145,7 +146,7 @@ fn execute(
     });
     match (result, ctl) {
         (Err(failure), Ctl::Rollout(Rollout::Check(args))) if args.hook_advice.is_some() => {
-            Ok(rollout::skipped(&failure))
+            Ok(rollout::skipped(&failure, environment))
         }
         (result, _) => result,
     }
@@ -172,6 +173,7 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Answer, Failure> {
             members::change(args, Change::TransferLeader(member.as_deref())).await
         }
         Ctl::Rollout(Rollout::Check(args)) => rollout::check(args).await,
+        Ctl::Sidecar(args) => pods::run(args, out).await,
         Ctl::Upgrade(Upgrade::Finish(args)) => upgrade::finish(args).await,
         Ctl::Unfence(args) => unfence::unfence(args).await,
         Ctl::Recover(args) => recover::recover_running(args).await,

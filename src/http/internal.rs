@@ -21,10 +21,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::app::App;
 use super::connection::listener::{Listener, Socket};
-use super::handlers::{lifecycle, scrape};
+use super::handlers::{cluster, lifecycle, scrape};
 use super::response::reply::{self, Reply};
 use super::routing::url;
 use super::state::{AppState, SharedState};
+use crate::api::cluster::HEARTBEATS_PATH;
 use crate::api::error::ErrorHeader;
 use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 
@@ -70,7 +71,7 @@ fn router(state: &Arc<AppState>) -> Router {
     let ready =
         async |State(state): SharedState, uri: Uri| lifecycle::readiness(&state, uri.query());
     let prefix = &state.settings().route_prefix;
-    let mut router = Router::new();
+    let mut router = Router::new().route(HEARTBEATS_PATH, any(cluster::heartbeats));
     for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
         router = router
             .route(&format!("{prefix}/-/healthy"), any(healthy))
@@ -81,7 +82,7 @@ fn router(state: &Arc<AppState>) -> Router {
 }
 
 async fn not_found() -> Reply {
-    let text = "404: this is the internal listener, with /-/healthy, /-/ready and /-/metrics only";
+    let text = "404: this is the internal listener, with /-/healthy, /-/ready, /-/heartbeats and /-/metrics only";
     reply::text_line(StatusCode::NOT_FOUND, text)
 }
 

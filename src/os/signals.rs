@@ -2,8 +2,16 @@
 //! container, where the kernel applies no default signal action.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::signal::unix::{SignalKind, signal};
+
+static IS_DAEMON: AtomicBool = AtomicBool::new(false);
+
+/// Makes [`ending`] resolve to 0, for a command whose normal end is a signal.
+pub(crate) fn run_as_daemon() {
+    IS_DAEMON.store(true, Ordering::Relaxed);
+}
 
 /// Returns a future that resolves on SIGTERM, SIGINT or SIGHUP to the shell's exit code for that
 /// signal (128 + its number). Must be called within a tokio runtime.
@@ -22,7 +30,8 @@ pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
                 u8::try_from(128 + kind.as_raw_value()).unwrap_or(u8::MAX)
             })
         });
-        futures_util::future::select_all(received).await.0
+        let code = futures_util::future::select_all(received).await.0;
+        if IS_DAEMON.load(Ordering::Relaxed) { 0 } else { code }
     })
 }
 

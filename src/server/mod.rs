@@ -381,6 +381,8 @@ fn replica_options(
         },
         cluster: cluster.map(|cluster| raft::ClusterOptions {
             address: advertised_address(settings, peer_port),
+            // Not a flag, so that the Helm chart can set it for an image of any version.
+            node_name: std::env::var("QUORUMGATE_NODE_NAME").unwrap_or_default().trim().to_owned(),
             join: settings.cluster_join.clone(),
             expect: cluster.bootstrap_expect,
             rejoin: settings.cluster_rejoin,

@@ -129,7 +129,7 @@ settings! {
     /// Let clients of `/api/v1/admin/` delete all groups (`PUT wipe`), change the members and take
     /// snapshots.
     "web.enable-admin-api" => Bool(enable_admin_api: bool = false);
-    /// Address that serves only /-/healthy, /-/ready and /-/metrics, without TLS or authentication.
+    /// Address that serves only health checks and /-/metrics, without TLS or authentication.
     "web.internal-listen-address" => Optional(internal_address: Option<String> = None);
     /// Where self-metrics are exposed: `separate` is /-/metrics only, `inline` also adds them to
     /// the pushed metrics. One of: [separate, inline]

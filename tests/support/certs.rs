@@ -1,9 +1,14 @@
 //! Test certificates. A suite that needs them includes this file as its module `certs`.
 
+use std::sync::Arc;
+
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose, SanType, date_time_ymd,
 };
+use rustls::ServerConfig;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 /// A certificate authority, valid until January 1, 2100.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
@@ -69,4 +74,13 @@ fn alternative_name(name: &str) -> SanType {
         Err(_) if name.contains('@') => SanType::Rfc822Name(name.try_into().unwrap()),
         Err(_) => SanType::DnsName(name.try_into().unwrap()),
     }
+}
+
+#[expect(deprecated, reason = "only one crypto provider is compiled in")]
+pub(crate) fn tls_config(identity: &Identity) -> Arc<ServerConfig> {
+    let cert = CertificateDer::from_pem_slice(identity.cert.as_bytes()).unwrap();
+    let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
+    Arc::new(
+        ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert], key).unwrap(),
+    )
 }

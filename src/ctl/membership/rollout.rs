@@ -15,7 +15,7 @@ use crate::ctl::progress::Progress;
 use crate::ctl::status::cluster::describe_unsteady;
 use crate::ctl::status::survey::{STRAGGLER_WAIT, Survey, survey};
 use crate::ctl::table::cell;
-use crate::ctl::{Answer, Failure};
+use crate::ctl::{Answer, Environment, Failure};
 use crate::quorum::{Ability, Fault, STEADY_AFTER, majority};
 
 /// Makes `ctl rollout check` a deployment hook. Its value is the advice that follows a rejection.
@@ -23,6 +23,8 @@ use crate::quorum::{Ability, Fault, STEADY_AFTER, majority};
 /// A hook ignores `--help`. The Helm chart passes that flag, so that an older image, which lacks the
 /// subcommand, succeeds without any effect.
 pub(in crate::ctl) const HOOK_VARIABLE: &str = "QUORUMGATE_ROLLOUT_HOOK";
+/// The advice of a hook that cannot read the cluster status.
+const UNCHECKED_VARIABLE: &str = "QUORUMGATE_ROLLOUT_UNCHECKED";
 
 /// A cluster with a working majority has a leader again within this time.
 const FAILOVER_MAX: Duration = Duration::from_secs(10);
@@ -95,8 +97,13 @@ async fn repeat<F: Future<Output = Result<Verdict, Failure>>>(
 
 /// The result of a hook that cannot read the cluster status. That must not block a first installation,
 /// a repair, or a change of credentials.
-pub(in crate::ctl) fn skipped(failure: &Failure) -> Answer {
-    Answer::with_notice(String::new(), 0, &format!("the rollout was not checked: {failure}"))
+pub(in crate::ctl) fn skipped(failure: &Failure, environment: &Environment) -> Answer {
+    let advice = environment.get(UNCHECKED_VARIABLE).ok().flatten().unwrap_or_default();
+    Answer::with_notice(
+        String::new(),
+        0,
+        &format!("the rollout was not checked: {failure}\n{advice}"),
+    )
 }
 
 async fn attempt(args: &Rollout, names: &[&str]) -> Result<Verdict, Failure> {
@@ -276,7 +283,11 @@ mod tests {
                     })
                 };
                 let result = repeat(FAILOVER_MAX, Some(""), attempt).await;
-                assert_eq!(result.unwrap_or_else(|it| skipped(&it)).code, code, "{kinds}");
+                assert_eq!(
+                    result.unwrap_or_else(|it| skipped(&it, &Environment::default())).code,
+                    code,
+                    "{kinds}"
+                );
             }
         }
     }

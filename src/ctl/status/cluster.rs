@@ -65,7 +65,7 @@ fn status_text(cluster: &ClusterInfo) -> String {
     if !cluster.known_members().is_empty() {
         text = format!("{text}\n{}", member_table(cluster.known_members()));
     }
-    for issue in &cluster.troubles {
+    for issue in cluster.troubles.iter().chain(&cluster.notices) {
         text.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
         if !issue.remedy.is_empty() {
             text.extend(["what to do: ", &issue.remedy, "\n"]);

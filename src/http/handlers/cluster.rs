@@ -53,11 +53,16 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
             address,
         }),
         troubles: issues.collect(),
+        notices: status.notices,
         members: status.members.into_iter().map(member).collect(),
         stored_members: status.stored_members.into_iter().map(member).collect(),
         upgrade: state.replica.upgrade().as_ref().map(upgrade),
         socket: state.options.socket.as_ref().map(|path| path.to_string_lossy().into_owned()),
     }))
+}
+
+pub(crate) async fn heartbeats(State(state): SharedState) -> Reply {
+    json_response(json::success(&state.replica.heartbeats()))
 }
 
 fn state_digest((applied_index, digest): (u64, u128)) -> StateDigest {

@@ -7,6 +7,7 @@
 pub(super) mod diagnosis;
 pub(super) mod logger;
 pub(super) mod members;
+pub(super) mod placement;
 pub(super) mod ready;
 pub(super) mod stale;
 

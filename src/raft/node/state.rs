@@ -20,6 +20,8 @@ const MOVES_MAX: usize = 16;
 pub(crate) struct ClusterOptions {
     /// Where the other replicas reach this one.
     pub(crate) address: String,
+    /// The machine on which this replica runs; empty if that is unknown.
+    pub(crate) node_name: String,
     /// The `host:port` of peers. A host with several IP addresses stands for all of them.
     pub(crate) join: Vec<String>,
     /// How many replicas form a new cluster; 0: never form one.

@@ -147,6 +147,11 @@ impl PeerTable {
         Some(self.lock().members.get(&node)?.last.as_ref()?.response.batch_format_max)
     }
 
+    /// The machine of a member, by its last response of any age.
+    pub(in crate::raft) fn node_name(&self, node: u64) -> Option<String> {
+        Some(self.lock().members.get(&node)?.last.as_ref()?.response.node_name.clone())
+    }
+
     /// Whether some member has reported that it does not support this format.
     pub(in crate::raft) fn knows_of_format_below(&self, format: u32) -> bool {
         let entries = self.lock();

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::Replica;
 use super::status::{self, ClusterStatus};
+use crate::api::cluster::Heartbeats;
 use crate::pb::internal::v1;
+use crate::raft::health::placement::shared_nodes;
 use crate::raft::health::ready::{self, Health};
 use crate::raft::health::{
     current_issues, diagnosis::Finding, log_issues, logger::HealthLogger, stale,
@@ -62,9 +64,19 @@ impl Replica {
     /// The cluster as this replica sees it, also without a leader.
     pub(crate) fn status(&self) -> ClusterStatus {
         match self.maybe_running() {
-            Some(running) => status::from_running(&running, self.health_issues(&running)),
+            Some(running) => {
+                let notices = shared_nodes(&running, &self.state());
+                ClusterStatus {
+                    notices,
+                    ..status::from_running(&running, self.health_issues(&running))
+                }
+            }
             None => status::without_cluster(&self.state(), self.peer_table()),
         }
+    }
+
+    pub(crate) fn heartbeats(&self) -> Heartbeats {
+        self.maybe_running().and_then(|running| status::heartbeats(&running)).unwrap_or_default()
     }
 
     /// The current health issues, worst first.
@@ -78,7 +90,11 @@ impl Replica {
         // Measuring sizes on disk blocks.
         blocking::in_place(|| {
             let gauges = if let Some(running) = self.maybe_running() {
-                status::gauges(&running, &self.health_issues(&running))
+                let has_shared_node = !shared_nodes(&running, &self.state()).is_empty();
+                StateGauges {
+                    has_shared_node,
+                    ..status::gauges(&running, &self.health_issues(&running))
+                }
             } else {
                 let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
                 StateGauges { health_issues, ..StateGauges::default() }

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::api::cluster::{Heartbeats, Issue};
 use crate::raft::peers::capacity::Capacity;
 use crate::telemetry::{HealthIssue, StateGauges};
 
@@ -60,6 +61,7 @@ pub(crate) struct ClusterStatus {
     pub(crate) fenced: bool,
     /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
+    pub(crate) notices: Vec<Issue>,
     /// Empty if Raft is not running.
     pub(crate) members: Vec<MemberStatus>,
     /// The members according to the disk, while a restarted replica waits for them.
@@ -119,6 +121,24 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
         members,
         ..ClusterStatus::default()
     }
+}
+
+/// Which members respond to heartbeats; `None` unless this replica is a leader with a quorum.
+pub(super) fn heartbeats(running: &Running) -> Option<Heartbeats> {
+    let metrics = running.metrics();
+    if !metrics.state.is_leader() || !running.followers.has_quorum(&metrics, running.timing.lease())
+    {
+        return None;
+    }
+    let silent = running.quorum(&metrics).silent_members(running.timing.silence());
+    let mut names = Heartbeats::default();
+    for (id, member) in metrics.membership_config.nodes() {
+        let set = if silent.contains(id) { &mut names.silent } else { &mut names.responding };
+        set.insert(member.name.clone());
+    }
+    // A replica with a new disk has the name of the member that it replaces.
+    names.silent.retain(|name| !names.responding.contains(name));
+    Some(names)
 }
 
 /// The status of a replica that is starting or fenced.

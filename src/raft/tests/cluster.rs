@@ -112,6 +112,7 @@ impl Cluster {
         let join = self.founders.iter().map(|name| self::address(name)).collect();
         let expect = self.founders.len();
         let cluster = ClusterOptions {
+            node_name: String::new(),
             address: address.to_owned(),
             join,
             expect,

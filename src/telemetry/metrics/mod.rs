@@ -29,6 +29,7 @@ use crate::pb::client::MetricFamily;
 
 /// Raft, state machine and disk statistics, sampled by the replica for one scrape.
 #[derive(Debug, Clone, PartialEq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent gauges")]
 pub(crate) struct StateGauges {
     /// Index of the last log entry applied.
     pub(crate) applied_index: u64,
@@ -54,6 +55,8 @@ pub(crate) struct StateGauges {
     pub(crate) voters_reachable: u64,
     /// How many voters the cluster should have; 0 means any number.
     pub(crate) voters_wanted: u64,
+    /// Whether the quorum depends on a node with several voters.
+    pub(crate) has_shared_node: bool,
     /// Upper bound on the age of the applied state, if known.
     pub(crate) staleness: Option<Duration>,
     /// The log entry format in use; `None` without a cluster.

@@ -88,6 +88,8 @@ static TABLE: &[Family] = &[
     .help("Earliest certificate expiry for each use, in seconds since the Unix epoch."),
     gauge("quorumgate_cluster_members", |s| int(s.state.members))
         .help("Number of cluster members, including learners."),
+    gauge("quorumgate_cluster_shared_node", |s| int(u64::from(s.state.has_shared_node)))
+        .help("Whether the quorum depends on one node that runs several voters (1) or not (0)."),
     gauge("quorumgate_cluster_voters", |s| int(s.state.voters))
         .help("Number of voting cluster members."),
     gauge("quorumgate_cluster_voters_reachable", |s| int(s.state.voters_reachable))

@@ -13,6 +13,7 @@ mod load;
 mod membership;
 mod mutual_tls;
 mod no_quorum;
+mod nodes;
 mod old_disks;
 mod partition;
 mod readiness;

@@ -33,6 +33,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     (
         "raft",
         &[
+            "api",
             "limits",
             "pb",
             "time",
@@ -95,7 +96,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "reload",
             "tls",
         ],
-        &["tokio"],
+        &["tokio", "tracing"],
     ),
     ("drill", &["api", "client", "settings", "time", "ctl", "os"], &["tokio"]),
     (

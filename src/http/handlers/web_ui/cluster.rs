@@ -45,12 +45,19 @@ impl ClusterPanel {
         };
         if !shows_details {
             status.troubles.clear();
+            status.notices.clear();
             status.memory = None;
             return ClusterPanel { tone, headline, summary, members: Vec::new(), status };
         }
         let members = take(&mut status.members).into_iter().chain(take(&mut status.stored_members));
         let members = members.map(|member| Member::new(member, status.leader.is_some())).collect();
         ClusterPanel { tone, headline, summary, members, status }
+    }
+
+    /// The text and the remedy of each health issue and notice.
+    fn findings(&self) -> impl Iterator<Item = (&String, &String)> {
+        let issues = self.status.troubles.iter().map(|it| (&it.text, &it.remedy));
+        issues.chain(self.status.notices.iter().map(|it| (&it.text, &it.remedy)))
     }
 }
 

@@ -6,12 +6,10 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rustls::{ServerConnection, StreamOwned};
 use serde_json::json;
 
-use crate::certs::Identity;
+use crate::certs::{Identity, tls_config};
 
 /// Real issuers have trailing slashes and queries.
 pub(super) const KEYS: &str = "/keys/?app=1";
@@ -74,13 +72,4 @@ impl Issuer {
     pub(super) fn requests(&self) -> Vec<String> {
         self.requests.lock().clone()
     }
-}
-
-#[expect(deprecated, reason = "only one crypto provider is compiled in")]
-fn tls_config(identity: &Identity) -> Arc<ServerConfig> {
-    let cert = CertificateDer::from_pem_slice(identity.cert.as_bytes()).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
-    Arc::new(
-        ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert], key).unwrap(),
-    )
 }

@@ -46,7 +46,7 @@ fn empty(node: u64) -> NodeState {
     let Member { name, address, .. } = member(node);
     let join = vec!["gate:1".to_owned()];
     NodeState {
-        options: ClusterOptions { address, join, expect: 3, rejoin: true, label: String::new() },
+        options: ClusterOptions { address, join, expect: 3, rejoin: true, ..Default::default() },
         path: "/data".into(),
         process: 1000 - node,
         identity: Identity { cluster: NO_CLUSTER, node, name },

@@ -1,0 +1,41 @@
+//! Finds voters that would fail together, because they run on one node.
+
+use std::collections::BTreeMap;
+
+use crate::api::cluster::Issue;
+use crate::raft::node::{running::Running, state::NodeState};
+use crate::raft::types::name_of;
+
+/// A notice for each node with several voters if the other voters are no majority.
+pub(in crate::raft) fn shared_nodes(running: &Running, state: &NodeState) -> Vec<Issue> {
+    let metrics = running.metrics();
+    let quorum = running.quorum(&metrics);
+    let mut nodes = BTreeMap::<String, Vec<u64>>::new();
+    for voter in quorum.voters() {
+        let node = if voter.id == running.identity.node {
+            state.options.node_name.clone()
+        } else {
+            running.peer_table.node_name(voter.id).unwrap_or_default()
+        };
+        nodes.entry(node).or_default().push(voter.id);
+    }
+    nodes.retain(|node, ids| {
+        !node.is_empty() && ids.len() > 1 && !quorum.is_majority(|it| !ids.contains(&it.id))
+    });
+    let notice = |(node, ids): (String, Vec<u64>)| {
+        let mut names: Vec<_> = ids.into_iter().map(|id| name_of(&metrics, id)).collect();
+        names.sort();
+        Issue {
+            reason: "shared_node".to_owned(),
+            severity: "notice".to_owned(),
+            text: format!(
+                "losing the node {node} would lose the quorum: it runs {}",
+                names.join(", ")
+            ),
+            remedy:
+                "move a replica to another node; in the Helm chart, set `podAntiAffinity: hard`"
+                    .to_owned(),
+        }
+    };
+    nodes.into_iter().map(notice).collect()
+}
