@@ -4,9 +4,15 @@ groups:
     rules:
       - alert: BatchJobFailure
         expr: |-
-          batch_job_success{job!=""} == 0
-          unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-            max without (job_id) (push_time_seconds{job!=""} and batch_job_success{job!=""} > 0)
+          (
+            batch_job_success{job!=""}
+            or min_over_time(batch_job_success{job!=""}[5m]) unless on () min(up{job="pushgateway"}) == 1
+          ) == 0
+          unless (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+            < ignoring (job_id) group_left () max without (job_id) (
+              (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+              and (batch_job_success{job!=""} or min_over_time(batch_job_success{job!=""}[5m])) > 0
+            )
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Callable
 
 import live
+import pushed_alerts
 import rules
 import scraped_once
 import shapes
@@ -24,7 +25,7 @@ def passes(check: Callable[..., None], *arguments: object) -> bool:
 with new_site() as site:
     # Started first, because Prometheus takes 5 s to find its targets.
     jobs = wrapped_jobs.MonitoredJobs(site)
-    results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS, *scraped_once.CHECKS)]
+    results = [passes(check, site) for check in (*rules.CHECKS, *pushed_alerts.CHECKS, *shapes.CHECKS, *scraped_once.CHECKS)]
     results += [passes(check, jobs) for check in wrapped_jobs.CHECKS]
     jobs.stop()
     monitored = live.MonitoredCluster(site)

@@ -1,6 +1,13 @@
 # The cases of batch-job-alerts.yml, in the format of cases.yml.
 
 BatchJobFailure:
+  - when: the shard of a later good run fails
+    at: 6m
+    series:
+      batch_job_success{job="etl",job_id="a"}: 0+0x6
+      push_time_seconds{job="etl",job_id="a"}: 1x6
+      batch_job_success{job="etl",job_id="b"}: 1 stale
+      push_time_seconds{job="etl",job_id="b"}: 2 stale
   - when: a run fails
     at: 6m
     series:
@@ -41,6 +48,19 @@ BatchJobFailure:
     labels: {job: etl, job_id: a}
 
 BatchJobDurationHigh:
+  - when: scrapes fail after a later run has stayed within its own threshold
+    at: 3m
+    series:
+      batch_job_duration_seconds{job="etl",job_id="a"}: 400 stale
+      push_time_seconds{job="etl",job_id="a"}: 1 stale
+      batch_job_duration_seconds{job="etl",job_id="b"}: 400 stale
+      batch_job_max_duration_seconds{job="etl",job_id="b"}: 600 stale
+      push_time_seconds{job="etl",job_id="b"}: 2 stale
+  - when: the job no longer pushes its low threshold
+    at: 3m
+    series:
+      batch_job_duration_seconds{job="etl"}: 50 100x2
+      batch_job_max_duration_seconds{job="etl"}: 60 stale
   - when: of three runs, the first and the last are slow
     at: 2m
     series:

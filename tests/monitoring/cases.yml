@@ -118,6 +118,19 @@ QuorumgateTooFewVoters:
       quorumgate_cluster_voters_wanted{@a}: 5x20
       quorumgate_is_leader{@a}: 0+0x20
 
+QuorumgateReplicasShareNode:
+  - when: two replicas report it, and one of them restarts
+    at: 16m
+    series:
+      quorumgate_cluster_shared_node{@a}: 1x16
+      quorumgate_cluster_shared_node{@b}: 1x9 stale 0 1x4
+    fires: Several voters of quorumgate run on the same node.
+    labels: {job: quorumgate}
+  - when: the next drain separates the replicas
+    at: 16m
+    series:
+      quorumgate_cluster_shared_node{@a}: 1x10 0+0x5
+
 QuorumgateMemberFault:
   - when: two replicas report a stalled disk, and one a dead member
     at: 1m

@@ -169,10 +169,10 @@ def one_lost(monitored: MonitoredCluster) -> None:
 
 
 def two_lost(monitored: MonitoredCluster) -> None:
-    """with two of three replicas killed, the no-leader and gateway-down alerts are active"""
+    """with two of three replicas killed, the no-leader and gateway-down alerts are active, and alerts on jobs remain"""
     monitored.site.kill("gate-1")
-    names = "Down", "NoLeader", "ReplicaDown", "PushesRefused", "PushesRedirected", "JobNearLimit", "BackupMissing"
-    alerts = {f"Quorumgate{name}" for name in (*names, "IssuerRefreshFailing")}
+    names = "Down", "NoLeader", "ReplicaDown", "BackupMissing"
+    alerts = LOAD_ALERTS | {f"Quorumgate{name}" for name in names}
 
     def outage_is_reported() -> None:
         monitored.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Replica roles": [0, 0, 1]})

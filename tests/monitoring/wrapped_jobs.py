@@ -108,7 +108,7 @@ def resolve(jobs: MonitoredJobs) -> None:
         jobs.run(db, *with_threshold(3600))
 
     def resolved() -> None:
-        # A failed scrape would also end the alerts.
+        # A lost group would also end the alerts.
         successes = jobs.values("batch_job_success unless on (db) ALERTS")
         assert successes == dict.fromkeys(["good", *RAISED], 1), f"without an alert: {successes}"
 

@@ -65,6 +65,15 @@ spec:
       for: 15m
       labels:
         severity: warning
+    - alert: QuorumgateReplicasShareNode
+      annotations:
+        description: Several voters of {{ $labels.job }} run on the same node.
+        runbook_url: docs/runbooks.md#quorumgatereplicassharenode
+        summary: The failure of one node would lose the quorum.
+      expr: max by (namespace, job) (quorumgate_cluster_shared_node{job="monitoring/pushgateway"}) == 1
+      for: 15m
+      labels:
+        severity: warning
     - alert: QuorumgateMemberFault
       annotations:
         description: '{{ $labels.member }} of {{ $labels.job }} does not count as up. Cause: {{ $labels.cause }}.'
@@ -217,7 +226,10 @@ spec:
         description: The last push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} was not stored.
         runbook_url: docs/runbooks.md#quorumgatelastpushfailed
         summary: The last push of a job failed.
-      expr: push_failure_time_seconds{job!=""} > push_time_seconds{job!=""}
+      expr: |-
+        push_failure_time_seconds{job!=""} > push_time_seconds{job!=""}
+        or max_over_time(push_failure_time_seconds{job!=""}[5m]) > max_over_time(push_time_seconds{job!=""}[5m])
+          unless on () min(up{job="pushgateway",namespace="monitoring"}) == 1
       for: 5m
       labels:
         severity: warning
@@ -226,7 +238,11 @@ spec:
         description: The next push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} is overdue.
         runbook_url: docs/runbooks.md#quorumgatepushoverdue
         summary: A job has missed an expected push.
-      expr: push_overdue{job!=""} == 1
+      expr: |-
+        (
+          push_overdue{job!=""}
+          or max_over_time(push_overdue{job!=""}[5m]) unless on () min(up{job="pushgateway",namespace="monitoring"}) == 1
+        ) == 1
       for: 5m
       labels:
         severity: warning
@@ -336,9 +352,15 @@ spec:
         runbook_url: docs/runbooks.md#batchjobfailure
         summary: A batch job failed.
       expr: |-
-        batch_job_success{job!=""} == 0
-        unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-          max without (job_id) (push_time_seconds{job!=""} and batch_job_success{job!=""} > 0)
+        (
+          batch_job_success{job!=""}
+          or min_over_time(batch_job_success{job!=""}[5m]) unless on () min(up{job="pushgateway",namespace="monitoring"}) == 1
+        ) == 0
+        unless (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+          < ignoring (job_id) group_left () max without (job_id) (
+            (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+            and (batch_job_success{job!=""} or min_over_time(batch_job_success{job!=""}[5m])) > 0
+          )
       for: 5m
       labels:
         severity: critical
@@ -348,11 +370,23 @@ spec:
         runbook_url: docs/runbooks.md#batchjobdurationhigh
         summary: A batch job took long.
       expr: |-
-        batch_job_duration_seconds{job!=""}
-          > (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300)
-        unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-          max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""}
-            <= (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300))
+        (
+          batch_job_duration_seconds{job!=""}
+          or max_over_time(batch_job_duration_seconds{job!=""}[5m]) unless on () min(up{job="pushgateway",namespace="monitoring"}) == 1
+        ) > (
+          batch_job_max_duration_seconds{job!=""}
+          or max_over_time(batch_job_max_duration_seconds{job!=""}[5m]) unless batch_job_duration_seconds{job!=""}
+          or 0 * (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) + 300
+        )
+        unless (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+          < ignoring (job_id) group_left () max without (job_id) (
+            (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+            and (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) <= (
+              batch_job_max_duration_seconds{job!=""}
+              or max_over_time(batch_job_max_duration_seconds{job!=""}[5m]) unless batch_job_duration_seconds{job!=""}
+              or 0 * (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) + 300
+            )
+          )
       for: 1m
       labels:
         severity: warning
@@ -362,7 +396,7 @@ spec:
         runbook_url: docs/runbooks.md#batchjobnotrunning
         summary: A daily job is overdue.
       expr: |-
-        time() - max by (job) (push_time_seconds{job="daily-backup"}) > 24 * 3600
+        time() - max by (job) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
         or absent_over_time(push_time_seconds{job="daily-backup"}[24h])
       for: 30m
       labels:

@@ -57,6 +57,16 @@ groups:
           description: '{{ $labels.job }} is {{ $value }} short of its target voter count.'
           runbook_url: docs/runbooks.md#quorumgatetoofewvoters
 
+      # Delayed, because a node drain may put two replicas on one node until the next drain.
+      - alert: QuorumgateReplicasShareNode
+        expr: max by (namespace, job) (quorumgate_cluster_shared_node{job="quorumgate"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The failure of one node would lose the quorum.
+          description: 'Several voters of {{ $labels.job }} run on the same node.'
+          runbook_url: docs/runbooks.md#quorumgatereplicassharenode
+
       # The replicas have already waited for several seconds, and report these causes even without a leader.
       # A restarting pod loses its DNS name too, so `dns` counts only if all replicas have run for a minute.
       - alert: QuorumgateMemberFault
@@ -214,8 +224,13 @@ groups:
           description: 'A client of {{ $labels.job }} sends a path with //, or with an empty job, and gets 400.'
           runbook_url: docs/runbooks.md#quorumgatepushesredirected
 
+      # A failed scrape marks all pushed series stale, so this alert and the next then use the last 5 minutes.
+      # `up` distinguishes that from a deleted group. Older Prometheus versions lack last_over_time and keep_firing_for.
       - alert: QuorumgateLastPushFailed
-        expr: push_failure_time_seconds{job!=""} > push_time_seconds{job!=""}
+        expr: |-
+          push_failure_time_seconds{job!=""} > push_time_seconds{job!=""}
+          or max_over_time(push_failure_time_seconds{job!=""}[5m]) > max_over_time(push_time_seconds{job!=""}[5m])
+            unless on () min(up{job="pushgateway"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -224,7 +239,11 @@ groups:
           runbook_url: docs/runbooks.md#quorumgatelastpushfailed
 
       - alert: QuorumgatePushOverdue
-        expr: push_overdue{job!=""} == 1
+        expr: |-
+          (
+            push_overdue{job!=""}
+            or max_over_time(push_overdue{job!=""}[5m]) unless on () min(up{job="pushgateway"}) == 1
+          ) == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -3,8 +3,13 @@
 groups:
   - name: quorumgate-backups
     rules:
+      # Uses the last 5 minutes while the scrape fails. Replace job="pushgateway" if your scrape has other labels.
       - alert: QuorumgateBackupOverdue
-        expr: time() - max by (backup) (quorumgate_backup_last_success_timestamp_seconds{backup!=""}) > 25 * 3600
+        expr: |-
+          time() - max by (backup) (
+            max_over_time(quorumgate_backup_last_success_timestamp_seconds{backup!=""}[5m])
+              unless on () min(up{job="pushgateway"}) == 1
+            or quorumgate_backup_last_success_timestamp_seconds{backup!=""}) > 25 * 3600
         for: 5m
         labels: {severity: warning}
         annotations:

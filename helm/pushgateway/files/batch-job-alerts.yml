@@ -1,15 +1,25 @@
 # Alerts for batch jobs. The first two use the metrics of `quorumgate run`.
 # Copy the last two for each job that must run, with its name, or delete them: they fire if their job does not exist.
 # The chart copies them for prometheusRule.batchJobs.hourly and daily.
+#
+# A failed scrape marks all pushed series stale, so the first two alerts then use the worst value of the last 5 minutes.
+# `up` distinguishes that from a deleted group: replace job="pushgateway" if your scrape has other labels.
+# Older Prometheus versions lack last_over_time and keep_firing_for.
 groups:
   - name: batch-jobs
     rules:
       # Groups that differ only in job_id are runs of one job, so a later good run resolves this alert and the next.
       - alert: BatchJobFailure
         expr: |-
-          batch_job_success{job!=""} == 0
-          unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-            max without (job_id) (push_time_seconds{job!=""} and batch_job_success{job!=""} > 0)
+          (
+            batch_job_success{job!=""}
+            or min_over_time(batch_job_success{job!=""}[5m]) unless on () min(up{job="pushgateway"}) == 1
+          ) == 0
+          unless (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+            < ignoring (job_id) group_left () max without (job_id) (
+              (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+              and (batch_job_success{job!=""} or min_over_time(batch_job_success{job!=""}[5m])) > 0
+            )
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -20,11 +30,23 @@ groups:
       # The threshold is 300 s, unless the job pushes its own.
       - alert: BatchJobDurationHigh
         expr: |-
-          batch_job_duration_seconds{job!=""}
-            > (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300)
-          unless push_time_seconds{job!=""} < ignoring (job_id) group_left ()
-            max without (job_id) (push_time_seconds{job!=""} and batch_job_duration_seconds{job!=""}
-              <= (batch_job_max_duration_seconds{job!=""} or 0 * batch_job_duration_seconds{job!=""} + 300))
+          (
+            batch_job_duration_seconds{job!=""}
+            or max_over_time(batch_job_duration_seconds{job!=""}[5m]) unless on () min(up{job="pushgateway"}) == 1
+          ) > (
+            batch_job_max_duration_seconds{job!=""}
+            or max_over_time(batch_job_max_duration_seconds{job!=""}[5m]) unless batch_job_duration_seconds{job!=""}
+            or 0 * (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) + 300
+          )
+          unless (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+            < ignoring (job_id) group_left () max without (job_id) (
+              (push_time_seconds{job!=""} or max_over_time(push_time_seconds{job!=""}[5m]))
+              and (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) <= (
+                batch_job_max_duration_seconds{job!=""}
+                or max_over_time(batch_job_max_duration_seconds{job!=""}[5m]) unless batch_job_duration_seconds{job!=""}
+                or 0 * (batch_job_duration_seconds{job!=""} or max_over_time(batch_job_duration_seconds{job!=""}[5m])) + 300
+              )
+            )
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -36,7 +58,7 @@ groups:
       # Delayed, because a punctual push only shows at the next scrape.
       - alert: BatchJobMissing
         expr: |-
-          time() - max by (job) (push_time_seconds{job="my-cron-job"}) > 3600
+          time() - max by (job) (max_over_time(push_time_seconds{job="my-cron-job"}[1h])) > 3600
           or absent_over_time(push_time_seconds{job="my-cron-job"}[1h])
         for: 5m
         labels: {severity: warning}
@@ -48,7 +70,7 @@ groups:
       # Delayed, because a run may take a little longer than that of the day before.
       - alert: BatchJobNotRunning
         expr: |-
-          time() - max by (job) (push_time_seconds{job="daily-backup"}) > 24 * 3600
+          time() - max by (job) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
           or absent_over_time(push_time_seconds{job="daily-backup"}[24h])
         for: 30m
         labels: {severity: critical}

@@ -22,13 +22,15 @@
 {{- $namespace := include "pushgateway.namespace" .root }}
 {{- $gateway := ($given).gateway | default (printf `job=%q,namespace=%q` $name $namespace) }}
 {{- $replicas := ($given).replicas | default (printf `job="%s/%s"` (.root.Values.podMonitor.namespace | default $namespace) $name) }}
-{{- /* Replaces one kind of selector per expression, so that a release called quorumgate is not substituted twice. */}}
-{{- if contains `job="pushgateway"` .expr }}
-{{- replace `job="pushgateway"` $gateway .expr }}
-{{- else if contains `job="quorumgate"` .expr }}
+{{- /* Never searches substituted text, which contains job="quorumgate" in a release of that name. */}}
+{{- if contains `job="quorumgate"` .expr }}
 {{- replace `job="quorumgate"` $replicas .expr }}
 {{- else }}
-{{- replace `job!=""` (($given).pushed | default `job!=""`) .expr }}
+{{- $parts := list }}
+{{- range splitList `job="pushgateway"` .expr }}
+{{- $parts = append $parts (replace `job!=""` (($given).pushed | default `job!=""`) .) }}
+{{- end }}
+{{- join $gateway $parts }}
 {{- end }}
 {{- end }}
 
