@@ -58,6 +58,13 @@ resizeHook:
 rolloutGuard:
   enabled: true
 
+# A sidecar that takes the pod of a dead replica out of the Service within seconds. It enables internalListener.
+# Its Role also allows changing the labels of the replicas' pods: see "Survive the loss of a node" in README.md.
+markDeadPods:
+  enabled: false
+  # When empty, it requests 20m CPU and 32Mi of memory, with a limit of 64Mi.
+  resources: {}
+
 ## Storage
 
 # The aliases persistence.* and, with lower precedence, pushgateway.persistence.enabled override these values.
@@ -313,7 +320,7 @@ workloadIdentity:
   enabled: false
   # The audience of the pods' projected tokens.
   audience: quorumgate
-  # If egress is restricted, the NetworkPolicy rules by which the replicas fetch signing keys from the API server.
+  # If egress is restricted, the NetworkPolicy rules by which the replicas, and markDeadPods, reach the API server.
   # When empty, they may connect to the ports 443, 6443 and 8443 of any address.
   apiServerEgress: []
 

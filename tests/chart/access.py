@@ -13,7 +13,7 @@ PORT_KEYS = ("name", "containerPort")
     ("templates/podmonitor.yaml", "/-/metrics", "/metrics"),
     ("templates/scrapeconfig.yaml", "honorLabels: {{ $monitor.honorLabels }}", ""),
     ("templates/_addresses.tpl", '"%s.%s.svc:%v"', '"%s-headless.%s.svc:%v"'),
-    ("templates/statefulset.yaml", "with .Values.podAnnotations", 'with dict "prometheus.io/scrape" "true"'),
+    ("templates/statefulset.yaml", "with $annotations", 'with dict "prometheus.io/scrape" "true"'),
 )
 def scraped_once(chart: Chart) -> None:
     for name, values in examples(chart):
@@ -78,7 +78,7 @@ def named_ports(chart: Chart) -> None:
     for name, values in examples(chart):
         release = chart.render(merged(values, {"podMonitor": {"enabled": True}}))
         containers = release.one("StatefulSet")["spec"]["template"]["spec"]["containers"]
-        ports = {port.get(key) for container in containers for port in container["ports"] for key in PORT_KEYS}
+        ports = {port.get(key) for container in containers for port in container.get("ports", []) for key in PORT_KEYS}
         used = {port["targetPort"] for port in release.client_service()["spec"]["ports"]}
         used |= {endpoint["port"] for endpoint in release.one("PodMonitor")["spec"]["podMetricsEndpoints"]}
         expect(used <= ports, f"{name}: of {used} only {used & ports} exist")

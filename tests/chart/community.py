@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from functools import reduce
 from pathlib import Path
 from typing import Any
 
+import helm3
 from registry import check
 from rendering import Chart, Values, examples, expect, merged, nested, read, yaml
 
@@ -143,3 +145,25 @@ def counts(chart: Chart) -> None:
     chart.rejects({"replicaCount": 0}, "kubectl scale statefulset gate-pushgateway --replicas=0")
     chart.rejects({"autoscaling": {"enabled": True}}, "set replicaCount to 1, 3, 5 or 7")
     chart.render({"autoscaling": {"enabled": False}})
+
+
+@check(
+    "an empty list of the community's chart may be written as {}",
+    ("values.schema.json", '"array", "object", "null"', '"array", "null"'),
+)
+def empty_values(chart: Chart) -> None:
+    def swapped(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: swapped(item) for key, item in value.items()}
+        return {} if value == [] else value
+
+    def rendered(values: Values) -> str:
+        # In its own process, because Helm warns about each such key.
+        command = [helm3.binary(), "template", str(chart.directory), "--kube-version=1.34.0", "--values=-"]
+        done = subprocess.run(command, input=yaml.dump(values), capture_output=True, text=True, check=False)
+        expect(done.returncode == 0, done.stderr.partition("Error")[2])
+        return str(done.stdout)
+
+    values = read(chart.directory / "ci/community-defaults-values.yaml") | {"tolerations": []}
+    values = merged(values, {key: {"enabled": True} for key in ("serviceMonitor", "persistentVolume")})
+    expect(rendered(swapped(values)) == rendered(values), "they change the manifests")

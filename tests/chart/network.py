@@ -82,7 +82,7 @@ def without_lookup(chart: Chart) -> None:
         expect(not migration_advice(argo.render(values)), f"{values}: a migration is stopped")
     release = argo.render()
     expect([one["kind"] for one in release.manifests] == [one["kind"] for one in chart.render().manifests], "the kinds differ")
-    _, services, _, installed, _ = release.one("Job", "-guard")["spec"]["template"]["spec"]["containers"][0]["env"]
+    *_, services, _, installed, _ = release.one("Job", "-guard")["spec"]["template"]["spec"]["containers"][0]["env"]
     expect(services["value"] == "gate-pushgateway.default.svc,gate-prometheus-pushgateway.default.svc", f"it has {services}")
     source = installed["valueFrom"]["configMapKeyRef"]
     expect(source["key"] in release.one("ConfigMap", source["name"])["data"], "an existing release counts as a migration")

@@ -94,9 +94,14 @@ def by_argo_cd(chart: Chart, values_json: str) -> Release:
     return Release(done.stdout, "")
 
 
+def untyped(value: object) -> object:
+    """The API server ignores `apiVersion` and `kind` in a claim template."""
+    return [item | {"apiVersion": "", "kind": ""} for item in value] if isinstance(value, list) else value
+
+
 def immutable(release: Release) -> dict[str, object]:
     return {
-        f"{field} of {kind} {one['metadata'].get('namespace')}/{one['metadata']['name']}": one["spec"].get(field)
+        f"{field} of {kind} {one['metadata'].get('namespace')}/{one['metadata']['name']}": untyped(one["spec"].get(field))
         for kind, fields in IMMUTABLE.items()
         for one in release.of(kind)
         for field in fields

@@ -10,6 +10,7 @@ import aggregation
 import backups
 import cluster_label
 import community
+import dead_pods
 import extra_args
 import helm3
 import job_limits
@@ -43,6 +44,7 @@ MODULES = (
     scaling,
     rollout,
     memory,
+    dead_pods,
     cluster_label,
     access,
     aggregation,

@@ -60,7 +60,7 @@ def names(chart: Chart) -> None:
 
 def resolved(release: Release, argument: str, pod: str, namespace: str = "default") -> str:
     """Expands the $(VARIABLES) of an argument, as the kubelet does."""
-    fields = {"metadata.name": pod, "metadata.namespace": namespace}
+    fields = {"metadata.name": pod, "metadata.namespace": namespace, "spec.nodeName": "node"}
     values = {}
     for variable in replica(release)["env"]:
         source = variable.get("valueFrom")

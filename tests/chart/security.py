@@ -86,7 +86,7 @@ def mounted(chart: Chart) -> None:
 
 @check(
     "probes and the PodMonitor use the internal port if the HTTP port is protected, and not by default",
-    ("templates/_security.tpl", "or $guarded $loopback $listener.enabled", "or $listener.enabled"),
+    ("templates/_security.tpl", "or $guarded $needed $listener.enabled", "or $listener.enabled"),
     ("templates/networkpolicy.yaml", "append $ports . }}", "$ports }}"),
 )
 def internal(chart: Chart) -> None:

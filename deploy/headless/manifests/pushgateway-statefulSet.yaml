@@ -88,6 +88,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        - name: QUORUMGATE_NODE_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
         - name: QUORUMGATE_JOIN
           valueFrom:
             configMapKeyRef:
@@ -147,3 +151,5 @@ spec:
       resources:
         requests:
           storage: 2Gi
+    apiVersion: v1
+    kind: PersistentVolumeClaim

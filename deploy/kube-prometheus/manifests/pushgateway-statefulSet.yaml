@@ -90,6 +90,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        - name: QUORUMGATE_NODE_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
         - name: QUORUMGATE_JOIN
           valueFrom:
             configMapKeyRef:
@@ -156,3 +160,5 @@ spec:
       resources:
         requests:
           storage: 2Gi
+    apiVersion: v1
+    kind: PersistentVolumeClaim

@@ -30,7 +30,7 @@ rules:
   {{- end }}
 {{- end }}
 
-{{- /* What a replica needs to fetch the signing keys. Unlike automountServiceAccountToken, it gives sidecars no token. */}}
+{{- /* What a container needs to call the API server. Unlike automountServiceAccountToken, it gives the others no token. */}}
 {{- define "pushgateway.apiServerVolume" -}}
 projected:
   sources:
@@ -42,7 +42,7 @@ projected:
 
 {{- /* A NetworkPolicy cannot select the API server, whose addresses also change, so the default names its usual ports. */}}
 {{- define "pushgateway.apiServerEgress" -}}
-{{- with .Values.workloadIdentity.apiServerEgress }}
+{{- with (.Values.workloadIdentity).apiServerEgress }}
 {{- toYaml . }}
 {{- else -}}
 - ports:

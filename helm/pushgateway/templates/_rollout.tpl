@@ -53,3 +53,26 @@ Empty without persistent volumes, where a restart loses data. Only such an upgra
 {{- if eq (add $ready (len $killed)) (int64 .Values.replicaCount) }}{{ join " " $killed }}{{ end }}
 {{- end }}
 {{- end }}
+
+{{- /*
+The metadata of the pods that are Pending with an image that this upgrade replaces, as a JSON list, if no pod is ready.
+Kubernetes replaces only the highest of them. Only such an upgrade needs permission to get pods.
+*/}}
+{{- define "pushgateway.podsWithoutImage" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .) }}
+{{- $pods := list }}
+{{- range ((($set.spec).template).spec).containers }}
+{{- if and (eq .name "pushgateway") (ne .image (include "pushgateway.image" $)) ($set.status).replicas (not $set.status.readyReplicas) }}
+{{- range include "pushgateway.replicas" (dict "root" $ "before" "" "after" "") | splitList "," | initial }}
+{{- $pod := lookup "v1" "Pod" (include "pushgateway.namespace" $) . }}
+{{- if eq (toString ($pod.status).phase) "Pending" }}{{ $pods = append $pods (pick $pod.metadata "name" "namespace" "uid") }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toJson $pods }}
+{{- end }}
+
+{{- define "pushgateway.pendingAdvice" -}}
+{{- $selector := include "pushgateway.selectorLabels" . | replace ": " "=" | replace "\n" "," -}}
+If pods stay Pending with their old settings, run `kubectl delete pod --namespace {{ include "pushgateway.namespace" . }} --selector {{ $selector }} --field-selector status.phase=Pending` while this upgrade waits, or afterwards.
+{{- end }}

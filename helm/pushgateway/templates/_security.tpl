@@ -39,8 +39,9 @@ The security settings derived from the values, as JSON:
 {{- $ownFile := or $theirs $auth.existingSecret (include "pushgateway.flag" (dict "root" . "name" "web.config.file")) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
 {{- $loopback := (include "pushgateway.listener" . | fromJson).loopback }}
 {{- $internalPort := include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexFind `:\d+$` | trimPrefix ":" | atoi }}
-{{- /* If the internal listener is enabled only for the probes, the chart picks a free port. */}}
-{{- if and $loopback (not (or $guarded $listener.enabled $internalPort)) (has (toString ($listener.port | default 9093)) (include "pushgateway.usedPorts" . | splitList ",")) }}
+{{- $needed := or $loopback (.Values.markDeadPods).enabled }}
+{{- /* If the internal listener is enabled only for the probes or the sidecar, the chart picks a free port. */}}
+{{- if and $needed (not (or $guarded $listener.enabled $internalPort)) (has (toString ($listener.port | default 9093)) (include "pushgateway.usedPorts" . | splitList ",")) }}
 {{- $internalPort = 19093 }}
 {{- end }}
 {{- $reachable := or (not $loopback) (include "pushgateway.behindProxy" .) }}
@@ -50,7 +51,7 @@ The security settings derived from the values, as JSON:
   "openReads" (and (eq $login "token") (not $auth.rules))
   "lockedOut" (or $loopback (and $ownFile (not $secrets.tools) (not (.Values.tools).anonymous)))
   "mayPass" (and $reachable (or $secrets.tools (.Values.tools).anonymous (not (or $theirs $auth.existingSecret))))
-  "internal" (and (or $guarded $loopback $listener.enabled) (or $internalPort $listener.port 9093))
+  "internal" (and (or $guarded $needed $listener.enabled) (or $internalPort $listener.port 9093))
   "serverName" ($tls.serverName | default (printf "%s.%s.svc" $name (include "pushgateway.namespace" .)))
   | toJson }}
 {{- end }}

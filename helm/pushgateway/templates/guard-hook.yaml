@@ -10,12 +10,13 @@ Under Argo CD it also runs before the first sync, and stops a migration from ano
 {{- $migration := include "pushgateway.migrationAdvice" . | trim }}
 {{- $checksRollout := and (gt (int .Values.replicaCount) 1) (not (include "pushgateway.security" . | fromJson).lockedOut) }}
 {{- if and $enabled (or $migration $checksRollout) }}
+{{- $pending := include "pushgateway.podsWithoutImage" . | fromJsonArray }}
 {{- /* Its weight puts it before the resize hook, so that a rejected upgrade has removed no member. */}}
 {{- $annotations := dict
   "helm.sh/hook" (include "pushgateway.podsOutOfMemory" . | empty | ternary "pre-upgrade,pre-rollback" "pre-rollback")
   "helm.sh/hook-weight" "-1"
   "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
-  "helm.sh/hook-output-log-policy" "hook-failed"
+  "helm.sh/hook-output-log-policy" ($pending | empty | ternary "hook-failed" "hook-failed,hook-succeeded")
 }}
 apiVersion: batch/v1
 kind: Job
@@ -30,6 +31,7 @@ spec:
     {{- $args := list "rollout" "check" $order "--endpoint" (include "pushgateway.endpoints" .) "--timeout" "10s" "--help" }}
     {{- $advice := "If this change is the repair, upgrade with --set rolloutGuard.enabled=false, or roll back with --no-hooks." }}
     {{- $env := list (dict "name" "QUORUMGATE_ROLLOUT_HOOK" "value" $advice) }}
+    {{- $env = append $env (dict "name" "QUORUMGATE_ROLLOUT_UNCHECKED" "value" (include "pushgateway.pendingAdvice" .)) }}
     {{- if $migration }}
     {{- $name := include "pushgateway.fullname" . }}
     {{- /* What the community's chart calls the Service of this release by default. */}}
@@ -46,4 +48,17 @@ spec:
     {{- end }}
     {{- end }}
     {{- include "pushgateway.toolPod" (dict "root" . "args" $args "env" $env) | nindent 4 }}
+{{- range $pending }}
+---
+apiVersion: v1
+kind: Event
+metadata:
+  {{- include "pushgateway.metadata" (dict "root" $ "name" .name "suffix" ".pending" "annotations" (dict "helm.sh/hook" "pre-upgrade")) | nindent 2 }}
+involvedObject: {{ merge (dict "apiVersion" "v1" "kind" "Pod") . | toJson }}
+type: Warning
+reason: RolloutStuck
+source: {component: helm}
+firstTimestamp: {{ dateInZone "2006-01-02T15:04:05Z" now "UTC" | quote }}
+message: {{ include "pushgateway.pendingAdvice" $ | quote }}
+{{- end }}
 {{- end }}

@@ -61,7 +61,7 @@ spec:
         - {port: 53, protocol: TCP}
         - {port: 5353, protocol: UDP}
         - {port: 5353, protocol: TCP}
-    {{- if and (eq . "gateway") ($.Values.workloadIdentity).enabled }}
+    {{- if and (eq . "gateway") (or ($.Values.workloadIdentity).enabled ($.Values.markDeadPods).enabled) }}
     {{- include "pushgateway.apiServerEgress" $ | nindent 4 }}
     {{- end }}
     {{- with $policy.extraEgress }}

@@ -5,6 +5,9 @@
 {{- $old := include "pushgateway.restoreVolume" . | fromYaml }}
 {{- $claims := and $volume.enabled (not $volume.existingClaim) }}
 {{- $files := include "pushgateway.files" (dict "root" .) | fromJson }}
+{{- $marks := (.Values.markDeadPods).enabled }}
+{{- $annotations := .Values.podAnnotations | default dict | deepCopy }}
+{{- if $marks }}{{ $_ := merge $annotations (dict "kubectl.kubernetes.io/default-container" "pushgateway") }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -22,7 +25,7 @@ spec:
     metadata:
       labels:
         {{- merge (include "pushgateway.selectorLabels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -76,6 +79,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: QUORUMGATE_NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: QUORUMGATE_JOIN
               valueFrom:
                 configMapKeyRef:
@@ -138,7 +145,10 @@ spec:
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- if or (not $claims) $old $files.volumes .Values.extraVolumes }}
+        {{- if $marks }}
+        - {{ include "pushgateway.markContainer" . | nindent 10 | trim }}
+        {{- end }}
+      {{- if or (not $claims) $old $marks $files.volumes .Values.extraVolumes }}
       volumes:
         {{- if not $volume.enabled }}
         - name: storage-volume
@@ -148,6 +158,10 @@ spec:
         - name: storage-volume
           persistentVolumeClaim:
             claimName: {{ $volume.existingClaim }}
+        {{- end }}
+        {{- if $marks }}
+        - name: mark-dead-pods
+          {{- include "pushgateway.apiServerVolume" . | nindent 10 }}
         {{- end }}
         {{- with $old }}
         - name: restore
@@ -181,4 +195,7 @@ spec:
         resources:
           requests:
             storage: {{ $volume.size }}
+      {{- /* The API server adds these, so without them Argo CD's server-side apply always finds a difference. */}}
+      apiVersion: v1
+      kind: PersistentVolumeClaim
   {{- end }}

@@ -1,0 +1,3 @@
+markDeadPods: {enabled: true, resources: {limits: {memory: 48Mi}}}
+podAntiAffinity: hard
+networkPolicy: {egress: true}
