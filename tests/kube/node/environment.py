@@ -17,7 +17,7 @@ def expanded(text: str, known: Mapping[str, str]) -> str:
 
 
 def variables(pod: "Pod", spec: Json) -> dict[str, str]:
-    found: dict[str, str] = {}
+    found = {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_SERVICE_PORT": "443"}
     for source in spec.get("envFrom") or []:
         for kind in ("configMap", "secret"):
             if wanted := source.get(f"{kind}Ref"):

@@ -3,12 +3,24 @@
 import http.server
 import threading
 import time
-from collections.abc import Callable
+import urllib.error
+import urllib.request
+from collections.abc import Callable, Iterable
 
 from node.names import NameServer
 from node.nodes import Nodes
 
 ADDRESS = ("127.0.0.1", 10249)
+
+
+def inject(words: Iterable[str]) -> str:
+    """Sends a fault to the server. Returns its error, or "" once the fault is in effect."""
+    url = f"http://{ADDRESS[0]}:{ADDRESS[1]}/{'/'.join(words)}"
+    try:
+        urllib.request.urlopen(urllib.request.Request(url, method="POST")).close()
+    except urllib.error.HTTPError as error:
+        return f"fault: {error.read().decode()}"
+    return ""
 
 
 def serve(nodes: Nodes, names: NameServer) -> None:

@@ -70,6 +70,7 @@ class Nodes:
                 if uid not in self._pods:
                     self._pods[uid] = Pod(self._api, self._images, manifest, self._pods_started, self._directory)
                     self._pods_started += 1
+                self._pods[uid].listed_status = manifest["status"]
                 if "deletionTimestamp" in manifest["metadata"]:
                     self._pods[uid].terminate(manifest["metadata"]["deletionGracePeriodSeconds"])
             for uid in self._pods.keys() - listed.keys():

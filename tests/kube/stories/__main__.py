@@ -16,7 +16,7 @@ SETTINGS = ("replicaCount=3", "image.repository=quorumgate", "backup.enabled=tru
 def run_shared(gate: Gate, name: str, loads: Loads) -> str:
     if not gate.pods():
         gate.make_claim(BACKUPS)
-        gate.install(*SETTINGS)
+        gate.install(*SETTINGS, "markDeadPods.enabled=true")
     elif gate.set()["spec"]["replicas"] != 3:
         gate.upgrade("replicaCount=3")
     gate.settled(3)
@@ -28,13 +28,16 @@ def run_story(shared: Gate, name: str) -> bool:
     """Runs a story, and returns whether it passed."""
     start = time.monotonic()
     gate = shared if name in SHARED else shared.sibling(name)
-    loads = Loads()
+    loads, earlier_marks = Loads(), gate.marks()
+    gate.dead.clear()
     outcome, errors = "aborted", []
     try:
         outcome = run_shared(gate, name, loads) if gate is shared else STANDALONE[name](gate, loads)
     except Failed as error:
         errors.append(str(error))
     errors += [fault for load in loads for fault in load.faults[:10]]
+    dead = gate.dead | {ip for load in loads for ip in load.killed}
+    errors += [f"{at} marked the healthy pod at {ip}" for at, ip in gate.marks() - earlier_marks if ip not in dead]
     verdict = f"{'FAILED' if errors else 'passed'} {time.monotonic() - start:3.0f} s"
     print(f"{name:17} {verdict}  {'; '.join([outcome, *(load.summary() for load in loads)])}", flush=True)
     for line in errors:

@@ -5,6 +5,8 @@ from collections.abc import Callable
 from stories import (
     argo_cd,
     bucket,
+    dead_node,
+    dead_pods,
     identity,
     losses,
     memory,
@@ -34,6 +36,11 @@ SHARED: dict[str, Callable[[Gate, Load], str]] = {
     "volume-lost": losses.volume_lost,
     "node-lost": losses.node_lost,
     "disk-lost": losses.disk_lost,
+    "drained": dead_pods.drained,
+    "overloaded": dead_pods.overloaded,
+    "quorum-returns": dead_pods.quorum_returns,
+    "leader-isolated": dead_pods.leader_isolated,
+    "api-server-lost": dead_pods.api_server_lost,
     "backup": tools.backup,
     "peer-tls": security.peer_tls,
     "secured": security.secured,
@@ -41,6 +48,9 @@ SHARED: dict[str, Callable[[Gate, Load], str]] = {
 }
 # These get an empty namespace.
 STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
+    "dead-node": dead_node.marked,
+    "dead-node-default": dead_node.unmarked,
+    "wrong-image": upgrades.wrong_image,
     "upgrade-and-back": upgrades.upgrade_and_back,
     "upgrade-one-down": upgrades.upgrade_one_down,
     "restart-one-down": upgrades.restart_one_down,

@@ -36,7 +36,7 @@ async def _measure(address: tuple[str, int], inject: Callable[[], None]) -> str:
     failures: collections.Counter[str] = collections.Counter()
 
     async def push() -> None:
-        if failure := await _push(address):
+        if failure := await push_once(address):
             failures[failure] += 1
         else:
             successes.append(time.monotonic())
@@ -65,7 +65,7 @@ async def _measure(address: tuple[str, int], inject: Callable[[], None]) -> str:
     )
 
 
-async def _push(address: tuple[str, int]) -> str:
+async def push_once(address: tuple[str, int]) -> str:
     """Pushes once. Returns why the push failed, or "" on success."""
     try:
         async with asyncio.timeout(TIMEOUT_SECONDS):

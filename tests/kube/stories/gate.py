@@ -2,14 +2,16 @@
 
 import json
 import os
+import re
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from node.api import Api, Json
+from node.faults import inject
 from node.network import HERE
+from node.pods import ready_condition
 
 RELEASE = "gate"
 BACKUPS = "backups"
@@ -78,6 +80,7 @@ class Gate:
         self.namespace = namespace
         self.chart = chart
         self.program = program
+        self.dead: set[str] = set()  # The addresses that a sidecar may mark in this story.
         # Frequent polls use the API directly, to avoid a kubectl process for each.
         token = Path(os.environ["DRILL_DIR"], "tokens.csv").read_text().split(",")[0]
         self._api = Api(HERE, 6443, token)
@@ -151,7 +154,7 @@ class Gate:
         port = next(
             port["containerPort"]
             for container in self.set()["spec"]["template"]["spec"]["containers"]
-            for port in container["ports"]
+            for port in container.get("ports", [])
             if port["name"] == "metrics"
         )
         ips = [pod["status"]["podIP"] for pod in self.pods().values() if "podIP" in pod["status"]]
@@ -171,6 +174,15 @@ class Gate:
         """The restart count of the pod's containers."""
         return sum(item["restartCount"] for item in self.pods()[pod]["status"].get("containerStatuses", []))
 
+    def sidecar_logs(self) -> str:
+        """The output of `ctl sidecar` in all present and past pods."""
+        logs = Path(os.environ["DRILL_DIR"], "pods", self.namespace).glob("*/mark-dead-pods.log")
+        return "".join(log.read_text() for log in logs)
+
+    def marks(self) -> frozenset[tuple[str, str]]:
+        """The time of each mark so far, and the pod's address."""
+        return frozenset(re.findall(r'ts=(\S+) .*msg="marked the pod.* ip=(\S+)', self.sidecar_logs()))
+
     def settled(self, replicas: int) -> str:
         """Waits until this many replicas are ready voters with equal digests. Returns the elapsed time."""
         start = time.monotonic()
@@ -189,8 +201,7 @@ class Gate:
         if status["updateRevision"] != status["currentRevision"]:
             return "not all pods are of the newest revision"
         for name, pod in pods.items():
-            ready = [item["status"] for item in pod["status"].get("conditions", []) if item["type"] == "Ready"]
-            if ready != ["True"] or "deletionTimestamp" in pod["metadata"]:
+            if ready_condition(pod["status"]).get("status") != "True" or "deletionTimestamp" in pod["metadata"]:
                 return f"{name} is not ready"
         return ""
 
@@ -209,4 +220,5 @@ class Gate:
 
 def fault(*words: str) -> None:
     """Injects a fault: see `../fault`."""
-    run(sys.executable, str(Path(__file__).parent.with_name("fault")), *words)
+    if error := inject(words):
+        raise Failed(error)

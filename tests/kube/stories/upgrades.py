@@ -3,6 +3,8 @@
 import contextlib
 import json
 import os
+import re
+import subprocess
 import time
 from collections.abc import Iterator
 
@@ -111,3 +113,17 @@ def _outlast_shutdown(gate: Gate) -> None:
     # The load alone would miss this: requests wait out a short loss of the quorum.
     if not terminating():
         raise Failed(f"{NAME}-2 stopped although the quorum needed it")
+
+
+def wrong_image(gate: Gate, _: Loads) -> str:
+    """An installation with an unavailable image is corrected; the hook and a pod's events give the missing command."""
+    gate.install("image.repository=mistyped", wait=False)
+    until(lambda: "" if gate.set()["status"].get("replicas") == 3 else "pods are missing")
+    upgrade = ["helm", "upgrade", RELEASE, gate.chart, f"--namespace={gate.namespace}", "--reset-values"]
+    output = subprocess.run(upgrade, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+    events = gate.kubectl("describe", "pod", min(gate.pods()))
+    command = re.search(r"`(kubectl delete pod .*?)`", output)
+    if not command or command[1] not in events:
+        raise Failed(f"the command is missing: {output} {events[-600:]}")
+    run(*command[1].split())
+    return f"healthy {gate.settled(3)} after the command"
