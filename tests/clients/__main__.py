@@ -1,7 +1,7 @@
 """Real clients push to three replicas through HAProxy and nginx, with idle periods. Run by `make clients-test`.
 
 No request is retried. After each request, a replica must expose exactly the expected series.
-The checks of aggregation run first, on a cluster of their own.
+The checks of aggregation and failover run first, on clusters of their own.
 """
 
 import argparse
@@ -12,8 +12,8 @@ from collections import Counter
 
 import adding
 import balancers
-import compose_balancer
-import nginx_retries
+import failover
+import shipped_balancers
 from prometheus_client.parser import text_string_to_metric_families
 from push import CITY, HELP, Push
 from replicas import PROGRAM, TIMEOUT, Site, get, new_site, run
@@ -100,9 +100,8 @@ class Soak:
 
 def check_aggregation() -> None:
     with new_site() as site:
-        replicas = site.cluster(*TIMEOUT_FLAGS, *compose_balancer.FLAGS)
-        retries = compose_balancer.retries_count_once, nginx_retries.documented_key_counts_once
-        for check in adding.totals_reach_prometheus, *retries:
+        replicas = site.cluster(*TIMEOUT_FLAGS, *shipped_balancers.FLAGS)
+        for check in adding.totals_reach_prometheus, shipped_balancers.retries_count_once:
             check(site, replicas)
             log(f"ok   {check.__doc__}")
 
@@ -118,6 +117,8 @@ def main() -> None:
     os.environ["no_proxy"] = "*"
     log(run(PROGRAM, "--version").partition("\n")[0])
     check_aggregation()
+    for result in failover.checks(fault_seconds=25 if seconds >= 60 else 2):
+        log(f"ok   {result}")
     with new_site() as site:
         soak = Soak(site)
         soak.busy(busy)

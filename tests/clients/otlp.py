@@ -5,10 +5,10 @@ import os
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-import compose_balancer
 import cumulative
 import otlp_prometheus
 import otlp_sdks
+import shipped_balancers
 from otlp_sdks import WAVE, WAVES_MAX
 from replicas import TIMEOUT, Site, await_ready, new_site
 
@@ -31,7 +31,8 @@ def check_replica() -> None:
 def check_cluster(check: Callable[[Site, list[str], str, int], str], waves: int, *flags: str) -> None:
     with new_site() as site:
         replicas = site.cluster(*FLAGS, *flags)
-        balancer = compose_balancer.start(site, replicas, health_checks=True)
+        balancer = shipped_balancers.haproxy(site, replicas, shipped_balancers.NO_TIMEOUTS)
+        await_ready(balancer)
         exported = check(site, replicas, balancer, waves)
         print(f"ok   {check.__doc__}: {exported}", flush=True)
 

@@ -1,0 +1,161 @@
+"""The shipped load balancers with their shipped timeouts, while replicas with default timings fail."""
+
+import json
+import signal
+import socketserver
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from adding import stored
+from replicas import (
+    PROGRAM,
+    Site,
+    await_ready,
+    eventually,
+    get,
+    member_flags,
+    new_site,
+    request,
+)
+from shipped_balancers import haproxy, nginx
+
+CLIENT_TIMEOUT = 10
+HAPROXY_FILES = "haproxy.cfg", "haproxy-tls.cfg"
+
+
+def name_server(record: bytearray) -> dict[str, str]:
+    """Resolves every name to the IPv4 address in `record`, if it has one. Returns the edit for HAProxy."""
+
+    class Handler(socketserver.DatagramRequestHandler):
+        def handle(self) -> None:
+            query = self.rfile.read()
+            question = query[12 : query.index(0, 12) + 5]
+            found = bool(record) and question[-3] == 1  # type A
+            header = query[:2] + bytes([0x81, 0x80 if record else 0x83, 0, 1, 0, found, 0, 0, 0, 0])
+            self.wfile.write(header + question + found * (bytes.fromhex("c00c 0001 0001 00000001 0004") + record))
+
+    server = socketserver.UDPServer(("127.0.0.1", 0), Handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return {"parse-resolv-conf": f"nameserver test 127.0.0.1:{server.server_address[1]}"}
+
+
+def by_name(address: str) -> str:
+    return "ipv4@localhost:" + address.partition(":")[2]
+
+
+def follows_dns(site: Site) -> str:
+    address, record = site.address().replace(site.host, "127.0.0.4"), bytearray([127, 0, 0, 1])
+    balancers = [haproxy(site, [by_name(address)] * 3, name_server(record), file) for file in HAPROXY_FILES]
+    site.replica("moved", address)
+    await_ready(address)
+    record[3] = 4
+    for balancer in balancers:
+        await_ready(balancer)
+    return "both HAProxy files find a replica at a new address"
+
+
+def waits_for_slow_pushes(site: Site) -> str:
+    """A mock replaces the replicas, since no flag makes them slow by an exact time."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response_only(200)
+            self.end_headers()
+
+        def do_PUT(self) -> None:
+            time.sleep(9.5)
+            with suppress(ConnectionError):
+                self.do_GET()
+
+    server = ThreadingHTTPServer((site.host, 0), Handler)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    balancers = [start(site, [f"{site.host}:{server.server_port}"] * 3, {}) for start in (haproxy, nginx)]
+    for address in balancers:
+        await_ready(address)
+    with ThreadPoolExecutor() as pool:
+        statuses = list(pool.map(lambda address: request(address, "PUT", "/metrics/job/slow")[0], balancers))
+    assert statuses == [200, 200], statuses
+    return "a push succeeds although every attempt takes almost --limits.request-timeout"
+
+
+def add(balancer: str, method: str, job: str, body: str) -> float:
+    start = time.monotonic()
+    status, text = request(balancer, method, f"/add/metrics/job/{job}", body)
+    took = time.monotonic() - start
+    assert status == 200 and took < CLIENT_TIMEOUT, f"{job} {body[:20]!r}: {status} after {took:.1f} s {text}"
+    return took
+
+
+def survives(site: Site, balancers: dict[str, str], fault: signal.Signals, seconds: int) -> str:
+    leader = site.processes[json.loads(get(balancers["nginx"], "/api/v1/cluster"))["data"]["leader"]]
+    pushes = {}
+    with ThreadPoolExecutor(100) as pool:
+        for n in range(5 + seconds * 10):
+            for name, address in balancers.items():
+                # A series for each push, so that a loss cannot hide a duplicate.
+                series, method = f"{name}_{n}", ("PUT", "POST")[n % 2]
+                pushes[series] = pool.submit(add, address, method, fault.name, f"{series} 1\n")
+            if n == 4:
+                leader.send_signal(fault)
+            time.sleep(0.1)
+    slowest = {name: round(max(p.result() for series, p in pushes.items() if name in series), 1) for name in balancers}
+    if fault == signal.SIGSTOP:
+        # The former leader now reads the requests that the balancers have already retried.
+        leader.send_signal(signal.SIGCONT)
+    found = stored(balancers["haproxy"], fault.name)
+    assert found == dict.fromkeys(pushes, 1), found
+    return f"{fault.name} of the leader: all {len(pushes)} pushes count once; slowest in seconds: {slowest}"
+
+
+def shows_diagnosis(balancers: dict[str, str], health: str) -> str:
+    def unready() -> None:
+        for address in health, *balancers.values():
+            assert request(address, "GET", "/-/ready")[0] in (502, 503)
+
+    eventually(unready)
+    for address in balancers.values():
+        assert "no quorum" in get(address, "/").lower()
+        command = str(PROGRAM), "ctl", "status", f"--endpoint=http://{address}"
+        status = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert "no quorum" in status.stdout.lower(), status
+    for path in "/-/healthy", "/metrics?consistency=stale&max_staleness=1h":
+        assert request(balancers["haproxy"], "GET", path)[0] == 503, path
+    return "without a quorum, the web UI and `ctl status` show why, and the probes fail"
+
+
+def checks(fault_seconds: int) -> Iterator[str]:
+    """Yields a line for each check that passes."""
+    with new_site() as site:
+        webs, peers = ([site.address() for _ in range(3)] for _ in range(2))
+        replicas = [site.replica(f"gate-{n}", webs[n], *member_flags(f"gate-{n}", peers[n], peers)) for n in range(3)]
+        names, no_records, health = list(map(by_name, webs)), name_server(bytearray()), site.address()
+        passthrough = haproxy(site, names, no_records, "haproxy-tls.cfg")
+        balancers = {"haproxy": haproxy(site, names, no_records | {"127.0.0.1:8404": health})}
+        balancers["nginx"] = nginx(site, webs, {})
+        yield follows_dns(site)
+        yield waits_for_slow_pushes(site)
+        for address in *webs, *balancers.values():
+            await_ready(address)
+        for address in balancers.values():
+            add(address, "PUT", "large", f"# {'x' * 1000}\n" * 2000 + "large 1\n")
+
+        yield survives(site, balancers, signal.SIGSTOP, fault_seconds)
+
+        def dns_expired() -> None:
+            for address in passthrough, balancers["haproxy"]:
+                assert (site.directory / f"haproxy-{address}.log").read_text().count("DNS NX") >= len(webs)
+
+        eventually(dns_expired)
+        for address in passthrough, balancers["haproxy"], health, *webs:
+            await_ready(address, CLIENT_TIMEOUT)
+        yield "both HAProxy files keep names from /etc/hosts beyond 30 s"
+        assert set(stored(webs[0], "SIGSTOP").values()) == {1}, "the resumed leader applied a push again"
+
+        yield survives(site, balancers, signal.SIGKILL, fault_seconds)
+        next(replica for replica in replicas if replica.poll() is None).kill()
+        yield shows_diagnosis(balancers, health)
