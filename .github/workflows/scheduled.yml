@@ -51,6 +51,8 @@ jobs:
             command: |
               git clone --depth 1 https://github.com/prometheus/OpenMetrics target/OpenMetrics
               make openmetrics-test BODIES=target/OpenMetrics/tests/testdata/parsers
+          - name: package
+            command: make package-test
           - name: release
             command: |
               apt-get -qq -y --no-install-recommends install binutils-aarch64-linux-gnu python3-pip qemu-user-static dnsmasq-base

@@ -30,8 +30,7 @@ def targets(script: str) -> set[str]:
 
 def ci_steps() -> list[str]:
     # The rest of the file names the suites that it skips.
-    steps = read(".ci/run").partition("STEPS='")[2].partition("'")[0]
-    return steps.replace("scripts/test-package", "make package-test").splitlines()
+    return read(".ci/run").partition("STEPS='")[2].partition("'")[0].splitlines()
 
 
 def check(script: str, location: str) -> None:
