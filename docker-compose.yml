@@ -77,7 +77,7 @@ services:
     <<: *confined
     image: ${HAPROXY_IMAGE:-haproxy:3.2-alpine}
     ports: ["${QUORUMGATE_PORT:-9091}:9091"]
-    environment: {READY_PORT: 9093}
+    environment: {READY_PORT: 9093, PUSH_TIMEOUT: "${PUSH_TIMEOUT:-8s}"}
     volumes: ["./deploy/compose/haproxy${GATE_WEB_CA:+-tls}.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8404/-/ready"]

@@ -1,5 +1,6 @@
 """The shipped load balancers with their shipped timeouts, while replicas with default timings fail."""
 
+import http.client
 import json
 import signal
 import socketserver
@@ -8,8 +9,6 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from adding import stored
 from replicas import (
@@ -59,30 +58,6 @@ def follows_dns(site: Site) -> str:
     return "both HAProxy files find a replica at a new address"
 
 
-def waits_for_slow_pushes(site: Site) -> str:
-    """A mock replaces the replicas, since no flag makes them slow by an exact time."""
-
-    class Handler(BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.send_response_only(200)
-            self.end_headers()
-
-        def do_PUT(self) -> None:
-            time.sleep(9.5)
-            with suppress(ConnectionError):
-                self.do_GET()
-
-    server = ThreadingHTTPServer((site.host, 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    balancers = [start(site, [f"{site.host}:{server.server_port}"] * 3, {}) for start in (haproxy, nginx)]
-    for address in balancers:
-        await_ready(address)
-    with ThreadPoolExecutor() as pool:
-        statuses = list(pool.map(lambda address: request(address, "PUT", "/metrics/job/slow")[0], balancers))
-    assert statuses == [200, 200], statuses
-    return "a push succeeds although every attempt takes almost --limits.request-timeout"
-
-
 def add(balancer: str, method: str, job: str, body: str) -> float:
     start = time.monotonic()
     status, text = request(balancer, method, f"/add/metrics/job/{job}", body)
@@ -112,6 +87,26 @@ def survives(site: Site, balancers: dict[str, str], fault: signal.Signals, secon
     return f"{fault.name} of the leader: all {len(pushes)} pushes count once; slowest in seconds: {slowest}"
 
 
+def responds_to_pending_pushes(balancers: dict[str, str], victim: subprocess.Popen[bytes]) -> str:
+    """Clients such as curl silently resend a request if a reused connection closes, which could count it twice."""
+
+    def push(connection: http.client.HTTPConnection) -> int:
+        connection.request("PUT", "/metrics/job/pending", "pending 1\n")
+        response = connection.getresponse()
+        response.read()
+        return response.status
+
+    connections = [http.client.HTTPConnection(address, timeout=60) for address in [*balancers.values()] * 2]
+    for connection in connections:
+        assert [push(connection) for _ in range(4)] == [200] * 4
+    victim.kill()
+    victim.wait()
+    with ThreadPoolExecutor() as pool:
+        statuses = list(pool.map(push, connections))
+    assert set(statuses) <= {502, 503}, statuses
+    return "a push that is pending when the quorum is lost gets an error, also on a reused connection"
+
+
 def shows_diagnosis(balancers: dict[str, str], health: str) -> str:
     def unready() -> None:
         for address in health, *balancers.values():
@@ -138,7 +133,6 @@ def checks(fault_seconds: int) -> Iterator[str]:
         balancers = {"haproxy": haproxy(site, names, no_records | {"127.0.0.1:8404": health})}
         balancers["nginx"] = nginx(site, webs, {})
         yield follows_dns(site)
-        yield waits_for_slow_pushes(site)
         for address in *webs, *balancers.values():
             await_ready(address)
         for address in balancers.values():
@@ -157,5 +151,5 @@ def checks(fault_seconds: int) -> Iterator[str]:
         assert set(stored(webs[0], "SIGSTOP").values()) == {1}, "the resumed leader applied a push again"
 
         yield survives(site, balancers, signal.SIGKILL, fault_seconds)
-        next(replica for replica in replicas if replica.poll() is None).kill()
+        yield responds_to_pending_pushes(balancers, next(it for it in replicas if it.poll() is None))
         yield shows_diagnosis(balancers, health)

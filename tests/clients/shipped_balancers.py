@@ -11,7 +11,7 @@ from replicas import ROOT, Site, await_ready, request
 
 FLAGS = ("--add.default-job=retried", "--otlp.enable")
 # For HAProxy, where a busy machine must not fail a health check or cause another retry.
-NO_TIMEOUTS = {"connect 500ms": "connect 2m", "server 12s": "server 2m\n    timeout check 2m", "server 8s": "server 2m"}
+NO_TIMEOUTS = {"connect 500ms": "connect 2m", "server 12s": "server 2m\n    timeout check 2m", "-8s}": "-2m}"}
 
 
 def edited(file: str, replicas: list[str], edits: dict[str, str]) -> str:
@@ -27,7 +27,7 @@ def haproxy(site: Site, replicas: list[str], edits: dict[str, str], file: str = 
     address = site.address()
     local = {"bind :9091": f"bind {address}", "127.0.0.1:8404": site.address()}
     local |= {"parse-resolv-conf": f"nameserver unused {site.address()}"}
-    local |= {" port 9093": ""} if "tls" in file else {' port "${READY_PORT-9091}"': "", "127.0.0.1:8405": site.address()}
+    local |= {" port 9093" if "tls" in file else ' port "${READY_PORT-9091}"': ""}
     start_haproxy(site, f"haproxy-{address}", edited(f"compose/{file}", replicas, local | edits))
     return address
 
