@@ -42,7 +42,7 @@ test: ## run `cargo test`: the fast tests of every feature (needs no root, netwo
 	@scripts/test fast
 
 .PHONY: verify
-verify: lint test test-all ## run the linters and tests that every change must pass
+verify: lint test test-all ## run the linters and all tests of `cargo test`; .ci/run runs more
 
 .PHONY: fix
 fix: ## format the Rust code and apply Clippy's fixes
