@@ -29,7 +29,7 @@ pub(crate) enum DocumentError {
     Timeout(String),
 }
 
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct DocumentUrl {
     server: Endpoint,
     uri: Uri,

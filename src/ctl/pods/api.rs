@@ -1,6 +1,6 @@
 //! Reads and patches the status of pods, with the credentials of a service account.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use http::header::{CONTENT_TYPE, USER_AGENT};
@@ -9,7 +9,6 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::client::document::DocumentUrl;
 use crate::client::transport::first_of_repeated;
 use crate::client::{AGENT, Client, Response};
 use crate::ctl::Failure;
@@ -42,33 +41,17 @@ impl Pod {
 }
 
 pub(super) struct ApiServer<'a> {
-    url: DocumentUrl,
-    args: &'a Sidecar,
+    pub(super) args: &'a Sidecar,
 }
 
 impl<'a> ApiServer<'a> {
-    pub(super) fn new(args: &'a Sidecar) -> Result<Self, Failure> {
-        // The chart joins Kubernetes' variables, which have no brackets around an IPv6 address.
-        let address = args.api_server.rsplit_once(':');
-        let address = address
-            .and_then(|(ip, port)| Some(SocketAddr::new(ip.parse().ok()?, port.parse().ok()?)));
-        let address = address.map_or_else(|| args.api_server.clone(), |it| it.to_string());
-        let url = DocumentUrl::parse(&format!("https://{address}"))
-            .ok()
-            .filter(|_| !address.contains('/'));
-        Ok(ApiServer {
-            url: url.ok_or_else(|| Failure::local("--api-server must be HOST:PORT"))?,
-            args,
-        })
-    }
-
     /// Reads a pod, on the first new connection that responds: an API server may have died with the node.
     pub(super) async fn connect(
         &self,
         pod: &str,
     ) -> Result<(Connection<'a>, Option<Pod>), Failure> {
         let file = |name| Some(self.args.service_account.join(name));
-        let server = self.url.clone().load_access(file("ca.crt"), file("token"));
+        let server = self.args.api_server.clone().load_access(file("ca.crt"), file("token"));
         let server = &server.map_err(Failure::local)?;
         let attempt = || async move {
             let mut connection =

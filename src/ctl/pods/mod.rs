@@ -39,11 +39,11 @@ struct Sidecar<'a> {
     marking: Mutex<()>,
 }
 
-/// Never ends after a valid start: an exit would make this pod unready.
+/// Never ends: an exit would make this pod unready.
 pub(super) async fn run(args: &args::Sidecar, out: &mut dyn Write) -> Result<Answer, Failure> {
     // Any exit code but 0 would make a terminated pod `Failed`.
     signals::run_as_daemon();
-    let (api, port) = (ApiServer::new(args)?, args.internal_port);
+    let (api, port) = (ApiServer { args }, args.internal_port);
     let sidecar = Sidecar { api, port, marking: Mutex::default() };
     tokio::select! {
         never = sidecar.watch() => never,

@@ -82,3 +82,12 @@ fn only_dead_pods_are_marked_and_only_a_minority() {
     assert_eq!(patch["metadata"], json!({"uid": "3", "resourceVersion": "7"}));
     assert_eq!(patch["status"]["conditions"][0]["status"], "False");
 }
+
+#[test]
+fn an_invalid_api_server_is_a_usage_error() {
+    for address in ["https://127.0.0.1:1", "127.0.0.1:1/api", ""] {
+        let args = ["ctl", "sidecar", "1", "--namespace=n", "--api-server", address];
+        let output = quorumgate_command().args(args).output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+    }
+}
