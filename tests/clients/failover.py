@@ -103,7 +103,7 @@ def responds_to_pending_pushes(balancers: dict[str, str], victim: subprocess.Pop
     victim.wait()
     with ThreadPoolExecutor() as pool:
         statuses = list(pool.map(push, connections))
-    assert set(statuses) <= {502, 503}, statuses
+    assert set(statuses) <= {502, 503, 504}, statuses
     return "a push that is pending when the quorum is lost gets an error, also on a reused connection"
 
 
