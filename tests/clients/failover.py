@@ -87,7 +87,7 @@ def survives(site: Site, balancers: dict[str, str], fault: signal.Signals, secon
     return f"{fault.name} of the leader: all {len(pushes)} pushes count once; slowest in seconds: {slowest}"
 
 
-def responds_to_pending_pushes(balancers: dict[str, str], victim: subprocess.Popen[bytes]) -> str:
+def responds_to_pending_pushes(balancers: dict[str, str], victim: subprocess.Popen[str]) -> str:
     """Clients such as curl silently resend a request if a reused connection closes, which could count it twice."""
 
     def push(connection: http.client.HTTPConnection) -> int:
