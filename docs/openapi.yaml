@@ -778,6 +778,27 @@ paths:
         - {name: force, in: query, description: Remove it even if pushes may stop., schema: {type: boolean}}
       responses: *admin-responses
 
+  /api/v1/admin/member/crash:
+    put:
+      operationId: crashMember
+      summary: Make a member exit without a handover
+      description: &fault >-
+        The member needs `--cluster.enable-faults`, and the cluster must be able to spare it.
+        The fault begins 250 ms after it is accepted.
+      parameters:
+        - &victim {name: member, in: query, required: true, description: A name or node id., schema: {type: string}}
+      responses: *admin-responses
+
+  /api/v1/admin/member/silence:
+    put:
+      operationId: silenceMember
+      summary: Freeze a member for a time
+      description: *fault
+      parameters:
+        - *victim
+        - {name: duration, in: query, required: true, description: At most `1m`., schema: {type: string}}
+      responses: *admin-responses
+
   /api/v1/admin/leader/transfer:
     put:
       operationId: transferLeadership
@@ -1239,6 +1260,12 @@ components:
         healthy: {type: boolean, description: Whether a quorum follows a leader.}
         voters_wanted: {type: integer, minimum: 0, description: The target voter count; 0 means any number.}
         failure_tolerance: *count
+        incarnation: *count
+        failover:
+          type: object
+          description: The last change of leader that this replica has seen, with the previous leader's term.
+          required: [term, cause]
+          properties: {term: *count, cause: {type: string, enum: [handover, crash, silent_loss]}}
         memory:
           type: object
           description: The memory of the stored data, the most that the smallest voter has for it, and that voter's limit.

@@ -24,6 +24,10 @@ pub(crate) struct ClusterInfo {
     pub(crate) cluster_id: String,
     pub(crate) leader: String,
     pub(crate) term: u64,
+    /// Grows whenever the reporting replica starts Raft; 0 if that is not running.
+    pub(crate) incarnation: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failover: Option<Failover>,
     pub(crate) applied_index: u64,
     pub(crate) digest: String,
     /// The digest at an earlier index. All replicas choose the same indexes.
@@ -59,6 +63,33 @@ pub(crate) struct ClusterInfo {
     /// The Unix socket that stands in for the peer port, if the replica has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) socket: Option<String>,
+}
+
+/// The last change of leader that a replica has seen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Failover {
+    /// The term of the previous leader.
+    pub(crate) term: u64,
+    pub(crate) cause: FailoverCause,
+}
+
+/// Ordered by the evidence that they need: a replica that has missed it reports a lower one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FailoverCause {
+    SilentLoss,
+    Crash,
+    Handover,
+}
+
+impl FailoverCause {
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            FailoverCause::SilentLoss => "silent loss",
+            FailoverCause::Crash => "crash",
+            FailoverCause::Handover => "handover",
+        }
+    }
 }
 
 /// The memory of the stored data, the most that the smallest voter has for it, and that voter's limit.

@@ -3,7 +3,7 @@
 use tonic::Request;
 
 use crate::pb::internal::v1::change_members_request::Change;
-use crate::pb::internal::v1::{ChangeMembersRequest, ChangeMembersResponse};
+use crate::pb::internal::v1::{ChangeMembersRequest, ChangeMembersResponse, Fault};
 use crate::raft::{CallError, Route};
 use crate::telemetry::audit::{AuditOutcome, Line, Record};
 use crate::telemetry::trace::Context;
@@ -45,6 +45,10 @@ pub(super) fn begin_change(
         Change::TransferLeader(0) => ("leader-transfer", Vec::new()),
         Change::TransferLeader(node) => ("leader-transfer", id(node)),
         Change::FinishUpgrade(_) => ("upgrade-finish", Vec::new()),
+        Change::Fault(Fault { node_id, silence_ms: None }) => ("member-crash", id(node_id)),
+        Change::Fault(Fault { node_id, silence_ms: Some(ms) }) => {
+            ("member-silence", [id(node_id), vec![("duration", format!("{ms}ms"))]].concat())
+        }
         Change::Unfence(_) => ("unfence", Vec::new()),
         Change::Recover(recover) if recover.dry_run => return None,
         Change::Recover(recover) => ("recover", id(&recover.node_id)),
@@ -64,9 +68,10 @@ pub(super) fn end_change(
 ) {
     let Some(record) = record else { return };
     match response {
-        Ok(ChangeMembersResponse { refused, retry }) if !refused.is_empty() => {
+        Ok(ChangeMembersResponse { refused, retry, unconfirmed }) if !refused.is_empty() => {
             // A retryable failure may be a timeout after the change was proposed.
-            let result = if *retry { AuditOutcome::Unknown } else { AuditOutcome::Refused };
+            let result =
+                if *retry || *unconfirmed { AuditOutcome::Unknown } else { AuditOutcome::Refused };
             record.update(|line| line.fail(result, refused));
         }
         _ => end(record, response),

@@ -231,6 +231,9 @@ pub const BODY_LINGER: Duration = Duration::from_secs(5);
 /// An uncompressed scrape is cached only if it was also requested within this time, so that a one-off
 /// scrape leaves no cache behind. Longer than any usual scrape interval.
 pub const SCRAPER_RETURNS: Duration = Duration::from_mins(10);
+
+/// How long a drill may make a replica silent.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_mins(1);
 /// Filtered or sharded scrapes that are rendered at once.
 pub(crate) const FILTERED_SCRAPES_MAX: usize = 8;
 /// The most shards that a scrape can be divided into.

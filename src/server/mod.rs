@@ -2,6 +2,7 @@
 
 mod audit;
 mod drain;
+mod faults;
 mod inherited;
 mod listen;
 mod telemetry;
@@ -400,6 +401,7 @@ fn replica_options(
             downgrade_window: settings.downgrade_window,
             limits: settings.limits.clone(),
             job_limits: None,
+            fault_hook: settings.enable_faults.then_some(faults::inject),
             clock: Clock::System,
             metrics: metrics.clone(),
         },

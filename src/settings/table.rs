@@ -207,6 +207,9 @@ settings! {
     /// heartbeat. At least three heartbeat intervals.
     "cluster.election-timeout" =>
         Timeout(cluster_election_timeout: Duration = Duration::from_millis(250));
+    /// Let an administrator make this replica exit or fall silent, as `quorumgate drill` does with
+    /// `--fault kill,stop`.
+    "cluster.enable-faults" => Bool(enable_faults: bool = false);
     /// How long a voter must be down before a replica with another name replaces it; 0 means never.
     /// A replica with the same name replaces it immediately.
     "cluster.replace-after" => Period(cluster_replace_after: Duration = Duration::from_mins(10));

@@ -237,6 +237,15 @@ def cluster(scene: Scene) -> None:
     eventually(lambda: call(web, "removeMember", 200, query={"member": "gate-1"}))
 
 
+def faults(scene: Scene) -> None:
+    """faults for drills respond as documented"""
+    peers = [scene.site.address() for _ in range(3)]
+    flags = *FLAGS, "--cluster.enable-faults", "--cluster.bootstrap-expect=3", f"--cluster.join={','.join(peers)}"
+    web, *_ = (scene.start(f"drilled-{n}", *flags, f"--cluster.listen-address={it}") for n, it in enumerate(peers))
+    eventually(lambda: scene.client.call(web, "silenceMember", 200, query={"member": "drilled-1", "duration": "1ms"}))
+    scene.client.call(web, "crashMember", 200, query={"member": "drilled-1"})
+
+
 def complete(scene: Scene) -> None:
     """every operation that can succeed has returned a success in these scenarios"""
     succeeded = {name for name, status in scene.client.seen if status < 300}
@@ -244,4 +253,4 @@ def complete(scene: Scene) -> None:
     assert not missing, f"no success of {sorted(missing)}"
 
 
-CHECKS = (writes, additions, exports, reads, unchecked, access, cluster, complete)
+CHECKS = (writes, additions, exports, reads, unchecked, access, cluster, faults, complete)

@@ -28,6 +28,8 @@ pub(crate) async fn status(State(state): SharedState) -> Reply {
         cluster_id: cluster_id.unwrap_or_default(),
         leader: status.leader.unwrap_or_default(),
         term: status.term,
+        incarnation: status.incarnation,
+        failover: status.failover,
         applied_index: status.applied_index,
         digest: format!("{:032x}", status.digest),
         checkpoint: status.checkpoint.map(state_digest),

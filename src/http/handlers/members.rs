@@ -9,6 +9,7 @@ use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::raft::MemberChange;
+use crate::settings::parse_timeout;
 
 /// Adds the replica at `?address=` as a learner.
 pub(crate) async fn add(
@@ -39,6 +40,26 @@ pub(crate) async fn promote(
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
     submit(&state, &ctx, member(&state, &query).map(MemberChange::Promote)).await
+}
+
+/// Makes a member exit without a handover, for a drill.
+pub(crate) async fn crash(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> ApiResult<Reply> {
+    submit(&state, &ctx, member(&state, &query).map(|id| MemberChange::Fault(id, None))).await
+}
+
+/// Makes a member silent for `?duration=`, for a drill.
+pub(crate) async fn silence(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> ApiResult<Reply> {
+    let time = parse_timeout(query.text("duration").unwrap_or_default());
+    let time = time.map_err(|why| ApiError::Query(format!("duration: {why}")))?;
+    submit(&state, &ctx, member(&state, &query).map(|id| MemberChange::Fault(id, Some(time)))).await
 }
 
 /// Transfers leadership to `?member=`, or else to a voter that the leader chooses.

@@ -24,7 +24,7 @@ use crate::telemetry::trace::Span;
 
 /// The query parameters that are logged besides selectors. Others may hold a proxy's token.
 const PARAMETERS: &[&str] =
-    &[selection::KEEP_SCHEDULED, "member", "address", "older_than", "dry_run"];
+    &[selection::KEEP_SCHEDULED, "member", "address", "duration", "older_than", "dry_run"];
 
 pub(super) async fn audit(
     route: Arc<RouteContext>,

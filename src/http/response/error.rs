@@ -129,7 +129,7 @@ impl From<Shortage> for ApiError {
 impl ApiError {
     /// The status and code of the response, and the `reason` label that the error is counted with.
     fn classify(&self) -> (StatusCode, ErrorCode, Option<RejectReason>) {
-        use MembershipError::{Permanent, Retryable};
+        use MembershipError::{Permanent, Retryable, Unconfirmed};
         use {ErrorCode as Code, RejectReason as Reason, StatusCode as Status};
         let invalid = |code| (Status::BAD_REQUEST, code, None);
         let retry = |code, reason| (Status::SERVICE_UNAVAILABLE, code, Some(reason));
@@ -176,7 +176,9 @@ impl ApiError {
             Self::Membership(Retryable(_)) => {
                 (Status::SERVICE_UNAVAILABLE, Code::MEMBERSHIP_UNAVAILABLE, None)
             }
-            Self::Membership(Permanent(_)) => (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None),
+            Self::Membership(Permanent(_) | Unconfirmed(_)) => {
+                (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None)
+            }
             Self::Internal(_) => (Status::INTERNAL_SERVER_ERROR, Code::INTERNAL, None),
             Self::Unavailable(unavailable) => match unavailable {
                 Unavailable::Timeout(_) => retry(Code::TIMEOUT, Reason::Timeout),
@@ -207,7 +209,9 @@ impl ApiError {
     pub(crate) fn effect(&self) -> Effect {
         match self {
             ApiError::Unavailable(Unavailable::Timeout(_) | Unavailable::Fatal(_))
-            | ApiError::Membership(MembershipError::Retryable(_))
+            | ApiError::Membership(
+                MembershipError::Retryable(_) | MembershipError::Unconfirmed(_),
+            )
             | ApiError::Undecided(_)
             | ApiError::Internal(_) => Effect::Unknown,
             ApiError::Unaudited(effect) => *effect,

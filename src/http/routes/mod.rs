@@ -145,6 +145,8 @@ fn admin_routes(prefix: &str) -> Routes {
         Route::new(PUT, at("member/add"), members::add, audited("member-add")),
         Route::new(PUT, at("member/remove"), members::remove, audited("member-remove")),
         Route::new(PUT, at("member/promote"), members::promote, audited("member-promote")),
+        Route::new(PUT, at("member/crash"), members::crash, audited("member-crash")),
+        Route::new(PUT, at("member/silence"), members::silence, audited("member-silence")),
         Route::new(PUT, at("leader/transfer"), members::transfer, audited("leader-transfer")),
         Route::new(PUT, at("upgrade/finish"), members::finish_upgrade, audited("upgrade-finish")),
         Route::new(PUT, at("unfence"), members::unfence, audited("unfence")),

@@ -2,7 +2,7 @@
 //!
 //! The kernel closes a dead process's sockets at once. A closed stream alone proves nothing, so the
 //! follower then opens a new connection: only a refusal, or a response from another process, is
-//! evidence. It is never stored, and it only makes an election earlier.
+//! evidence. It is stored only for the status, and it only makes an election earlier.
 //! A firewall that closes the leader's connections and refuses new ones looks like an exit.
 
 use std::sync::Arc;
@@ -36,6 +36,8 @@ struct Streams {
     open: usize,
     /// How often the last stream of any leader has closed.
     disconnects: u64,
+    /// The term of the last leader that has exited.
+    exited_in: Option<u64>,
 }
 
 /// Counts as an open stream until it is dropped.
@@ -131,6 +133,16 @@ impl ExitDetector {
             Err(_) => return None,
         };
         // The leader may have called meanwhile.
-        Some(is_gone && self.disconnected(leader).is_some())
+        let has_exited = is_gone && self.disconnected(leader).is_some();
+        self.streams.send_if_modified(|streams| {
+            streams.exited_in = streams.exited_in.max(has_exited.then_some(leader.leader_id.term));
+            false
+        });
+        Some(has_exited)
+    }
+
+    /// Whether this replica has seen the leader of `term` exit.
+    pub(in crate::raft) fn has_seen_exit(&self, term: u64) -> bool {
+        self.streams.borrow().exited_in == Some(term)
     }
 }

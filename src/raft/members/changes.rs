@@ -15,7 +15,7 @@ use tokio::time::{Instant, error::Elapsed, timeout};
 use crate::group;
 use crate::pb::internal::v1;
 use crate::pb::internal::v1::change_members_request::Change;
-use crate::quorum::{ALIVE_FOR, Objection};
+use crate::quorum::{ALIVE_FOR, Objection, Quorum};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
 use crate::raft::peers::core::Core;
@@ -24,13 +24,14 @@ use crate::raft::transport::{Call, Lane, Peer};
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
 
-use super::error::MembershipError::{self, Permanent, Retryable};
+use super::error::MembershipError::{self, Permanent, Retryable, Unconfirmed};
 use super::error::error_from_pb;
+use super::faults::FaultHook;
 use super::transfer::{Cause, LeaderTransfer};
 use crate::quorum::slots::Policy;
 
 /// How long one change may take to be committed.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_LEADER: &str =
     "the cluster has no known leader; if this persists, start its other members, with their disks";
 const TOO_FEW: &str =
@@ -65,17 +66,24 @@ pub(in crate::raft) struct Members {
     pub(in crate::raft) policy: Policy,
     /// The learners that an operator has added through this replica. A voter slot is reserved for each.
     pub(super) invited: parking_lot::Mutex<BTreeSet<u64>>,
-    /// Serializes membership changes.
-    changing: Mutex<()>,
+    /// Serializes membership changes. After a fault, it holds the earliest time for the next one.
+    changing: Mutex<Option<Instant>>,
+    pub(super) fault_hook: Option<FaultHook>,
 }
 
 impl Members {
-    pub(in crate::raft) fn new(core: Arc<Core>, proposer: Proposer, policy: Policy) -> Members {
+    pub(in crate::raft) fn new(
+        core: Arc<Core>,
+        proposer: Proposer,
+        policy: Policy,
+        fault_hook: Option<FaultHook>,
+    ) -> Members {
         Members {
             transfer: LeaderTransfer::new(Arc::clone(&core)),
             core,
             proposer,
             policy,
+            fault_hook,
             invited: parking_lot::Mutex::default(),
             changing: Mutex::default(),
         }
@@ -116,6 +124,9 @@ impl Members {
                     };
                     match peer.request(Lane::Control, CHANGE_TIMEOUT, send).await {
                         Ok(response) => error_from_pb(response),
+                        Err(err) if matches!(request.change, Change::Fault(_)) => Some(
+                            Unconfirmed(format!("the leader did not confirm the fault: {err}")),
+                        ),
                         Err(err) => Some(Retryable(format!(
                             "a call to the cluster's leader {} failed ({err}); if this persists, \
                              start its other members, with their disks",
@@ -141,7 +152,7 @@ impl Members {
         request: impl Into<MembershipRequest>,
     ) -> Result<(), MembershipError> {
         let MembershipRequest { change, by_operator, keep, force } = request.into();
-        let _guard = self.lock_changes().await?;
+        let mut guard = self.lock_changes().await?;
         let metrics = self.core.metrics();
         if metrics.current_leader != Some(self.core.me) {
             return Err(Retryable("this replica is not the leader".to_owned()));
@@ -155,6 +166,7 @@ impl Members {
             Change::WantVoters(voters) => {
                 self.set_target_voters(&metrics, voters as usize, keep).await
             }
+            Change::Fault(fault) => self.order_fault(&metrics, fault, &mut guard).await,
             Change::Unfence(_) => Err(Permanent("this replica is not fenced".to_owned())),
             Change::Recover(_) => Err(Permanent("the cluster has a leader".to_owned())),
             Change::FinishUpgrade(_) => {
@@ -169,9 +181,16 @@ impl Members {
     }
 
     /// Takes the lock that serializes membership changes.
-    pub(super) async fn lock_changes(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
+    pub(super) async fn lock_changes(
+        &self,
+    ) -> Result<MutexGuard<'_, Option<Instant>>, MembershipError> {
         let guard = timeout(CHANGE_TIMEOUT, self.changing.lock()).await;
-        guard.map_err(|_| Retryable("another membership change is in progress".to_owned()))
+        let guard =
+            guard.map_err(|_| Retryable("another membership change is in progress".to_owned()))?;
+        if let Some(earliest) = *guard {
+            tokio::time::sleep_until(earliest).await;
+        }
+        Ok(guard)
     }
 
     /// Completes a joint configuration that an earlier leader left, if there is one.
@@ -210,14 +229,31 @@ impl Members {
     }
 
     /// Checks a change to these `voters`, and returns those that could lead it. `changed` describes it in
-    /// the error. Only acknowledgements from now on count: if a voter has just failed, neither this change
-    /// nor any later entry could be committed.
+    /// the error. If a voter has just failed, neither this change nor any later entry could be committed.
     pub(super) async fn check_quorum(
         &self,
         voters: &[u64],
         force: bool,
         changed: &str,
     ) -> Result<Vec<u64>, MembershipError> {
+        let is_safe = |known: &Quorum, probed: &Quorum| {
+            probed.during_change(voters).0 == known.during_change(voters).0
+                && known.check_change(voters, force).is_ok()
+        };
+        let evidence = self.await_evidence(is_safe).await?;
+        match evidence.or_else(|fresh| fresh.check_change(voters, force).map(|()| fresh)) {
+            Ok(fresh) => Ok(fresh.during_change(voters).1),
+            Err(Objection::NoQuorum) => Err(Retryable(TOO_FEW.to_owned())),
+            Err(why) => Err(Permanent(format!("{changed}, {why}"))),
+        }
+    }
+
+    /// Waits until `is_safe` holds for all evidence, and for the members that respond from now on. Returns
+    /// the quorum of those that have acknowledged this leader meanwhile: as an error after a timeout.
+    pub(super) async fn await_evidence(
+        &self,
+        is_safe: impl Fn(&Quorum, &Quorum) -> bool,
+    ) -> Result<Result<Quorum, Quorum>, MembershipError> {
         let (start, table) = (Instant::now(), &self.core.peer_table);
         // Only a probe shows that a voter has just begun to stop.
         table.request_probe();
@@ -228,21 +264,13 @@ impl Members {
                 return Err(Retryable("this replica is no longer the leader".to_owned()));
             }
             let fresh = known.without(|it| it.last_ack.is_none_or(|age| age > waited));
-            let (_, leaders) = fresh.during_change(voters);
             let probed = fresh
                 .without(|it| it.id != self.core.me && !table.has_responded_since(it.id, start));
-            if probed.during_change(voters).0 == known.during_change(voters).0
-                && known.check_change(voters, force).is_ok()
-            {
-                return Ok(leaders);
+            if is_safe(&known, &probed) {
+                return Ok(Ok(fresh));
             }
             if waited >= ALIVE_FOR {
-                return fresh.check_change(voters, force).map(|()| leaders).map_err(
-                    |why| match why {
-                        Objection::NoQuorum => Retryable(TOO_FEW.to_owned()),
-                        _ => Permanent(format!("{changed}, {why}")),
-                    },
-                );
+                return Ok(Err(fresh));
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }

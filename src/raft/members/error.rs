@@ -11,12 +11,16 @@ pub(crate) enum MembershipError {
     /// The change may succeed later, or on another replica.
     #[error("{0}")]
     Retryable(String),
+    /// A fault may have been injected, so a retry could cause a second one.
+    #[error("{0}")]
+    Unconfirmed(String),
 }
 
 /// Decodes the leader's response; `None`: the change was made.
 pub(super) fn error_from_pb(response: v1::ChangeMembersResponse) -> Option<MembershipError> {
     match (response.refused, response.retry) {
         (refused, _) if refused.is_empty() => None,
+        (refused, _) if response.unconfirmed => Some(MembershipError::Unconfirmed(refused)),
         (refused, true) => Some(MembershipError::Retryable(refused)),
         (refused, false) => Some(MembershipError::Permanent(refused)),
     }
@@ -24,10 +28,9 @@ pub(super) fn error_from_pb(response: v1::ChangeMembersResponse) -> Option<Membe
 
 /// Encodes the result of a change for the caller.
 pub(in crate::raft) fn response(result: Result<(), MembershipError>) -> v1::ChangeMembersResponse {
-    let (refused, retry) = match result {
-        Ok(()) => (String::new(), false),
-        Err(MembershipError::Retryable(why)) => (why, true),
-        Err(MembershipError::Permanent(why)) => (why, false),
-    };
-    v1::ChangeMembersResponse { refused, retry }
+    v1::ChangeMembersResponse {
+        retry: matches!(result, Err(MembershipError::Retryable(_))),
+        unconfirmed: matches!(result, Err(MembershipError::Unconfirmed(_))),
+        refused: result.err().map(|why| why.to_string()).unwrap_or_default(),
+    }
 }

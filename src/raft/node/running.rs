@@ -11,6 +11,7 @@ use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn};
 use tokio::time::Instant;
 
+use crate::api::cluster::Failover;
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::Limits;
 use crate::quorum::{Ability, Fault, slots};
@@ -27,6 +28,7 @@ use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::votes::Votes;
 use crate::raft::members::autopilot::{self, CleanUp};
 use crate::raft::members::changes::Members;
+use crate::raft::members::faults::FaultHook;
 use crate::raft::members::step_down;
 use crate::raft::members::target::members_with_target;
 use crate::raft::peers::connections::PeerPool;
@@ -77,6 +79,8 @@ pub(crate) struct Options {
     pub(crate) limits: Limits,
     /// The limits per job, if any are configured.
     pub(crate) job_limits: Option<QuotaLookup>,
+    /// Set by `--cluster.enable-faults`.
+    pub(crate) fault_hook: Option<FaultHook>,
     pub(crate) clock: Clock,
     pub(crate) metrics: telemetry::Metrics,
 }
@@ -99,6 +103,7 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) formats: Arc<FormatSelector>,
     /// The number of leader changes observed.
     pub(in crate::raft) leader_changes: AtomicU64,
+    pub(in crate::raft) last_failover: Mutex<Option<Failover>>,
     pub(in crate::raft) started_at: Instant,
     housekeeping: Mutex<Option<JoinHandle<()>>>,
     tasks: [JoinHandle<()>; 9],
@@ -172,7 +177,12 @@ impl Running {
         let stall = StallMonitor::default();
         let exits = ExitDetector::new(core.clone());
         let votes = store.votes.clone();
-        let members = Arc::new(Members::new(core.clone(), proposer.clone(), options.voters));
+        let members = Arc::new(Members::new(
+            core.clone(),
+            proposer.clone(),
+            options.voters,
+            options.fault_hook,
+        ));
         let tasks = [
             spawn(core.disk.clone().run(log.clone(), core.disk_space.clone(), core.ticks)),
             spawn(link_monitor::run(core.clone())),
@@ -203,6 +213,7 @@ impl Running {
             writer,
             formats,
             leader_changes: AtomicU64::new(0),
+            last_failover: Mutex::default(),
             started_at: Instant::now(),
             housekeeping: Mutex::new(Some(spawn(housekeeper.run()))),
             tasks,

@@ -26,7 +26,7 @@ const NO_RESPONSE_TIMEOUT: Duration =
 /// One connection per peer address and kind of traffic. Calls carry the local cluster and node id.
 pub(in crate::raft) struct PeerPool {
     transport: Arc<dyn Transport>,
-    route: Route,
+    pub(in crate::raft) route: Route,
     open: Mutex<BTreeMap<(String, Lane), Connection>>,
     /// Addresses at which members were observed, by node id. They override those in the membership.
     observed: Mutex<BTreeMap<u64, ObservedAddress>>,

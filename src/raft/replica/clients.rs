@@ -10,7 +10,7 @@ use super::read::{self, Consistency, ReadResult};
 use super::timeouts::diagnose;
 use crate::group::Footprint;
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
-use crate::pb::internal::v1::change_members_request::Change as PbChange;
+use crate::pb::internal::v1::{Fault, change_members_request::Change as PbChange};
 use crate::raft::error::Unavailable;
 use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
 use crate::raft::node::running::Running;
@@ -37,6 +37,8 @@ pub(crate) enum MemberChange {
     FinishUpgrade,
     /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
     Unfence,
+    /// Make a member silent for this time, or else make it exit.
+    Fault(u64, Option<Duration>),
 }
 
 impl Replica {
@@ -163,6 +165,10 @@ impl Replica {
             MemberChange::Remove(id) | MemberChange::ForceRemove(id) => PbChange::Remove(id),
             MemberChange::Promote(id) => PbChange::Promote(id),
             MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
+            MemberChange::Fault(node_id, silence) => {
+                let silence_ms = silence.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX));
+                PbChange::Fault(Fault { node_id, silence_ms })
+            }
             MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
             MemberChange::Add { address } => {
                 PbChange::Join(running()?.members.invite(&address).await?)

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::api::cluster::{Heartbeats, Issue};
+use crate::api::cluster::{Failover, Heartbeats, Issue};
 use crate::raft::peers::capacity::Capacity;
 use crate::telemetry::{HealthIssue, StateGauges};
 
@@ -39,6 +39,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) cluster_id: Option<[u8; 16]>,
     pub(crate) leader: Option<String>,
     pub(crate) term: u64,
+    pub(crate) incarnation: u64,
+    pub(crate) failover: Option<Failover>,
     pub(crate) applied_index: u64,
     pub(crate) digest: u128,
     /// A recent index and the digest at that index. All replicas use the same indexes.
@@ -109,6 +111,8 @@ pub(in crate::raft) fn from_running(running: &Running, troubles: Vec<Finding>) -
         cluster_id: Some(running.identity.cluster),
         leader: leader.map(|member| member.name.clone()),
         term: metrics.current_term,
+        incarnation: running.peers.route.incarnation,
+        failover: *running.last_failover.lock(),
         applied_index,
         digest,
         checkpoint: running.machine.checkpoint(),

@@ -253,6 +253,9 @@ impl Service {
         // A joining replica does not know the node id of the member it calls.
         let running = self.admit_any(route)?;
         let change = request.change.ok_or_else(|| invalid_request("no change is specified"))?;
+        if let (Change::Fault(fault), 1..) = (&change, route.from) {
+            return Ok(error::response(running.members.obey(route.from, *fault)));
+        }
         let label = self.replica.state().options.label.clone();
         // A forwarding member has already compared the labels, and operators may override them.
         let joins = matches!(change, Change::Join(_)) && (route.from, route.to) != (0, 0);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use crate::api::cluster::{Failover, FailoverCause};
 use crate::raft::error::Error;
 use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
@@ -89,7 +90,17 @@ fn record_leader_change(
         Some(id) => {
             running.leader_changes.fetch_add(1, Ordering::Relaxed);
             let leader = name_of(&running.metrics(), id);
-            tracing::info!(leader, term, reason, "a leader is known");
+            let failover = previous_term.map(|term| Failover {
+                term,
+                cause: match cause {
+                    Some(_) => FailoverCause::Handover,
+                    None if running.exits.has_seen_exit(term) => FailoverCause::Crash,
+                    None => FailoverCause::SilentLoss,
+                },
+            });
+            *running.last_failover.lock() = failover;
+            let failover = failover.map(|it| it.cause.text());
+            tracing::info!(leader, term, reason, failover, "a leader is known");
         }
     }
 }

@@ -206,7 +206,8 @@ fn messages_of_version_0_1_decode() {
         let request = v1::ChangeMembersRequest { change, ..v1::ChangeMembersRequest::default() };
         stored.assert_decodes(name, &request);
     }
-    let response = v1::ChangeMembersResponse { refused: "no".to_owned(), retry: true };
+    let response =
+        v1::ChangeMembersResponse { refused: "no".to_owned(), retry: true, unconfirmed: false };
     stored.assert_decodes("changed", &response);
     assert!(stored.0.is_empty(), "unchecked messages: {:?}", stored.0);
 }

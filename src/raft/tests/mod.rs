@@ -68,6 +68,7 @@ fn run_options(transport: Arc<dyn Transport>, snapshot_entries: u64) -> running:
         downgrade_window: Duration::ZERO,
         limits: Limits::default(),
         job_limits: None,
+        fault_hook: None,
         clock: Clock::System,
         metrics: Metrics::new(),
     }

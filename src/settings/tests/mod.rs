@@ -51,6 +51,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("cluster.bootstrap-expect", "0", "1", "1"),
     ("cluster.dead-member-timeout", "0s", "10m", "10m0s"),
     ("cluster.election-timeout", "250ms", "2s", "2s"),
+    ("cluster.enable-faults", "false", "true", "true"),
     ("cluster.heartbeat-interval", "50ms", "20ms", "20ms"),
     ("cluster.join", "", "", ""),
     ("cluster.label", "", "prod", "prod"),

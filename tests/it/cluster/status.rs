@@ -83,13 +83,14 @@ fn the_status_reports_every_member_including_a_lagging_learner() {
         let status = cluster.status(at);
         let mut fields = keys(&status);
         // These are only present when there is something to report.
-        fields.retain(|key| !["checkpoint", "troubles"].contains(key));
+        fields.retain(|key| !["checkpoint", "failover", "troubles"].contains(key));
         let expected = [
             "applied_index",
             "cluster_id",
             "digest",
             "failure_tolerance",
             "healthy",
+            "incarnation",
             "leader",
             "log",
             "members",

@@ -246,6 +246,7 @@ impl World {
             log_driver: Some(by_hand),
         };
         let run = running::Options {
+            fault_hook: None,
             transport: self.net.at(&node.address, &node.process, node.dns.resolver()),
             timing: self.timing,
             voters: VoterPolicy { expect: node.expect, replace_after: None },
