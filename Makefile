@@ -226,6 +226,11 @@ bench-entries: test-deps ## apply the most expensive log entries to 100,000 grou
 	$(if $(PROGRAM),,$(CARGO) build $(PUBLISHED))
 	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/dist/quorumgate) $(BASE) $(BENCH_ARGS)
 
+.PHONY: bench-drill
+bench-drill: test-deps ## measure what drills cost Prometheus and a gateway with a million series
+	$(if $(PROGRAM),,$(CARGO) build $(PUBLISHED))
+	$(PYTHON) tests/cost/drill $(or $(PROGRAM),target/dist/quorumgate)
+
 .PHONY: bench-memory
 bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM; BASE names builds of 0.4.0
 ifndef PROGRAM
@@ -255,6 +260,7 @@ screenshots: test-deps ## regenerate the web UI screenshots in target/screenshot
 	$(if $(QUORUMGATE_BIN),,$(CARGO) test --quiet --test it --no-run)
 	tests/page/run screenshots target/screenshots
 	cp target/screenshots/groups-light.png docs/page.png
+	cp target/screenshots/failover.png docs/
 
 ##@ Releases
 

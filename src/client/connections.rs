@@ -57,7 +57,12 @@ pub(super) async fn send_via(
     timeout: Timeout,
 ) -> Outcome {
     let has_alternative = endpoint.access.proxy.is_some() || matches!(timeout, Timeout::PerStep(_));
-    let mut route = Route { timeout, has_alternative, ..Route::default() };
+    let mut route = Route {
+        timeout,
+        has_alternative,
+        connects_once: endpoint.connects_once,
+        ..Route::default()
+    };
     if let Some(proxy) = proxy {
         let connector = proxy.connector(route.clone());
         route.proxy = Some(connector.ok_or_else(|| NotSent(INVALID_PROXY.to_owned()))?);

@@ -52,6 +52,8 @@ pub(crate) struct Endpoint {
     pub(crate) prefix: String,
     pub(super) scheme: Scheme,
     pub(crate) access: Access,
+    /// Whether to wait for a slow connection, as most clients do, instead of trying others beside it.
+    pub(crate) connects_once: bool,
 }
 
 impl Endpoint {
@@ -79,6 +81,7 @@ impl Endpoint {
             prefix: parsed.path().trim_end_matches('/').to_owned(),
             scheme,
             access: Access::default(),
+            connects_once: false,
         })
     }
 

@@ -95,6 +95,7 @@ pub(super) enum TransportError {
 pub(crate) struct Route {
     pub(super) timeout: Timeout,
     pub(super) has_alternative: bool,
+    pub(super) connects_once: bool,
     pub(super) proxy: Option<Connector>,
     /// Whether the proxy reads the requests, and so needs their entire URLs.
     pub(super) is_forwarded: bool,
@@ -186,7 +187,7 @@ fn dial(uri: Uri, route: Route) -> BoxFuture<'static, Result<BoxedIo, BoxError>>
     let first = async move {
         tokio::select! {
             result = tcp.oneshot(uri) => result,
-            io = sleep(SLOW_CONNECT).then(|()| first_of_repeated(quick)) => Ok(io),
+            io = sleep(SLOW_CONNECT).then(|()| first_of_repeated(quick)), if !route.connects_once => Ok(io),
         }
     };
     first.map_ok(|io| Box::new(io.into_inner()) as BoxedIo).err_into().boxed()

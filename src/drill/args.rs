@@ -6,7 +6,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{CommandFactory as _, ValueEnum as _};
 
 use super::fault::Fault;
-use super::record::GROUPS_MAX;
+use super::record::PUSHES_MAX;
 use super::settings::Settings;
 use crate::client::credentials::Credentials;
 use crate::client::endpoint::{DEFAULT_ENDPOINT, Endpoint};
@@ -46,9 +46,6 @@ impl Settings {
         if self.local.is_some() && self.credentials != Credentials::default() {
             return Err("--local takes no TLS or authentication flags".to_owned());
         }
-        if self.local.is_none() && self.endpoints.is_empty() {
-            self.endpoints.push(Endpoint::parse(DEFAULT_ENDPOINT)?);
-        }
         if self.fault_command.is_some() {
             if self.faults.iter().any(|fault| *fault != Fault::Command) {
                 return Err("use either --fault or --fault-command, not both".to_owned());
@@ -60,11 +57,13 @@ impl Settings {
             self.faults.push(default);
         }
         self.check_faults()?;
-        // Each push needs its own group number, which must fit into the round's range of values.
+        if self.local.is_none() && self.endpoints.is_empty() {
+            self.endpoints.push(Endpoint::parse(DEFAULT_ENDPOINT)?);
+        }
         let seconds = (self.duration + self.wait * 2).as_secs();
-        if seconds.saturating_mul(self.load.rate.into()) > GROUPS_MAX {
+        if seconds.saturating_mul(self.load.rate.into()) > PUSHES_MAX {
             return Err(format!(
-                "--rate x (--duration + 2 x --wait) exceeds {GROUPS_MAX} pushes per round: \
+                "--rate x (--duration + 2 x --wait) exceeds {PUSHES_MAX} pushes per round: \
                  lower one of them"
             ));
         }
@@ -73,7 +72,12 @@ impl Settings {
 
     fn check_faults(&self) -> Result<(), String> {
         for fault in &self.faults {
-            if fault.needs_local() && self.local.is_none() {
+            let is_requested = matches!(fault, Fault::Kill | Fault::Stop);
+            // A forgotten --local must not crash the gateway on localhost.
+            if is_requested && self.local.is_none() && self.endpoints.is_empty() {
+                return Err(format!("--fault {fault} needs --local or --endpoint"));
+            }
+            if fault.has_target() && !is_requested && self.local.is_none() {
                 return Err(format!(
                     "--fault {fault} needs --local; otherwise use --fault-command or --fault manual"
                 ));

@@ -15,8 +15,8 @@ pub(super) enum Error {
     /// Why the drill was aborted, followed by what could not be undone.
     #[error("{}", .0.iter().map(Error::to_string).collect::<Vec<_>>().join("; "))]
     Aborted(Vec<Error>),
-    #[error("groups of job {job}, run {run} may be left over")]
-    GroupsLeft { job: &'static str, run: String },
+    #[error("the groups of job quorumgate_drill may be left until their TTL ends: {0}")]
+    GroupsLeft(Box<Error>),
     #[error("cannot {action} {target}: {source}")]
     Cannot { action: &'static str, target: String, source: io::Error },
     #[error(transparent)]
@@ -26,24 +26,28 @@ pub(super) enum Error {
     /// The HTTP client's description of a failed request, or of its own invalid settings.
     #[error("{0}")]
     Client(String),
-    #[error("{url}: {source}")]
-    Scrape { url: String, source: Box<Error> },
-    #[error("{url}: {request}: {source}")]
-    Cleanup { url: String, request: String, source: Box<Error> },
+    #[error("requests fail already, so no fault was injected: {0}")]
+    FailsWithoutFault(String),
+    #[error("{0} other drills are running, or were killed; their groups expire within minutes")]
+    TooManyDrills(usize),
     #[error("there are no endpoints")]
     NoEndpoints,
 
     // The health of the cluster.
     #[error("the cluster is not healthy: {0}")]
     NotHealthy(Box<Error>),
-    #[error("{source} (--wait {wait:?})")]
+    #[error("{source} (--wait {wait:?}); --allow-degraded ignores replicas that are down")]
     StartupTimeout { wait: Duration, source: Box<Error> },
     #[error("{url} is not ready: {why}")]
     NotReady { url: String, why: String },
     #[error("{name} reports an unhealthy status{}", .why.as_ref().map_or_else(String::new, |why| format!(": {why}")))]
     UnhealthyStatus { name: String, why: Option<String> },
-    #[error("{member} is unreachable from {name}; start or reconnect it")]
-    Unreachable { name: String, member: String },
+    #[error("{member} is down: {why}")]
+    MemberDown { member: String, why: String },
+    #[error(
+        "it lacks a voter, or cannot spare one; see `quorumgate ctl status`, or pass --allow-degraded"
+    )]
+    NoSpare,
     #[error("the endpoints belong to different clusters; check the URL of {0}")]
     OtherCluster(String),
     #[error("{name} follows leader {leader}, but others follow {other} (terms {} and {})", .terms.0, .terms.1)]
@@ -52,20 +56,16 @@ pub(super) enum Error {
     NoNewLeader(String, Duration),
 
     // Faults.
-    #[error("no target replica for --fault {0}: no replica of --local has the role in --target")]
-    NoTarget(Fault),
-    #[error(
-        "cannot transfer leadership: the cluster has only one voter; add replicas, or try --local 3"
-    )]
+    #[error("the cluster has only one voter; add replicas, or try --local 3")]
     OnlyVoter,
-    #[error("leadership transfer failed: {0}; try --fault manual or --fault-command")]
-    Transfer(Box<Failure>),
+    #[error("--fault {0} failed: {1}{hint}", hint = if *.0 == Fault::Transfer { "; the alternatives are --fault manual and --fault-command" } else { "" })]
+    Rejected(Fault, Box<Failure>),
     #[error("no fault was detected within {0:?} (--wait)")]
-    NoManualFault(Duration),
+    Unnoticed(Duration),
     #[error("the {kind} command failed: {why}")]
     CommandFailed { kind: &'static str, why: String },
-    #[error("a command is still running after {0:?}")]
-    CommandHangs(Duration),
+    #[error("a command is still running after {0:?}: {1}")]
+    CommandHangs(Duration, &'static str),
     #[error(
         "the fault command succeeded, but the cluster stayed healthy and had the same leader for \
          {0:?} (--wait); if that is intended, pass --may-go-unnoticed"

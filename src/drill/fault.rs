@@ -6,17 +6,18 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 /// A kind of fault, as selected by `--fault`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum Fault {
     /// A leadership transfer.
+    #[default]
     Transfer,
     /// The operator injects the fault by hand.
     Manual,
     /// `--fault-command` injects the fault.
     Command,
-    /// SIGKILL.
+    /// SIGKILL, or a live replica exits on request.
     Kill,
-    /// SIGSTOP, and SIGCONT to heal.
+    /// SIGSTOP, and SIGCONT to heal, or a live replica falls silent on request.
     Stop,
     /// SIGTERM.
     Term,
@@ -31,22 +32,8 @@ impl Fault {
     pub(super) const LOCAL: [Fault; 6] =
         [Fault::Kill, Fault::Stop, Fault::Term, Fault::Partition, Fault::PowerCut, Fault::Transfer];
 
-    /// A short description for the HTML report.
-    pub(super) fn description(self) -> &'static str {
-        match self {
-            Fault::Transfer => "the leader transfers leadership",
-            Fault::Manual => "the operator injects a fault by hand",
-            Fault::Command => "--fault-command injects a fault",
-            Fault::Kill => "a replica is killed (SIGKILL) and restarted",
-            Fault::Stop => "a replica is paused (SIGSTOP) and resumed",
-            Fault::Term => "a replica shuts down gracefully (SIGTERM) and is restarted",
-            Fault::Partition => "a replica is partitioned from its peers",
-            Fault::PowerCut => "a replica loses power, and with it all unsynced writes",
-        }
-    }
-
-    /// Whether the fault works only on replicas that the drill started (`--local`).
-    pub(super) fn needs_local(self) -> bool {
+    /// Whether the drill itself takes the replica of `--target` down.
+    pub(super) fn has_target(self) -> bool {
         Fault::LOCAL.contains(&self) && self != Fault::Transfer
     }
 
@@ -68,7 +55,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// The replica that a local fault hits.
+/// The replica that a fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Target {

@@ -4,22 +4,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
-use super::client::{self, group_path, parse_group_values};
-use super::record::{Ledger, Push, Scrape};
+use super::record::{Ledger, PUSHES_MAX, Push, Scrape};
+use super::series::{IN_FLIGHT_MAX, Pool, includes};
 use super::settings::LoadSettings;
-use crate::client::{Client, Endpoint};
+use super::workload::Workload;
+use crate::client::{Client, Endpoint, Response};
+
+/// Above this rate, a connection for each push would use up the local ports.
+const CONNECTION_RATE_MAX: u32 = 400;
+const VERIFY_INTERVAL: Duration = Duration::from_millis(100);
+const HELD_BACK: &str = "the drill skipped a push: too many wait for a response or a scrape";
 
 /// The load of one round.
 pub(super) struct Load {
-    pub(super) run: String,
+    pub(super) workload: Arc<Workload>,
+    pub(super) pool: Arc<Mutex<Pool>>,
     pub(super) settings: LoadSettings,
-    /// How old the state in a stale read may be.
-    pub(super) max_staleness: Duration,
+    /// For each endpoint.
+    pub(super) is_balancer: Vec<bool>,
     pub(super) ledger: Arc<Ledger>,
     /// Makes the workers send no more requests, and exit once those in flight have ended.
     pub(super) stop: CancellationToken,
@@ -36,68 +42,117 @@ impl Load {
     pub(super) fn start(self: &Arc<Self>, endpoints: &[Endpoint]) -> JoinSet<()> {
         let mut workers = JoinSet::new();
         let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX);
-        for (index, endpoint) in endpoints.iter().enumerate() {
+        for (index, mut endpoint) in endpoints.iter().cloned().enumerate() {
+            endpoint.connects_once = true;
             // Stagger the endpoints, so that their requests interleave.
             let every = |period| ticks(period * u32::try_from(index).unwrap_or(0) / count, period);
             let pushes = every(Duration::from_secs(1) * count / self.settings.rate);
             workers.spawn(Arc::clone(self).push(index, endpoint.clone(), pushes));
             if let Some(period) = Duration::from_secs(1).checked_div(self.settings.scrapes) {
-                workers.spawn(Arc::clone(self).scrape(index, endpoint.clone(), every(period)));
+                workers.spawn(Arc::clone(self).scrape(index, endpoint, every(period)));
             }
         }
+        workers.spawn(Arc::clone(self).verify(endpoints.to_vec()));
         workers
     }
 
+    /// Jobs connect for each push. Reused connections would avoid a balancer's failed replica.
+    fn reuses_connections(&self, endpoint: usize) -> bool {
+        self.is_balancer.get(endpoint) != Some(&true) || self.settings.rate > CONNECTION_RATE_MAX
+    }
+
     async fn push(self: Arc<Self>, index: usize, endpoint: Endpoint, mut ticks: Interval) {
-        let slots = Arc::new(Semaphore::new(self.settings.clients));
-        let idle: Arc<Mutex<Vec<Client>>> = Arc::default();
-        let mut in_flight = JoinSet::new();
+        let limit = self.settings.clients.min(IN_FLIGHT_MAX.div_ceil(self.is_balancer.len()));
+        let (mut idle, mut in_flight) = (Vec::new(), JoinSet::new());
         while let Some(due) = self.stop.run_until_cancelled(ticks.tick()).await
-            && let Some(slot) = self.stop.run_until_cancelled(slots.clone().acquire_owned()).await
+            && (self.ledger.requests.lock().pushes.len() as u64) < PUSHES_MAX
         {
-            let mut client = idle.lock().pop().unwrap_or_else(|| Client::new(endpoint.clone()));
-            let load = Arc::clone(&self);
-            let idle = Arc::clone(&idle);
-            in_flight.spawn(async move {
-                load.push_once(index, &mut client, due).await;
-                idle.lock().push(client);
-                drop(slot);
-            });
-            while in_flight.try_join_next().is_some() {}
+            let ended = std::iter::from_fn(|| in_flight.try_join_next()).flatten();
+            idle.extend(ended.filter(|_| self.reuses_connections(index)));
+            let Some(value) = (in_flight.len() < limit).then(|| self.pool.lock().take()).flatten()
+            else {
+                self.ledger.requests.lock().count_error(index, Some(HELD_BACK));
+                continue;
+            };
+            let client = idle.pop().unwrap_or_else(|| Client::new(endpoint.clone()));
+            in_flight.spawn(Arc::clone(&self).push_once(index, client, value, due));
         }
-        while in_flight.join_next().await.is_some() {}
+        in_flight.join_all().await;
     }
 
-    async fn push_once(&self, endpoint: usize, client: &mut Client, due: Instant) {
-        let group = self.ledger.take_group();
-        let value = self.ledger.value(group);
-        let path = group_path(&self.run, group);
-        let (outcome, reason) = client::push(client, &path, value, self.settings.timeout).await;
-        let due = self.ledger.elapsed_at(due);
-        let ended = self.ledger.now();
-        let push = Push { endpoint, group, due, ended, outcome };
-        self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", client.endpoint.url)));
+    async fn push_once(
+        self: Arc<Self>,
+        endpoint: usize,
+        mut client: Client,
+        value: u64,
+        due: Instant,
+    ) -> Client {
+        let (outcome, response) = self.workload.push(&mut client, value).await;
+        self.pool.lock().finish(value, outcome, Instant::now()..due + self.workload.retention);
+        let (due, ended) = (self.ledger.elapsed_at(due), self.ledger.now());
+        let index = response.as_ref().ok().and_then(log_index);
+        let mut requests = self.ledger.requests.lock();
+        requests.pushes.push(Push { endpoint, value, index, due, ended, outcome });
+        requests.count_error(endpoint, response.err());
+        client
     }
 
-    async fn scrape(self: Arc<Self>, index: usize, endpoint: Endpoint, mut ticks: Interval) {
-        let mut client = Client::new(endpoint);
+    async fn scrape(self: Arc<Self>, endpoint: usize, address: Endpoint, mut ticks: Interval) {
         while let Some(due) = self.stop.run_until_cancelled(ticks.tick()).await {
-            self.scrape_once(index, &mut client, due).await;
+            let (due, began) = (self.ledger.elapsed_at(due), Instant::now());
+            let scraped = self.workload.scrape(&mut Client::new(address.clone()), false).await;
+            let (ended, succeeded) = (self.ledger.now(), scraped.is_ok());
+            let is_stale = scraped.as_ref().is_ok_and(|response| self.check(response, began));
+            let mut requests = self.ledger.requests.lock();
+            requests.scrapes.push(Scrape { endpoint, due, ended, succeeded, is_stale });
+            requests.count_error(endpoint, scraped.err());
         }
     }
 
-    async fn scrape_once(&self, endpoint: usize, client: &mut Client, due: Instant) {
-        let began = self.ledger.now();
-        let scraped = client::scrape(client, "/metrics", self.settings.timeout).await;
-        let ended = self.ledger.now();
-        let stale = scraped.as_ref().map_or(0, |response| {
-            let is_stale_read = response.headers.contains_key("x-quorumgate-staleness");
-            let time = if is_stale_read { began.saturating_sub(self.max_staleness) } else { began };
-            self.ledger.count_missing(time, &parse_group_values(&response.body, &self.run))
-        });
-        let due = self.ledger.elapsed_at(due);
-        let scrape = Scrape { endpoint, due, ended, succeeded: scraped.is_ok(), stale };
-        let reason = scraped.err().map(|why| format!("{}: scrape: {why}", client.endpoint.url));
-        self.ledger.record_scrape(scrape, reason);
+    /// Frees the series that a scrape verifies. Returns whether it lacks a push that it must have.
+    fn check(&self, response: &Response, start: Instant) -> bool {
+        let (values, mut began) = (self.workload.values(response), self.ledger.elapsed_at(start));
+        let is_stale_read = response.headers.contains_key("x-quorumgate-staleness");
+        if is_stale_read {
+            began = began.saturating_sub(self.workload.flags.max_staleness.unwrap_or_default());
+        } else {
+            self.pool.lock().observe(&values, start..Instant::now());
+        }
+        let (index, oldest) =
+            (log_index(response), self.ledger.now().saturating_sub(self.workload.retention));
+        let requests = self.ledger.requests.lock();
+        let kept = requests.pushes.iter().rev().take_while(|push| push.due >= oldest);
+        // A replica without a leader omits these series from a stale read, as it does all totals.
+        kept.filter(|push| push.is_acknowledged() && push.ended < began).any(|push| {
+            if is_stale_read && values.is_empty() {
+                push.index > index
+            } else {
+                !includes(&values, push.value)
+            }
+        })
     }
+
+    /// Scrapes when `--scrapes` frees too few series. These scrapes overlap, because some may hang.
+    async fn verify(self: Arc<Self>, endpoints: Vec<Endpoint>) {
+        let (mut ticks, mut scrapes) = (ticks(Duration::ZERO, VERIFY_INTERVAL), JoinSet::new());
+        let mut endpoints = endpoints.into_iter().cycle().zip(1_u64..);
+        while let Some(start) = self.stop.run_until_cancelled(ticks.tick()).await {
+            while scrapes.try_join_next().is_some() {}
+            // At a low rate too, each value is checked long before it may expire.
+            let is_due = |tick| tick % 101 == 0 || self.pool.lock().needs_scrape();
+            let next = endpoints.next().filter(|(_, tick)| scrapes.len() < 64 && is_due(*tick));
+            let Some((endpoint, _)) = next else { continue };
+            let load = Arc::clone(&self);
+            scrapes.spawn(async move {
+                if let Ok(response) = load.workload.scrape(&mut Client::new(endpoint), true).await {
+                    let values = load.workload.values(&response);
+                    load.pool.lock().observe(&values, start..Instant::now());
+                }
+            });
+        }
+    }
+}
+
+fn log_index(response: &Response) -> Option<u64> {
+    response.index()?.parse().ok()
 }

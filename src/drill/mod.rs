@@ -6,12 +6,12 @@
 //! cluster only through its HTTP API, its peer port and the operator's commands.
 
 mod args;
-mod client;
 mod cluster;
 mod command;
 mod error;
 mod fault;
 mod health;
+mod inject;
 mod load;
 mod local;
 mod monitor;
@@ -19,26 +19,28 @@ mod no_result;
 mod progress;
 mod record;
 mod report;
+mod round;
 mod rounds;
 mod runner;
+mod series;
 mod settings;
 mod stats;
 #[cfg(test)]
 mod tests;
+mod verify;
+mod workload;
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::path::Path;
-use std::time::Duration;
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::Builder;
 
 pub(crate) use self::args::command;
-use self::command::FaultCommands;
 use self::error::{Error, cannot};
-use self::progress::Progress;
 use self::report::Report;
-use self::rounds::DrillRecord;
+use self::runner::Runner;
 use self::settings::Settings;
 use crate::client::access;
 use crate::ctl::{Answer, Environment, is_stdout, one_line};
@@ -88,73 +90,47 @@ fn run_drill(
         opened.map_err(cannot("write", path.display()))?;
     }
     no_result::write(settings, start, "the drill is still running, or was killed");
+    // Each push in flight has a connection.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let _unchanged = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     let result = runtime.block_on(run_until_interrupted(settings, start));
-    // Do not wait for a hung command; the result already reports it.
+    // Do not wait for a hung DNS lookup.
     runtime.shutdown_background();
     result
 }
 
 async fn run_until_interrupted(settings: &Settings, start: UnixNanos) -> Result<Report, Error> {
     let stop = signals::ending()?;
-    let commands = FaultCommands::new(Progress { quiet: settings.quiet });
-    let mut record = DrillRecord { run: run_id(start), ..DrillRecord::default() };
+    let mut runner = Runner::new(settings, start);
+    let run = async {
+        runner.run_rounds().await?;
+        runner.settle().await;
+        Ok(())
+    };
     let result = tokio::select! {
-        result = rounds::run(settings, &commands, &mut record) => result,
+        result = Box::pin(run) => result,
         _ = stop => Err(Error::Interrupted),
     };
-    let local = match result {
-        Ok(local) => local,
-        Err(err) => {
-            let mut errors = vec![err];
-            errors.extend(commands.heal_after_abort(settings.wait).await);
-            errors.extend(clean_up_after_abort(settings, &record).await.err());
-            let why = Error::Aborted(errors);
-            if record.rounds.is_empty() {
-                return Err(why);
-            }
-            record.errors.push(format!("after round {}: {why}", record.rounds.len()));
-            None
-        }
-    };
+    let is_interrupted = matches!(result, Err(Error::Interrupted));
+    let mut errors = Vec::from_iter(result.err());
+    if !errors.is_empty() {
+        let limit = settings.command_timeout.unwrap_or(settings.wait);
+        errors.extend(runner.commands.heal_after_abort(limit).await);
+    }
+    errors.extend(runner.clean_up().await.err());
+    let Runner { mut record, local, .. } = runner;
+    match record.rounds.len() {
+        _ if errors.is_empty() => {}
+        0 => return Err(Error::Aborted(errors)),
+        done => record.errors.push(format!("after round {done}: {}", Error::Aborted(errors))),
+    }
     let mut report = Report::new(settings, record, start);
-    if let Some(mut local) = local.filter(|_| !report.passed()) {
+    if let Some(mut local) = local.filter(|_| !report.passed() && !is_interrupted) {
         let dir = local.keep().display();
         report.record.remarks.push(format!("logs and data directories are kept in {dir}"));
     }
     Ok(report)
-}
-
-/// How long an aborted drill may spend deleting its groups.
-const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How long cancelled pushes may still be in flight in a healthy cluster.
-const IN_FLIGHT_GRACE: Duration = Duration::from_millis(500);
-
-/// Deletes the groups of an aborted drill.
-async fn clean_up_after_abort(settings: &Settings, record: &DrillRecord) -> Result<(), Error> {
-    if settings.local.is_some() || !record.pushed {
-        return Ok(());
-    }
-    let run = &record.run;
-    let sweep =
-        || runner::delete_run(&settings.endpoints, run, settings.load.timeout, CLEANUP_TIMEOUT);
-    let sweeping = async {
-        sweep().await?;
-        // Pushes in flight may have waited for the same leader as the deletes; delete again.
-        tokio::time::sleep(IN_FLIGHT_GRACE).await;
-        sweep().await
-    };
-    match tokio::time::timeout(CLEANUP_TIMEOUT, sweeping).await {
-        Ok(Ok(_)) => Ok(()),
-        _ => Err(Error::GroupsLeft { job: client::JOB, run: run.clone() }),
-    }
-}
-
-/// A unique run id, made of the time and the process id.
-fn run_id(now: UnixNanos) -> String {
-    let seconds = now.0 / 1_000_000_000;
-    format!("{seconds:x}-{:x}", std::process::id())
 }
 
 /// Writes the requested report files, and returns the standard output and exit code.

@@ -1,6 +1,6 @@
 //! Monitors the cluster during a fault: which replicas go down, and which health signals fire.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,19 +8,16 @@ use futures_util::future::join_all;
 use http::Method;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use super::client::send;
-use super::cluster::{HealthyCluster, check_healthy};
+use super::cluster::{Cluster, STATUS_TIMEOUT, check_healthy};
 use super::health::{HealthSignal, SignalEvent, from_metrics, from_readiness, from_status};
 use super::record::Ledger;
-use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
-use crate::client::{Client, Endpoint};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, FailoverCause};
+use crate::client::{Client, Endpoint, Response};
 
 /// The pause between two probes of a replica. Each probe makes three requests.
 const PROBE_INTERVAL: Duration = Duration::from_millis(400);
-/// A replica that takes longer to respond counts as down.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Probes each endpoint in its own task, so a hung one does not delay the others. Stops on drop.
 pub(super) struct HealthMonitor {
@@ -38,8 +35,15 @@ pub(super) struct Observed {
     /// When the last probe started that found the cluster healthy and unchanged.
     pub(super) last_healthy: Duration,
     has_changed: bool,
-    /// The endpoint indexes of the replicas that were down at any time.
-    pub(super) down: BTreeSet<usize>,
+    /// The term before the fault.
+    pub(super) term: u64,
+    pub(super) had_election: bool,
+    pub(super) cause: Option<FailoverCause>,
+    /// The replica at each endpoint; `None` if several have responded there.
+    pub(super) names: Vec<Option<String>>,
+    incarnations: BTreeMap<String, u64>,
+    /// The replicas that were down at any time.
+    pub(super) down: BTreeSet<String>,
     /// The health signals that fired, in chronological order.
     pub(super) signals: Vec<SignalEvent>,
 }
@@ -55,24 +59,22 @@ struct Probe {
 impl HealthMonitor {
     /// Starts monitoring after one baseline probe per replica, whose signals are not recorded.
     pub(super) async fn start(
-        endpoints: &[Endpoint],
-        before: &HealthyCluster,
+        cluster: &Cluster,
+        mut baseline: Observed,
         ledger: &Arc<Ledger>,
     ) -> HealthMonitor {
-        let mut clients: Vec<Client> = endpoints.iter().cloned().map(Client::new).collect();
-        let probes = join_all(clients.iter_mut().map(|client| probe(client, ledger))).await;
-        let baseline = Observed { probes, last_healthy: ledger.now(), ..Observed::default() };
-        let observed = watch::Sender::new(baseline);
+        baseline.probes =
+            join_all(cluster.endpoints.iter().map(|it| probe(it, cluster, ledger))).await;
+        let observed = watch::Sender::new(Observed { last_healthy: ledger.now(), ..baseline });
         let mut tasks = JoinSet::new();
-        for (endpoint, mut client) in clients.into_iter().enumerate() {
-            let observed = observed.clone();
-            let before = before.clone();
-            let ledger = Arc::clone(ledger);
+        for (index, endpoint) in cluster.endpoints.iter().cloned().enumerate() {
+            let (observed, cluster, ledger) =
+                (observed.clone(), cluster.clone(), Arc::clone(ledger));
             tasks.spawn(async move {
                 loop {
                     sleep(PROBE_INTERVAL).await;
-                    let probe = probe(&mut client, &ledger).await;
-                    observed.send_modify(|observed| observed.record(endpoint, probe, &before));
+                    let probe = probe(&endpoint, &cluster, &ledger).await;
+                    observed.send_modify(|observed| observed.record(index, probe));
                 }
             });
         }
@@ -90,8 +92,46 @@ impl HealthMonitor {
 }
 
 impl Observed {
-    /// `before` is the cluster before the fault.
-    fn record(&mut self, endpoint: usize, probe: Probe, before: &HealthyCluster) {
+    /// The state before a fault, from the `names` that are known and from a survey.
+    pub(super) fn new(names: Vec<Option<String>>, survey: &[(usize, ClusterInfo)]) -> Observed {
+        let mut all = Observed { names, ..Observed::default() };
+        for (endpoint, info) in survey {
+            all.learn(*endpoint, info);
+        }
+        Observed { names: all.names, incarnations: all.incarnations, ..Observed::default() }
+    }
+
+    pub(super) fn learn(&mut self, endpoint: usize, info: &ClusterInfo) {
+        if !info.healthy {
+            return;
+        }
+        if let Some(name) = self.names.get_mut(endpoint) {
+            name.take_if(|name| *name != info.replica);
+        }
+        // A restart may be over before any probe fails.
+        let known = self.incarnations.entry(info.replica.clone()).or_insert(info.incarnation);
+        let has_restarted = *known != info.incarnation;
+        self.down.extend(has_restarted.then(|| info.replica.clone()));
+        // A replica that was cut off or frozen blames the others.
+        let unreached = info.members.iter().filter(|member| !member.reachable);
+        if !self.down.contains(&info.replica) && 2 * unreached.clone().count() < info.members.len()
+        {
+            self.down.extend(unreached.map(|member| member.name.clone()));
+        }
+        self.had_election |= info.term > self.term;
+        let failover = info.failover.filter(|it| it.term == self.term).map(|it| it.cause);
+        // After a restart, a replica times out however the leader has ended.
+        let is_known = |cause: &_| !has_restarted || *cause != FailoverCause::SilentLoss;
+        self.cause = self.cause.max(failover.filter(is_known));
+    }
+
+    fn record(&mut self, endpoint: usize, probe: Probe) {
+        match &probe.status {
+            Some(info) => self.learn(endpoint, info),
+            // A single endpoint may be a load balancer that keeps each client with one replica.
+            None if self.names.len() == 1 => {}
+            None => self.down.extend(self.names.get(endpoint).cloned().flatten()),
+        }
         let Some(latest) = self.probes.get_mut(endpoint) else { return };
         for (at, signal) in &probe.signals {
             if latest.signals.iter().all(|(_, known)| known != signal) {
@@ -101,14 +141,10 @@ impl Observed {
         self.signals.sort_by_key(|event| event.at);
         let start = probe.start;
         *latest = probe;
-        // A single endpoint may be a load balancer, so it does not identify a replica.
-        if self.probes.len() > 1 {
-            self.down.extend(down_endpoints(&self.probes, &before.names));
-        }
         let statuses: Option<Vec<_>> =
             self.probes.iter().map(|probe| probe.status.clone()).collect();
-        let cluster = statuses.and_then(|statuses| check_healthy(&statuses).ok());
-        if cluster.is_none_or(|cluster| cluster.term != before.term) {
+        let term = statuses.and_then(|statuses| Some(check_healthy(&statuses).ok()?.term));
+        if term != Some(self.term) || !self.down.is_empty() {
             self.has_changed = true;
         } else if !self.has_changed {
             self.last_healthy = start;
@@ -116,40 +152,24 @@ impl Observed {
     }
 }
 
-/// Reads a replica's readiness, self-metrics and cluster status.
-async fn probe(client: &mut Client, ledger: &Ledger) -> Probe {
-    let start = ledger.now();
-    let mut signals = Vec::new();
-    let status = read(client, |found| {
-        let now = ledger.now();
-        signals.extend(found.into_iter().map(|signal| (now, signal)));
-    });
+/// Reads a replica's readiness, self-metrics and cluster status, until a request gets no response.
+async fn probe(endpoint: &Endpoint, cluster: &Cluster, ledger: &Ledger) -> Probe {
+    let (start, mut signals, mut client) =
+        (ledger.now(), Vec::new(), Client::new(endpoint.clone()));
+    let mut add = |found: Vec<_>| signals.extend(found.into_iter().map(|it| (ledger.now(), it)));
+    let status = async {
+        let ready = get(&mut client, "/-/ready").await.map(|ready| ready.status);
+        add(from_readiness(ready).into_iter().collect());
+        ready?;
+        add(from_metrics(&String::from_utf8_lossy(&get(&mut client, "/-/metrics").await?.body)));
+        // A replica that responds with an error is unhealthy, but not down.
+        let info = get(&mut client, CLUSTER_PATH).await?.data().unwrap_or_default();
+        add(from_status(&info));
+        Some(cluster.excuse(info))
+    };
     Probe { start, status: status.await, signals }
 }
 
-/// Passes the signals in each response to `add`. Stops at the first request without a response.
-async fn read(client: &mut Client, mut add: impl FnMut(Vec<HealthSignal>)) -> Option<ClusterInfo> {
-    let ready =
-        send(client, Method::GET, "/-/ready", PROBE_TIMEOUT).await.ok().map(|ready| ready.status);
-    add(from_readiness(ready).into_iter().collect());
-    ready?;
-    let metrics = send(client, Method::GET, "/-/metrics", PROBE_TIMEOUT).await.ok()?;
-    add(from_metrics(&String::from_utf8_lossy(&metrics.body)));
-    let response = send(client, Method::GET, CLUSTER_PATH, PROBE_TIMEOUT).await.ok()?;
-    // A replica that responds with an error is unhealthy, but not down.
-    let cluster = response.data().unwrap_or_default();
-    add(from_status(&cluster));
-    Some(cluster)
-}
-
-/// The endpoint indexes of replicas that do not respond, or that a healthy replica cannot reach.
-fn down_endpoints(probes: &[Probe], names: &[String]) -> Vec<usize> {
-    let healthy =
-        probes.iter().filter_map(|probe| probe.status.as_ref()).filter(|info| info.healthy);
-    let members = healthy.flat_map(|info| &info.members);
-    let unreached: Vec<_> = members.filter(|m| !m.reachable).map(|m| &m.name).collect();
-    let replicas = probes.iter().zip(names).enumerate();
-    let down =
-        replicas.filter(|(_, (probe, name))| probe.status.is_none() || unreached.contains(name));
-    down.map(|(endpoint, _)| endpoint).collect()
+async fn get(client: &mut Client, path: &str) -> Option<Response> {
+    client.exchange(Method::GET, path, &[], "", Instant::now() + STATUS_TIMEOUT).await.ok()
 }

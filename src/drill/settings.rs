@@ -7,6 +7,7 @@ use clap::builder::{PossibleValuesParser, RangedU64ValueParser, TypedValueParser
 use clap::{Args, Parser, ValueEnum as _, value_parser};
 
 use super::fault::{Fault, Target};
+use super::stats::to_f64;
 use crate::client::Endpoint;
 use crate::client::credentials::{Credentials, VARIABLES_HELP};
 use crate::client::endpoint::EndpointList;
@@ -18,9 +19,7 @@ const EXAMPLES: &[&str] = &[
     "quorumgate drill --endpoint gate-1:9091,gate-2:9091,gate-3:9091",
     "quorumgate drill --endpoint http://gate:9091 --fault manual --wait 5m",
     "quorumgate drill --local 3 --fault all --json drill.json --max-gap 1s",
-    r#"quorumgate drill --endpoint http://gate:9091 \
-  --fault-command 'kubectl delete pod "$QUORUMGATE_DRILL_LEADER" --force' \
-  --max-failed 100 --wait 5m --quiet --json drill.json"#,
+    "quorumgate drill --endpoint http://gate:9091 --fault kill,stop --max-failed 25%",
 ];
 
 const EXIT_CODES: &[(u8, &str)] = &[
@@ -35,9 +34,8 @@ type FaultList = Vec<Fault>;
 /// Rehearse a failover and measure its impact on clients.
 ///
 /// Pushes and scrapes at a steady rate, takes a replica down or transfers leadership, and reports the
-/// impact on clients and which health signal detects the fault first. Every push writes a unique
-/// value to its own group (job `quorumgate_drill`, deleted at the end). After each round, every
-/// endpoint is checked for every acknowledged push.
+/// impact on clients and which health signal detects the fault first. It writes 1,400 series to the job
+/// `quorumgate_drill`, checks every acknowledged push, and deletes them at the end.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "drill", after_help = format!("{VARIABLES_HELP}\n\n{}", usage::footer(EXAMPLES, EXIT_CODES)))]
 pub(super) struct Settings {
@@ -83,16 +81,16 @@ pub(super) struct Settings {
     #[arg(short, long)]
     pub(super) quiet: bool,
     /// Fault to inject in each round. `transfer` transfers leadership (default for a live cluster).
-    /// `manual` prompts you to kill, pause or isolate a replica, and detects it. With --local:
-    /// `kill` (default), `stop`, `term`, `partition` (needs root and `ip`), `power-cut` (needs
-    /// root, loop mounts, and perl or python3), or `all`. With a comma-separated list, each fault
-    /// runs for --rounds rounds
+    /// `manual` prompts you to kill, pause or isolate a replica, and detects it. `kill` (default with
+    /// --local) and `stop` need --cluster.enable-faults on a live cluster. Only with --local: `term`,
+    /// `partition` (needs root and `ip`), `power-cut` (needs root, loop mounts, and perl or python3), or
+    /// `all`. With a comma-separated list, each fault runs for --rounds rounds
     #[arg(long, value_name = "FAULT", value_parser = fault_list, help_heading = "Faults")]
     pub(super) fault: Vec<FaultList>,
     /// The faults to inject, from the flags or their defaults.
     #[arg(skip)]
     pub(super) faults: Vec<Fault>,
-    /// Replica that the faults of --local hit
+    /// Replica that the fault hits. A command gets its name in `QUORUMGATE_DRILL_TARGET`
     #[arg(long, value_name = "ROLE", default_value = "leader", help_heading = "Faults")]
     pub(super) target: Target,
     /// Inject the fault with `sh -c CMD`. Its environment has `QUORUMGATE_DRILL_LEADER` (a name),
@@ -104,6 +102,12 @@ pub(super) struct Settings {
     /// is expected to recover by itself
     #[arg(long, value_name = "CMD", value_parser = not_blank::<String>, help_heading = "Faults")]
     pub(super) heal_command: Option<String>,
+    /// Kill a fault or heal command after this time. With a limit, a command cannot prompt. Default: none
+    #[arg(long, value_name = "DURATION", value_parser = parse_timeout, help_heading = "Faults")]
+    pub(super) command_timeout: Option<Duration>,
+    /// Run even if a replica is already down. A manual fault or a command can then cost the quorum
+    #[arg(long, help_heading = "Faults")]
+    pub(super) allow_degraded: bool,
     /// Allow a fault command that neither takes a replica down nor changes the leader, such as one
     /// that slows the network or a disk. Otherwise such a round fails
     #[arg(long, help_heading = "Faults")]
@@ -125,8 +129,8 @@ pub(super) struct LoadSettings {
     #[arg(long, value_name = "N", default_value = "200")]
     #[arg(value_parser = value_parser!(u32).range(1..=5000))]
     pub(super) rate: u32,
-    /// Maximum number of concurrent pushes per endpoint
-    #[arg(long, value_name = "N", default_value = "256")]
+    /// Maximum number of concurrent pushes per endpoint. All endpoints share 1024
+    #[arg(long, value_name = "N", default_value = "1024")]
     #[arg(value_parser = RangedU64ValueParser::<usize>::from(1..=1024))]
     pub(super) clients: usize,
     /// Scrapes per second of each endpoint. With 0, scrape only to verify
@@ -139,16 +143,17 @@ pub(super) struct LoadSettings {
 }
 
 /// Limits above which a drill fails. A surviving replica is one that stayed up.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Args)]
+#[derive(Debug, Clone, Copy, Args)]
 #[command(next_help_heading = "Thresholds")]
 pub(super) struct Thresholds {
     /// Fail if no surviving replica acknowledges a push for longer than this
     #[arg(long = "max-gap", value_name = "DURATION", default_value = "2s")]
     #[arg(value_parser = parse_timeout)]
     pub(super) gap: Duration,
-    /// Fail if more than N pushes, or more than N scrapes, do not succeed at surviving replicas
-    #[arg(long = "max-failed", value_name = "N", default_value = "0")]
-    pub(super) failed: usize,
+    /// Fail if more than N pushes, or more than N scrapes, do not succeed at surviving replicas.
+    /// A percentage, such as 5%, applies to all rounds together
+    #[arg(long = "max-failed", value_name = "N", default_value = "0", value_parser = allowance)]
+    pub(super) failed: Allowance,
     /// Fail if more than N acknowledged pushes are lost
     #[arg(long = "max-missing", value_name = "N", default_value = "0")]
     pub(super) missing: usize,
@@ -160,6 +165,34 @@ pub(super) struct Thresholds {
     /// --max-gap, --max-failed and --max-p99
     #[arg(long = "max-away", value_name = "N", default_value = "1")]
     pub(super) down: usize,
+}
+
+/// How many requests may fail.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Allowance {
+    Count(usize),
+    Percent(f64),
+}
+
+impl Allowance {
+    /// The number that may fail of those `tried`.
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "rounds down")]
+    pub(super) fn of(self, tried: usize) -> usize {
+        match self {
+            Allowance::Count(count) => count,
+            Allowance::Percent(percent) => (to_f64(tried) * percent / 100.0) as usize,
+        }
+    }
+
+    pub(super) fn is_exceeded(self, failed: usize, tried: usize) -> bool {
+        failed > self.of(tried)
+    }
+}
+
+fn allowance(value: &str) -> Result<Allowance, &'static str> {
+    let percent = value.strip_suffix('%').and_then(|number| number.trim().parse().ok());
+    let percent = percent.filter(|it| (0.0..=100.0).contains(it)).map(Allowance::Percent);
+    value.parse().ok().map(Allowance::Count).or(percent).ok_or("must be a count, or 0% to 100%")
 }
 
 fn not_blank<T: From<String>>(value: &str) -> Result<T, &'static str> {

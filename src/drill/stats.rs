@@ -74,3 +74,7 @@ pub(super) fn ms(time: Duration) -> f64 {
 pub(super) fn format_ms(time: Duration) -> String {
     format!("{:.0} ms", ms(time))
 }
+
+pub(super) fn to_f64(number: usize) -> f64 {
+    f64::from(u32::try_from(number).unwrap_or(u32::MAX))
+}

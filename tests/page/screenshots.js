@@ -1,8 +1,8 @@
-// Takes screenshots of every page in every theme, of the delete dialog, and of a degraded cluster.
+// Takes screenshots of every page in every theme, of the delete dialog, a degraded cluster and a drill.
 
 const { setTimeout: sleep } = require("node:timers/promises");
 const { VIEWS, fill } = require("./example.js");
-const { THEMES, launch, replicas } = require("./stage.js");
+const { THEMES, drillReport, launch, replicas } = require("./stage.js");
 
 async function main(dir = "target/screenshots") {
   const [gates, browser] = await Promise.all([replicas(3), launch()]);
@@ -32,6 +32,11 @@ async function main(dir = "target/screenshots") {
   await page.reload();
   await page.getByText("Not accepting pushes").waitFor();
   await shoot("quorum-lost");
+  await page.goto(drillReport("--fault=stop"));
+  await page.setViewportSize(THEMES.light.viewport);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.locator("figure").screenshot({ path: `${dir}/failover.png` });
+  await shoot("drill");
   await browser.close();
 }
 

@@ -1,7 +1,7 @@
 // Starts replicas on loopback and a browser. All of them stop when the script exits.
 
 const assert = require("node:assert/strict");
-const { execFileSync, spawn } = require("node:child_process");
+const { execFileSync, spawn, spawnSync } = require("node:child_process");
 const { randomUUID } = require("node:crypto");
 const { once } = require("node:events");
 const fs = require("node:fs");
@@ -131,10 +131,19 @@ const launch = () =>
     args: ["--disable-gpu", "--disable-quic"],
   });
 
+/** Runs a local drill, and returns the URL of its HTML report. @param {string[]} flags */
+function drillReport(...flags) {
+  const file = `${dir}/${randomUUID()}.html`;
+  const all = ["drill", "--local=3", "--quiet", `--storage.path=${file}.d`, `--html=${file}`];
+  spawnSync(String(process.env.QUORUMGATE_BIN), [...all, ...flags], { stdio: "ignore" });
+  return `file://${file}`;
+}
+
 module.exports = {
   THEMES,
   TIMEOUT_MS,
   configFile,
+  drillReport,
   eventually,
   guarded,
   launch,

@@ -9,6 +9,7 @@ const { VIEWS, fill } = require("./example.js");
 const {
   THEMES,
   TIMEOUT_MS,
+  drillReport,
   eventually,
   guarded,
   launch,
@@ -418,6 +419,18 @@ describe("the web UI", () => {
     await press(page, "Delete");
     await sees(page, "Deleted 2 groups.");
     assert.equal(await stored(gate), "a");
+  });
+
+  it("has an accessible drill report, also without a result", async () => {
+    const page = await (await browser).newPage();
+    for (const [flag, text] of [
+      ["--max-gap=1ns", "Timeline of round 1"],
+      ["--replica-flag=--nope", "no result"],
+    ]) {
+      await page.goto(drillReport("--duration=2s", "--rate=20", flag));
+      await page.getByRole("heading", { name: text }).waitFor();
+      await isAccessible(page);
+    }
   });
 
   story("has no axe-core violations: light, dark, on a phone", async ({ page, gate }) => {

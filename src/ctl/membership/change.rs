@@ -6,6 +6,7 @@ use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::time::{Instant, sleep};
 
+use crate::client::Endpoint;
 use crate::ctl::Failure;
 use crate::ctl::remote::failover::{admin_failure, send_once};
 use crate::ctl::remote::peers::Cluster;
@@ -18,7 +19,7 @@ pub(in crate::ctl) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// A change to the cluster. Its operand is an address for `Add`, and otherwise a member's name or id.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::ctl) enum Change<'a> {
+pub(crate) enum Change<'a> {
     Add(&'a str),
     Remove {
         member: &'a str,
@@ -30,6 +31,8 @@ pub(in crate::ctl) enum Change<'a> {
     FinishUpgrade,
     /// Of the replica that has reported the cluster status.
     Unfence(&'a str),
+    /// Makes a member silent for this many milliseconds, or else makes it exit.
+    Fault(&'a str, Option<u64>),
 }
 
 impl Change<'_> {
@@ -42,6 +45,7 @@ impl Change<'_> {
             Change::TransferLeader(None) => "Transferring leadership".to_owned(),
             Change::TransferLeader(Some(member)) => format!("Transferring leadership to {member}"),
             Change::FinishUpgrade => "Finishing the upgrade".to_owned(),
+            Change::Fault(member, _) => format!("Stopping {member}"),
             Change::Unfence(replica) => format!("Lifting the fence of {replica}"),
         }
     }
@@ -58,8 +62,14 @@ impl Change<'_> {
                 format!("{} leads", member.unwrap_or("another voter"))
             }
             Change::FinishUpgrade => "the upgrade has finished".to_owned(),
+            Change::Fault(member, _) => format!("stopped {member}"),
             Change::Unfence(replica) => format!("lifted the fence of {replica}"),
         }
+    }
+
+    /// Executes the change in the cluster at these endpoints.
+    pub(crate) async fn request(self, at: &[Endpoint], timeout: Duration) -> Result<(), Failure> {
+        self.execute(&Cluster::find(at, timeout).await?).await.map(drop)
     }
 
     /// Executes the change. Returns the URL of the endpoint that was used.
@@ -91,6 +101,9 @@ impl Change<'_> {
                 MemberChange::TransferLeader(cluster.member(member)?.id)
             }
             Change::FinishUpgrade => MemberChange::FinishUpgrade(true),
+            Change::Fault(member, silence_ms) => {
+                MemberChange::Fault(v1::Fault { node_id: cluster.member(member)?.id, silence_ms })
+            }
             Change::Unfence(_) => {
                 MemberChange::Unfence(cluster.info.waiting.as_ref().map_or(0, |waiting| waiting.id))
             }
@@ -113,6 +126,10 @@ impl Change<'_> {
                 format!("leader/transfer?member={}", encode(member))
             }
             Change::FinishUpgrade => "upgrade/finish".to_owned(),
+            Change::Fault(member, None) => format!("member/crash?member={}", encode(member)),
+            Change::Fault(member, Some(ms)) => {
+                format!("member/silence?member={}&duration={ms}ms", encode(member))
+            }
             Change::Unfence(_) => "unfence".to_owned(),
         }
     }

@@ -1,14 +1,12 @@
 //! `ctl member add`, `remove` and `promote`, and `ctl leader transfer`.
 
 use std::io::Write;
-use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::change::{Change, RETRY_PAUSE};
 use super::removal::RemovalPlan;
-use crate::client::Endpoint;
 use crate::ctl::args::{Online, Remove};
 use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
@@ -67,13 +65,4 @@ async fn next_leader(args: &Online, before: &str) -> Option<String> {
         }
     };
     tokio::time::timeout(args.remote.timeout, new_leader).await.ok().flatten()
-}
-
-/// Transfers leadership to any other voter.
-pub(crate) async fn transfer_leadership(
-    endpoints: &[Endpoint],
-    timeout: Duration,
-) -> Result<(), Failure> {
-    let cluster = Cluster::find(endpoints, timeout).await?;
-    Change::TransferLeader(None).execute(&cluster).await.map(drop)
 }

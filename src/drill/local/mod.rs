@@ -133,9 +133,10 @@ impl LocalCluster {
         })
     }
 
-    /// Injects a fault into the replica with this `index`.
-    pub(super) fn inject(&mut self, fault: Fault, index: usize) -> Result<(), Error> {
-        let replica = self.replicas.get_mut(index).ok_or(Error::NoTarget(fault))?;
+    /// Injects a fault into the replica with this name.
+    pub(super) fn inject(&mut self, fault: Fault, name: &str) -> Result<(), Error> {
+        let found = self.replicas.iter_mut().enumerate().find(|(_, it)| it.name == name);
+        let (index, replica) = found.ok_or(Error::NotSetUp(fault))?;
         match (fault, &self.net, &replica.volume) {
             (Fault::Kill, ..) => replica.kill(),
             (Fault::Stop, ..) => replica.signal(Signal::STOP),
@@ -146,9 +147,10 @@ impl LocalCluster {
         }
     }
 
-    /// Heals a fault of the replica with this `index`; `wait` limits a graceful shutdown.
-    pub(super) fn heal(&mut self, fault: Fault, index: usize, wait: Duration) -> Result<(), Error> {
-        let replica = self.replicas.get_mut(index).ok_or(Error::NoTarget(fault))?;
+    /// Heals a fault of the replica with this name; `wait` limits a graceful shutdown.
+    pub(super) fn heal(&mut self, fault: Fault, name: &str, wait: Duration) -> Result<(), Error> {
+        let found = self.replicas.iter_mut().enumerate().find(|(_, it)| it.name == name);
+        let (index, replica) = found.ok_or(Error::NotSetUp(fault))?;
         match (fault, &self.net, &replica.volume) {
             (Fault::Kill, ..) => replica.start(),
             (Fault::Stop, ..) => replica.signal(Signal::CONT),

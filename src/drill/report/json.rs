@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
+use super::super::cluster::leader;
 use super::super::health::SignalEvent;
-use super::super::rounds::Round;
+use super::super::round::Round;
 use super::super::stats::{Latency, ms};
 use super::{Counts, EndpointStats, FaultStats, PHASES, Report};
 use crate::ctl::table;
@@ -23,7 +24,7 @@ impl Report {
             "begun": self.start.as_seconds(),
             "kind": settings.kind(),
             "cluster_id": self.record.cluster.cluster_id,
-            "version": self.record.cluster.version,
+            "version": leader(&self.record.cluster).version,
             "settings": {
                 "rate": settings.load.rate,
                 "clients": settings.load.clients,
@@ -35,7 +36,7 @@ impl Report {
             },
             "thresholds": {
                 "gap_ms": ms(settings.thresholds.gap),
-                "failed": settings.thresholds.failed,
+                "failed": settings.thresholds.failed.of(self.at_survivors.tried),
                 "missing": settings.thresholds.missing,
                 "away": settings.thresholds.down,
                 "p99_ms": settings.thresholds.p99.map(ms),
@@ -120,6 +121,12 @@ fn round(round: &Round) -> Value {
         "fault": round.fault.to_string(),
         "leader_before": before,
         "leader_after": after,
+        "happened": round.event(),
+        "replicas_down": round.replicas_down,
+        "commonest_error": round.commonest_error(),
+        "failure_window": round.failure_window().map(|(time, failed, tried)| {
+            json!({ "ms": ms(time), "failed": failed, "tried": tried })
+        }),
         "endpoints_away": round.down,
         "fault_at_ms": ms(round.fault_at),
         "healed_at_ms": round.healed_at.map(ms),

@@ -3,7 +3,6 @@
 //! A survivor is an endpoint whose replica stayed up in a round. The gap of a round is the longest
 //! interval in which no survivor acknowledged a push.
 
-mod detection;
 mod json;
 mod svg;
 mod text;
@@ -14,13 +13,13 @@ use std::time::Duration;
 
 use askama::Template;
 
-use self::detection::detection_rows;
-use super::cluster::Comparison;
+pub(super) use self::verdict::must_stop;
 use super::fault::Fault;
 use super::record::{Outcome, Push};
-use super::rounds::{DrillRecord, Round};
+use super::round::{DrillRecord, Round};
 use super::settings::Settings;
-use super::stats::{Latency, format_ms};
+use super::stats::Latency;
+use super::verify::Comparison;
 use crate::time::clock::{UnixNanos, timestamp};
 
 /// The statistics and verdict of a finished drill.
@@ -93,7 +92,7 @@ struct EndpointStats {
 impl Report {
     pub(super) fn new(settings: &Settings, record: DrillRecord, start: UnixNanos) -> Report {
         let mut client_errors: BTreeMap<String, usize> = BTreeMap::new();
-        for (reason, count) in record.rounds.iter().flat_map(|round| &round.requests.reasons) {
+        for ((_, reason), count) in record.rounds.iter().flat_map(|round| &round.requests.reasons) {
             *client_errors.entry(reason.clone()).or_default() += count;
         }
         let mut report = Report {
@@ -123,11 +122,6 @@ impl Report {
     /// The number of acknowledged pushes that were lost.
     fn missing(&self) -> usize {
         self.record.rounds.iter().map(|round| round.verification.missing).sum()
-    }
-
-    /// The longest gap of all rounds.
-    fn max_gap(&self) -> Duration {
-        self.faults.iter().map(|stats| stats.gap.max).max().unwrap_or_default()
     }
 
     /// The round with the longest gap.
@@ -163,28 +157,17 @@ fn count_requests<'a>(
         for scrape in scrapes.filter(|scrape| include(round, scrape.endpoint)) {
             sum.scrapes += 1;
             sum.scrapes_failed += usize::from(!scrape.succeeded);
-            sum.scrapes_stale += usize::from(scrape.stale > 0);
+            sum.scrapes_stale += usize::from(scrape.is_stale);
         }
     }
     sum
 }
 
-/// Groups the rounds by `key`, in the order of each key's first round.
-fn group_by<K: PartialEq>(rounds: &[Round], key: impl Fn(&Round) -> K) -> Vec<(K, Vec<&Round>)> {
-    let mut groups: Vec<(K, Vec<&Round>)> = Vec::new();
-    for round in rounds {
-        let key = key(round);
-        match groups.iter_mut().find(|(known, _)| *known == key) {
-            Some((_, group)) => group.push(round),
-            None => groups.push((key, vec![round])),
-        }
-    }
-    groups
-}
-
 fn fault_stats(record: &DrillRecord) -> Vec<FaultStats> {
-    let by_fault = group_by(&record.rounds, |round| round.fault);
-    let stats = by_fault.into_iter().map(|(fault, rounds)| {
+    let of = |fault| record.rounds.iter().filter(move |round| round.fault == fault);
+    let is_first = |round: &&Round| of(round.fault).all(|other| other.number >= round.number);
+    let stats = record.rounds.iter().filter(is_first).map(|&Round { fault, .. }| {
+        let rounds: Vec<_> = of(fault).collect();
         let gaps: Vec<_> = rounds.iter().map(|round| round.gap().length()).collect();
         FaultStats {
             fault,
@@ -222,14 +205,13 @@ fn phase_of(round: &Round, push: &Push) -> usize {
 
 fn endpoint_stats(record: &DrillRecord) -> Vec<EndpointStats> {
     let rounds = &record.rounds;
-    let endpoints = record.endpoints.iter().zip(&record.cluster.names).enumerate();
-    let stats = endpoints.map(|(index, (url, name))| {
+    let stats = record.endpoints.iter().enumerate().map(|(index, url)| {
         let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
         let pushes = pushes.filter(|push| push.endpoint == index && push.is_acknowledged());
         let gap = |round: &Round| round.gap_at(index).length();
         EndpointStats {
             url: url.clone(),
-            name: name.clone(),
+            name: record.name(index).to_owned(),
             counts: count_requests(rounds, |_, endpoint| endpoint == index),
             gap: rounds.iter().map(gap).max().unwrap_or_default(),
             gap_surviving: rounds.iter().filter(|round| round.is_survivor(index)).map(gap).max(),

@@ -1,16 +1,15 @@
-//! SVG charts: the timeline of one round, and the gaps (times without a successful push) of all.
+//! The timeline of a round, as an SVG chart.
 //!
 //! Colours and fonts come from the page's CSS classes, so they follow its light or dark scheme.
-//! The page draws each chart at two widths, because scaling one down to a phone makes its text
+//! The page draws it at two widths, because scaling one down to a phone makes its text
 //! unreadable. Its CSS shows one of them, by its `class`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::super::record::Outcome;
-use super::super::rounds::Round;
-use super::super::stats::{Gap, format_ms, ms};
-use super::{DrillRecord, Report};
+use super::super::round::{DrillRecord, Round};
+use super::super::stats::{Gap, format_ms, to_f64};
 
 /// The least distance between the ticks of an axis.
 const TICK_SPACE: f64 = 55.0;
@@ -66,10 +65,6 @@ fn latency_y(band: usize, latency: Duration) -> f64 {
     band_top(band) + BAND * (1.0 - share.log10() / (HIGH_MS / LOW_MS).log10())
 }
 
-fn to_f64(number: usize) -> f64 {
-    f64::from(u32::try_from(number).unwrap_or(u32::MAX))
-}
-
 /// Draws the timeline of a round: a band per endpoint, and a dot per push (x: start, y: latency).
 pub(super) fn timeline(record: &DrillRecord, round: &Round, class: &str, width: f64) -> String {
     let layout = Layout { round, width };
@@ -78,9 +73,9 @@ pub(super) fn timeline(record: &DrillRecord, round: &Round, class: &str, width: 
         r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="timeline of round {}">"#,
         round.number
     )];
-    for (band, (name, endpoint)) in record.cluster.names.iter().zip(&record.endpoints).enumerate() {
+    for (band, endpoint) in record.endpoints.iter().enumerate() {
         let suffix = if round.down.contains(&band) { " (down)" } else { "" };
-        draw_band(&mut svg, &layout, band, &format!("{name}{suffix}  {endpoint}"));
+        draw_band(&mut svg, &layout, band, &format!("{}{suffix}  {endpoint}", record.name(band)));
     }
     draw_events(&mut svg, &layout);
     draw_time_axis(&mut svg, &layout);
@@ -137,7 +132,7 @@ fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
 fn draw_scrapes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
     let y = band_top(band) + BAND - 4.0;
     for scrape in layout.round.requests.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
-        let class = if scrape.succeeded && scrape.stale == 0 { "scrape" } else { "scrape bad" };
+        let class = if scrape.succeeded && !scrape.is_stale { "scrape" } else { "scrape bad" };
         // A scrape may end after the round; clip it.
         let x = layout.x(scrape.due);
         let end = layout.x(scrape.ended.min(layout.round.end));
@@ -226,57 +221,4 @@ fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
         y + 33.0,
         "seconds since the fault",
     ));
-}
-
-/// The row height and the side margin of the gap chart.
-const ROW: f64 = 44.0;
-const MARGIN: f64 = 24.0;
-
-/// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
-pub(super) fn gap_chart(report: &Report, class: &str, width: f64) -> String {
-    let scale_ms = (report.max_gap().as_secs_f64() * 1.1e3).max(10.0);
-    let x = |gap: Duration| MARGIN + gap.as_secs_f64() * 1e3 / scale_ms * (width - 2.0 * MARGIN);
-    let bottom = to_f64(report.faults.len()) * ROW + 16.0;
-    let height = bottom + 26.0;
-    let right = width - MARGIN;
-    let mut svg = vec![format!(
-        r#"<svg class="{class}" viewBox="0 0 {width} {height}" role="img" aria-label="gaps of all rounds">"#
-    )];
-    for (at, stats) in report.faults.iter().enumerate() {
-        let y = to_f64(at) * ROW + ROW;
-        svg.push(text(r#"class="name""#, MARGIN, y - 16.0, &stats.fault.to_string()));
-        svg.push(format!(r#"<path class="grid" d="M{MARGIN} {y:.1}H{right:.1}"/>"#));
-        for gap in &stats.gaps {
-            let cx = x(*gap);
-            svg.push(format!(r#"<circle class="round" cx="{cx:.1}" cy="{y:.1}" r="5"/>"#));
-        }
-        let median = x(stats.gap.p50);
-        let top = y - 11.0;
-        svg.push(format!(r#"<path class="median" d="M{median:.1} {top:.1}v22"/>"#));
-        let label = format!("{:.0} / {}", ms(stats.gap.p50), format_ms(stats.gap.max));
-        svg.push(text(r#"class="label end""#, right, y - 16.0, &label));
-    }
-    draw_gap_axis(&mut svg, bottom, scale_ms, x);
-    let limit = report.settings.thresholds.gap;
-    if limit.as_secs_f64() * 1e3 <= scale_ms {
-        let x = x(limit);
-        svg.push(format!(r#"<path class="limit" d="M{x:.1} 2V{bottom:.1}"/>"#));
-        let (class, x) = if x > width / 2.0 { ("axis end", x - 4.0) } else { ("axis", x + 4.0) };
-        svg.push(text(&format!(r#"class="{class}""#), x, 12.0, "--max-gap"));
-    }
-    svg.join("\n") + "\n</svg>"
-}
-
-fn draw_gap_axis(svg: &mut Vec<String>, bottom: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
-    let steps = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
-    let mut steps = steps.map(Duration::from_millis).into_iter();
-    let step = steps.find(|step| x(*step) - MARGIN >= TICK_SPACE);
-    let step = step.unwrap_or(Duration::from_mins(10));
-    let mut at = Duration::ZERO;
-    while at.as_secs_f64() * 1e3 <= scale_ms {
-        let x = x(at);
-        svg.push(format!(r#"<path class="tick" d="M{x:.1} {bottom:.1}v5"/>"#));
-        svg.push(text(AXIS_LABEL, x, bottom + 18.0, &format!("{} ms", at.as_millis())));
-        at += step;
-    }
 }

@@ -1,35 +1,21 @@
-//! The plain text report.
+//! The plain text report, and the tables that it shares with the HTML report.
 
-use super::super::stats::{Latency, ms};
-use super::detection::{DETECTION_HEADER, detection_rows};
-use super::{Counts, PHASES, Report};
-use crate::ctl::table::{columns, pairs};
+use super::super::cluster::leader;
+use super::super::round::Round;
+use super::super::stats::{format_ms, ms};
+use super::{Counts, Report};
+use crate::ctl::table::{cell, columns, or_dash, pairs};
+
+/// A title, a header and the rows.
+pub(super) type Table = (&'static str, &'static [&'static str], Vec<Vec<String>>);
 
 impl Report {
     /// Renders the report for a terminal. It begins with the verdict and its reasons. The last line
     /// repeats the verdict, for scripts and for a screen that shows only the end.
     pub(in super::super) fn text(&self) -> String {
-        let total = self.total;
-        let survivors = self.at_survivors;
-        let [digests, bytes] = self.identical();
-        let scrapes = format!(
-            "{} tried, {} failed ({} at survivors), {} stale",
-            total.scrapes, total.scrapes_failed, survivors.scrapes_failed, total.scrapes_stale
-        );
-        let summary = pairs(&[
-            ("run", self.record.run.clone()),
-            ("cluster", self.record.cluster.cluster_id.clone()),
-            ("rounds", self.record.rounds.len().to_string()),
-            ("pushes", outcomes(total)),
-            ("at survivors", outcomes(survivors)),
-            ("missing", format!("{} of the acknowledged pushes", self.missing())),
-            ("scrapes", scrapes),
-            ("replicas identical", format!("digests: {digests}; bytes: {bytes}")),
-        ]);
-        let detections = columns(&DETECTION_HEADER, &detection_rows(&self.record.rounds));
-        let latencies =
-            columns(&["FAULT", "PHASE", "PUSHES", "P50", "P99", "MAX"], &self.latency_rows());
-        let tables = [summary, self.fault_table(), detections, latencies, self.endpoint_table()];
+        let render = |(_, header, rows): Table| columns(header, &rows);
+        let mut tables = vec![render(self.round_table()), pairs(&self.summary())];
+        tables.extend(self.details().map(render));
         let verdict = if self.passed() { "verdict: PASS\n" } else { "verdict: FAIL\n" };
         let reasons = self.reasons.iter().map(|reason| format!("FAILED: {reason}\n"));
         let mut text = verdict.to_owned();
@@ -42,63 +28,90 @@ impl Report {
         text + verdict
     }
 
-    fn fault_table(&self) -> String {
-        let header =
-            ["FAULT", "ROUNDS", "GAP MEDIAN", "GAP MAX", "NOT ACKNOWLEDGED", "PUSHES", "MISSING"];
-        let rows = self.faults.iter().map(|stats| {
-            let counts = stats.at_survivors;
+    pub(super) fn round_table(&self) -> Table {
+        let row = |round: &Round| {
+            let failures = round.failure_window().map(|(time, failed, tried)| {
+                let (share, time) = ((100 * failed).div_ceil(tried), format_ms(time));
+                if failed > 1 { format!("{failed} ({share}% for {time})") } else { "1".to_owned() }
+            });
             vec![
-                stats.fault.to_string(),
-                stats.gaps.len().to_string(),
-                format!("{} ms", ms(stats.gap.p50)),
-                format!("{} ms", ms(stats.gap.max)),
-                counts.unacknowledged().to_string(),
-                counts.tried.to_string(),
-                stats.missing.to_string(),
+                round.number.to_string(),
+                round.fault.to_string(),
+                or_dash(&Vec::from_iter(round.replicas_down.clone()).join(", ")),
+                round.leaders.join(" -> "),
+                round.event().to_owned(),
+                format_ms(round.gap().length()),
+                failures.unwrap_or_else(|| "0".to_owned()),
+                cell(round.commonest_error()),
             ]
-        });
-        columns(&header, &rows.collect::<Vec<_>>())
+        };
+        let header =
+            &["ROUND", "FAULT", "DOWN", "LEADER", "HAPPENED", "GAP", "FAILED PUSHES", "TOP ERROR"];
+        ("Rounds", header, self.record.rounds.iter().map(row).collect())
     }
 
-    /// A row for each fault and phase, with the push count, p50, p99 and maximum.
-    pub(super) fn latency_rows(&self) -> Vec<Vec<String>> {
-        let mut rows = Vec::new();
-        for stats in &self.faults {
-            for (phase, latency) in PHASES.iter().zip(stats.latency) {
-                let mut row = vec![stats.fault.to_string(), (*phase).to_owned()];
-                row.extend(latency_cells(latency));
-                rows.push(row);
-            }
-        }
-        rows
+    pub(super) fn summary(&self) -> [(&'static str, String); 8] {
+        let Report { total, at_survivors, record, .. } = self;
+        let [digests, bytes] = self.identical();
+        let scrapes = format!(
+            "{} tried, {} failed ({} at survivors), {} stale",
+            total.scrapes, total.scrapes_failed, at_survivors.scrapes_failed, total.scrapes_stale
+        );
+        [
+            ("pushes", outcomes(*total)),
+            ("at survivors", outcomes(*at_survivors)),
+            ("missing", format!("{} of the acknowledged pushes", self.missing())),
+            ("scrapes", scrapes),
+            ("replicas identical", format!("digests: {digests}; bytes: {bytes}")),
+            ("cluster", record.cluster.cluster_id.clone()),
+            ("version", leader(&record.cluster).version),
+            ("run", record.run.clone()),
+        ]
     }
 
-    fn endpoint_table(&self) -> String {
-        let header =
-            ["ENDPOINT", "REPLICA", "ROUNDS DOWN", "PUSHES", "FAILED", "UNKNOWN", "LONGEST GAP"];
-        let rows = self.endpoints.iter().map(|endpoint| {
-            vec![
-                endpoint.url.clone(),
-                endpoint.name.clone(),
-                endpoint.rounds_down.to_string(),
-                endpoint.counts.tried.to_string(),
-                endpoint.counts.failed.to_string(),
-                endpoint.counts.unknown.to_string(),
-                format!("{} ms", ms(endpoint.gap)),
-            ]
+    pub(super) fn details(&self) -> [Table; 3] {
+        let signals = self.record.rounds.iter().map(|round| {
+            let (after, event) = round.signals_after_fault().next().unzip();
+            let signal = event.map_or_else(
+                || "none fired".to_owned(),
+                |it| {
+                    let replica = self.record.name(it.endpoint);
+                    format!("{} of {replica}: {}", it.signal.source, it.signal.detail)
+                },
+            );
+            vec![round.number.to_string(), cell(after.map(format_ms)), signal]
         });
-        columns(&header, &rows.collect::<Vec<_>>())
+        let latencies = self.faults.iter().map(|stats| {
+            let p99 = stats.latency.map(|it| cell(it.map(|it| format!("{} ms", ms(it.p99)))));
+            [stats.fault.to_string()].into_iter().chain(p99).collect()
+        });
+        let endpoints = self.endpoints.iter().map(|it| {
+            let counts =
+                [it.counts.tried, it.counts.failed, it.counts.unknown].map(|n| n.to_string());
+            [it.url.clone(), it.name.clone()].into_iter().chain(counts).collect()
+        });
+        [
+            (
+                "Detection time",
+                &["ROUND", "DETECTED WITHIN", "FIRST HEALTH SIGNAL"],
+                signals.collect(),
+            ),
+            (
+                "Push latency",
+                &["FAULT", "P99 BEFORE", "P99 DURING", "P99 AFTER"],
+                latencies.collect(),
+            ),
+            (
+                "Endpoints",
+                &["ENDPOINT", "REPLICA", "PUSHES", "FAILED", "UNKNOWN"],
+                endpoints.collect(),
+            ),
+        ]
     }
 }
 
 fn outcomes(Counts { tried, acknowledged, failed, unknown, .. }: Counts) -> String {
-    format!("{tried} tried, {acknowledged} acknowledged, {failed} failed, {unknown} unknown")
-}
-
-fn latency_cells(latency: Option<Latency>) -> [String; 4] {
-    let Some(Latency { count, p50, p99, max }) = latency else {
-        return ["0", "-", "-", "-"].map(str::to_owned);
-    };
-    let [p50, p99, max] = [p50, p99, max].map(|time| format!("{} ms", ms(time)));
-    [count.to_string(), p50, p99, max]
+    let share = (100 * (failed + unknown)).div_ceil(tried.max(1));
+    let share = if share > 0 { format!(" (together {share}%)") } else { String::new() };
+    format!("{tried} tried, {acknowledged} acknowledged, {failed} failed, {unknown} unknown{share}")
 }

@@ -1,8 +1,8 @@
 //! Decides whether a drill passes. No I/O.
 
-use super::super::cluster::Comparison;
-use super::super::rounds::{DrillRecord, Round};
+use super::super::round::{DrillRecord, Round};
 use super::super::settings::Thresholds;
+use super::super::verify::Comparison;
 use super::{FaultStats, Report};
 
 /// All reasons why the drill fails; empty if it passes.
@@ -15,22 +15,36 @@ pub(super) fn reasons(report: &Report) -> Vec<String> {
         let max = thresholds.missing;
         reasons.push(format!("{missing} acknowledged pushes are missing (--max-missing {max})"));
     }
-    for (count, what) in [
-        (at_survivors.unacknowledged(), "pushes at surviving replicas were not acknowledged"),
-        (at_survivors.scrapes_failed, "scrapes at surviving replicas failed"),
+    for (count, tried, what) in [
+        (
+            at_survivors.unacknowledged(),
+            at_survivors.tried,
+            "pushes at surviving replicas were not acknowledged",
+        ),
+        (at_survivors.scrapes_failed, at_survivors.scrapes, "scrapes at surviving replicas failed"),
     ] {
-        if count > thresholds.failed {
-            reasons.push(format!("{count} {what} (--max-failed {})", thresholds.failed));
+        let max = thresholds.failed.of(tried);
+        if count > max {
+            reasons.push(format!("{count} {what}, of {tried} (--max-failed allows {max})"));
         }
     }
     for stats in faults {
         reasons.extend(fault_failures(thresholds, stats));
     }
     for round in &record.rounds {
-        reasons.extend(round_failures(thresholds, record, round));
+        reasons.extend(round_failures(thresholds, round));
     }
     reasons.extend(record.errors.clone());
     reasons
+}
+
+/// Whether the last round had an outage, a loss or another finding that a further fault could worsen.
+pub(in super::super) fn must_stop(thresholds: Thresholds, record: &DrillRecord) -> bool {
+    let missing: usize = record.rounds.iter().map(|round| round.verification.missing).sum();
+    missing > thresholds.missing
+        || record.rounds.last().is_some_and(|round| {
+            round.gap().length() > thresholds.gap || !round_failures(thresholds, round).is_empty()
+        })
 }
 
 fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
@@ -51,21 +65,13 @@ fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     reasons
 }
 
-fn round_failures(thresholds: Thresholds, record: &DrillRecord, round: &Round) -> Vec<String> {
+fn round_failures(thresholds: Thresholds, round: &Round) -> Vec<String> {
     let check = &round.verification;
-    let stale = round.requests.scrapes.iter().filter(|scrape| scrape.stale > 0).count();
-    let has_no_ack_before_fault = |at: &usize| {
-        let mut pushes = round.requests.pushes.iter().filter(|push| push.endpoint == *at);
-        !pushes.any(|push| push.is_acknowledged() && push.ended < round.fault_at)
-    };
+    let stale = round.requests.scrapes.iter().filter(|scrape| scrape.is_stale).count();
     let mut reasons = round.fault_errors.clone();
     reasons.extend(check.recovery_error.clone());
-    if let Some(at) = (0..record.endpoints.len()).find(has_no_ack_before_fault) {
-        let at = record.endpoints.get(at).map_or("-", String::as_str);
-        reasons.push(format!("{at} acknowledged no push before the fault"));
-    }
-    if round.down.len() > thresholds.down {
-        let count = round.down.len();
+    if round.replicas_down.len() > thresholds.down {
+        let count = round.replicas_down.len();
         let max = thresholds.down;
         reasons.push(format!("{count} replicas were down (--max-away {max})"));
     }
@@ -81,7 +87,7 @@ fn round_failures(thresholds: Thresholds, record: &DrillRecord, round: &Round) -
     );
     match &check.digests {
         Comparison::Different(why) => reasons.push(format!("replicas are not identical: {why}")),
-        Comparison::Unknown(why) if record.endpoints.len() > 1 => {
+        Comparison::Unknown(why) if round.endpoints > 1 => {
             reasons.push(format!("replicas could not be compared: {why}"));
         }
         Comparison::Identical | Comparison::Unknown(_) => {}

@@ -49,6 +49,7 @@ fn bad_usage_is_one_line_and_code_2() {
         ("drill --may-go-unnoticed", "needs --fault-command"),
         ("drill --fault-command x --fault transfer", "either --fault or --fault-command"),
         ("drill --fault-command=", "must not be empty"),
+        ("drill --max-failed 101%", "0% to 100%"),
         ("drill --rate 0", "not in 1..=5000"),
         ("drill --rate 5000 --wait 1h", "lower one of them"),
         ("drill --duration 500ms", "must be at least 1s"),

@@ -1,13 +1,12 @@
 //! Gaps, percentiles, push outcomes and expected values.
 
-use std::collections::BTreeSet;
-
 use http::StatusCode;
 
-use super::{ms, push};
-use crate::drill::client::{classify_error, parse_group_values};
-use crate::drill::record::{ExpectedState, Ledger, Outcome, Push, RequestLog, value};
+use super::ms;
+use crate::drill::record::Outcome;
+use crate::drill::series::{Pool, SERIES, Values};
 use crate::drill::stats::{Gap, Latency, longest_gap};
+use crate::drill::workload::classify_error;
 
 #[test]
 fn the_longest_gap_ignores_gaps_before_the_fault() {
@@ -59,40 +58,21 @@ fn an_error_counts_as_failed_only_if_the_push_cannot_be_applied() {
 }
 
 #[test]
-fn scrape_parsing_selects_the_values_of_one_run() {
-    let scrape = b"# TYPE quorumgate_drill_push gauge\n\
-        quorumgate_drill_push{instance=\"\",job=\"quorumgate_drill\",push=\"7\",run=\"a\"} 1.000007e+06\n\
-        quorumgate_drill_push{instance=\"\",job=\"quorumgate_drill\",push=\"8\",run=\"b\"} 8\n\
-        quorumgate_drill_push{push=\"x\"} 8\nother{push=\"9\",run=\"a\"} 9\n";
-    assert_eq!(parse_group_values(scrape, "a").into_iter().collect::<Vec<_>>(), [(7, 1_000_007)]);
-}
-
-#[test]
-fn the_ledger_skips_retired_groups() {
-    let ledger = Ledger::new(3, BTreeSet::from([0, 2]));
-    assert_eq!([ledger.take_group(), ledger.take_group()], [1, 3]);
-    assert_eq!(ledger.value(1), value(3, 1));
-    ledger.record_push(push(0, 1, 0, Outcome::Acknowledged), None);
-    ledger.record_push(push(0, 3, 0, Outcome::Unknown), Some("why".to_owned()));
-    let shown = |group, value| [(group, value)].into_iter().collect();
-    assert_eq!(ledger.count_missing(ms(5), &shown(1, value(3, 1))), 0);
-    assert_eq!(ledger.count_missing(ms(5), &shown(1, value(2, 1))), 1);
-    assert_eq!(ledger.count_missing(ms(3), &shown(9, 9)), 0);
-    assert_eq!(ledger.finish().reasons["why"], 1);
-}
-
-#[test]
-fn values_of_earlier_rounds_are_still_expected() {
-    let request_log =
-        |pushes: &[Push]| RequestLog { pushes: pushes.to_vec(), ..RequestLog::default() };
-    let mut expected = ExpectedState::default();
-    expected
-        .add(1, &request_log(&[0, 1, 2, 3].map(|group| push(0, group, 0, Outcome::Acknowledged))));
-    let ends = [(0, Outcome::Acknowledged), (1, Outcome::Failed), (2, Outcome::Unknown)];
-    expected.add(2, &request_log(&ends.map(|(group, outcome)| push(0, group, 0, outcome))));
-    assert_eq!(expected.retired, BTreeSet::from([2]));
-    let kept = [(0, value(2, 0)), (1, value(1, 1)), (3, value(1, 3))].into_iter().collect();
-    assert_eq!(expected.missing_in(&kept), [0; 0]);
-    let old = [(0, value(1, 0)), (1, value(2, 1))].into_iter().collect();
-    assert_eq!(expected.missing_in(&old), [0, 1, 3]);
+fn a_series_is_reused_only_while_scrapes_show_its_value() {
+    let (mut pool, now) = (Pool::default(), tokio::time::Instant::now());
+    let mut stored: Values = std::iter::from_fn(|| pool.take()).map(|v| (v % SERIES, v)).collect();
+    for value in stored.values().filter(|value| **value != 9) {
+        pool.finish(*value, Outcome::Acknowledged, now..now + ms(2));
+    }
+    assert_eq!((stored.len() as u64, pool.take()), (SERIES, None));
+    pool.finish(9, Outcome::Failed, now..now);
+    let at = |time| now + ms(time)..now + ms(time);
+    assert!(pool.observe(&stored, at(0)).is_empty());
+    stored.insert(2, 0);
+    // The value may have expired at 2, unless a scrape after its acknowledgement has lacked it.
+    assert_eq!([0, 2, 1].map(|time| pool.observe(&stored, at(time)).len()), [1, 0, 1]);
+    let lost = pool.observe(&stored, at(2)).clone();
+    assert_eq!([pool.take(), pool.take()], [Some(SERIES + 1), Some(SERIES + 3)]);
+    assert_eq!((pool.settle(&lost), lost), (1, [2].into()));
+    assert!(pool.observe(&stored, at(1)).is_empty(), "a loss counts once");
 }

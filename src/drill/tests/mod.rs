@@ -1,7 +1,7 @@
 //! Unit tests of the drill, and the fixtures that they share.
 
 mod args;
-mod cleanup;
+mod commands;
 mod health;
 mod measurement;
 mod verdict;
@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use crate::ctl::Environment;
 use crate::drill::args::parse;
-use crate::drill::cluster::{Comparison, HealthyCluster};
 use crate::drill::fault::Fault;
 use crate::drill::health::{HealthSignal, SignalEvent, from_metrics, from_readiness};
 use crate::drill::record::{Outcome, Push, RequestLog, Scrape};
 use crate::drill::report::Report;
-use crate::drill::rounds::{DrillRecord, Round, Verification};
+use crate::drill::round::{DrillRecord, Round};
 use crate::drill::settings::Settings;
+use crate::drill::verify::{Comparison, Verification};
 use crate::time::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
@@ -28,8 +28,8 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-fn push(endpoint: usize, group: u64, due: u64, outcome: Outcome) -> Push {
-    Push { endpoint, group, due: ms(due), ended: ms(due + 4), outcome }
+fn push(endpoint: usize, due: u64, outcome: Outcome) -> Push {
+    Push { endpoint, value: 0, index: None, due: ms(due), ended: ms(due + 4), outcome }
 }
 
 const LEADERLESS: &str = "# TYPE quorumgate_has_leader gauge\nquorumgate_has_leader 0\n\
@@ -44,17 +44,16 @@ fn signal_event(endpoint: usize, at: u64, signal: HealthSignal) -> SignalEvent {
 /// acknowledges nothing from 2 s to 2.5 s.
 fn round() -> Round {
     let mut requests = RequestLog::default();
-    for group in 0..1000 {
-        let due = group * 10;
+    for due in (0..10_000).step_by(10) {
         let out = (2000..6000).contains(&due);
         let failed = if out { Outcome::Failed } else { Outcome::Acknowledged };
-        requests.pushes.push(push(0, group * 2, due, failed));
+        requests.pushes.push(push(0, due, failed));
         let held = (2000..2500).contains(&due);
         let ended = if held { 2500 } else { due + 4 };
-        let there = push(1, group * 2 + 1, due, Outcome::Acknowledged);
+        let there = push(1, due, Outcome::Acknowledged);
         requests.pushes.push(Push { ended: ms(ended), ..there });
     }
-    let scrape = Scrape { endpoint: 1, due: ms(1), ended: ms(2), succeeded: true, stale: 0 };
+    let scrape = Scrape { endpoint: 1, due: ms(1), ended: ms(2), succeeded: true, is_stale: false };
     requests.scrapes.push(scrape);
     Round {
         fault: Fault::Kill,
@@ -66,7 +65,6 @@ fn round() -> Round {
         healed_at: Some(ms(5000)),
         recovered_at: ms(6000),
         end: ms(10_000),
-        fault_errors: Vec::new(),
         signals: vec![
             signal_event(0, 2100, from_readiness(None).unwrap()),
             signal_event(1, 3200, from_metrics(LEADERLESS).remove(0)),
@@ -79,6 +77,7 @@ fn round() -> Round {
             bytes: Comparison::Identical,
             ..Verification::default()
         },
+        ..Round::default()
     }
 }
 
@@ -86,17 +85,10 @@ fn drill_record(rounds: Vec<Round>) -> DrillRecord {
     DrillRecord {
         run: "run".to_owned(),
         endpoints: vec!["http://a<&\">".to_owned(), "http://b".to_owned()],
-        cluster: HealthyCluster {
-            names: vec!["a".to_owned(), "b".to_owned()],
-            cluster_id: "c".to_owned(),
-            version: "1".to_owned(),
-            ..HealthyCluster::default()
-        },
-        pushed: true,
+        names: vec![Some("a".to_owned()), None],
         rounds,
-        errors: Vec::new(),
         skipped: vec![(Fault::PowerCut, "needs root".to_owned())],
-        remarks: Vec::new(),
+        ..DrillRecord::default()
     }
 }
 

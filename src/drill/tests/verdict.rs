@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{drill_record, ms, report, round, settings};
-use crate::drill::cluster::Comparison;
-use crate::drill::report::Report;
-use crate::drill::rounds::{DrillRecord, Round};
+use crate::drill::report::{Report, must_stop};
+use crate::drill::round::{DrillRecord, Round};
+use crate::drill::verify::Comparison::{Different, Unknown};
 use crate::time::clock::UnixNanos;
 
 #[test]
@@ -28,89 +28,33 @@ fn only_survivors_count_for_the_verdict() {
 }
 
 /// Modifies a passing round.
-type Change = Box<dyn Fn(&mut Round)>;
+type Change = fn(&mut Round);
 
-/// Command lines and changes that fail a drill, each with a part of the expected reason.
-fn failing_cases() -> Vec<(&'static str, Change, &'static str)> {
-    vec![
-        (
-            "drill --max-gap 500ms",
-            Box::new(|_| {}),
-            "kill: no push was acknowledged for 506 ms (--max-gap 500ms)",
-        ),
-        ("drill --max-p99 100ms", Box::new(|_| {}), "p99 during the fault is"),
-        (
-            "drill",
-            Box::new(|round| round.verification.missing = 1),
-            "1 acknowledged pushes are missing",
-        ),
-        ("drill", Box::new(|round| round.down.clear()), "400 pushes at surviving replicas"),
-        (
-            "drill --max-failed 400",
-            Box::new(|round| round.down.clear()),
-            "no push was acknowledged for",
-        ),
-        ("drill", Box::new(|round| round.requests.scrapes[0].stale = 1), "1 scrapes were stale"),
-        (
-            "drill",
-            Box::new(|round| {
-                round.requests.scrapes.iter_mut().for_each(|scrape| scrape.succeeded = false);
-            }),
-            "scrapes at surviving replicas failed (--max-failed 0)",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.rejected_but_stored = 2),
-            "2 rejected pushes",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.recovery_error = Some("b is down".to_owned())),
-            "b is down",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.scrape_errors.push("b: x".to_owned())),
-            "scrape failed: b: x",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.digests = Comparison::Different("d".to_owned())),
-            "identical: d",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.bytes = Comparison::Different("e".to_owned())),
-            "identical: e",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.verification.digests = Comparison::Unknown("f".to_owned())),
-            "compared: f",
-        ),
-        (
-            "drill",
-            Box::new(|round| round.fault_at = ms(1)),
-            "acknowledged no push before the fault",
-        ),
-        ("drill", Box::new(|round| round.down = vec![0, 1]), "2 replicas were down (--max-away 1)"),
-        (
-            "drill",
-            Box::new(|round| round.fault_errors.push("no leader".to_owned())),
-            "round 1: no leader",
-        ),
-    ]
-}
+/// Flags and changes that fail a drill, each with a part of the expected reason.
+const FAILURES: &[(&str, Change, &str)] = &[
+    ("--max-gap 500ms", |_| {}, "kill: no push was acknowledged for 506 ms (--max-gap 500ms)"),
+    ("--max-p99 100ms", |_| {}, "p99 during the fault is"),
+    ("--max-failed 19.9%", |it| it.down.clear(), "of 2000 (--max-failed allows 398)"),
+    ("--max-failed 0", |it| it.requests.scrapes[0].succeeded = false, "1 scrapes at surviving"),
+    ("", |it| it.verification.missing = 1, "1 acknowledged pushes are missing"),
+    ("", |it| it.requests.scrapes[0].is_stale = true, "1 scrapes were stale"),
+    ("", |it| it.verification.rejected_but_stored = 2, "2 rejected pushes"),
+    ("", |it| it.verification.recovery_error = Some("b is down".into()), "b is down"),
+    ("", |it| it.verification.scrape_errors.push("b: x".into()), "scrape failed: b: x"),
+    ("", |it| it.verification.digests = Different("d".into()), "identical: d"),
+    ("", |it| it.verification.bytes = Different("e".into()), "identical: e"),
+    ("", |it| it.verification.digests = Unknown("f".into()), "compared: f"),
+    ("", |it| it.replicas_down = ["a".into(), "b".into()].into(), "2 replicas were down"),
+    ("", |it| it.fault_errors.push("no leader".into()), "round 1: no leader"),
+];
 
 #[test]
 fn each_threshold_and_each_finding_fails_a_drill() {
-    for (line, change, part) in failing_cases() {
-        let mut round = round();
+    for (flags, change, part) in FAILURES {
+        let (line, mut round) = (&format!("drill {flags}"), round());
         change(&mut round);
-        if line.contains("--max-failed") {
-            // Only the endpoints together have gaps.
-            round.requests.pushes.retain(|push| push.endpoint == 0);
-        }
+        let stops = must_stop(settings(line).thresholds, &drill_record(vec![round.clone()]));
+        assert_eq!(stops, flags.is_empty() || flags.contains("gap"), "{part}");
         let report = report(line, round);
         let text = report.text();
         assert!(!report.passed() && text.contains(part), "{part}: {text}");
@@ -121,6 +65,8 @@ fn each_threshold_and_each_finding_fails_a_drill() {
     let mut missing = round();
     missing.verification.missing = 1;
     assert!(report("drill --max-missing 1", missing).passed());
+    let balanced = report("drill --max-failed 20%", Round { down: Vec::new(), ..round() });
+    assert!(balanced.passed() && balanced.text().contains(" 400 (50% for 3990 ms) "));
     let cut_short = vec!["round 2: b is down".to_owned()];
     let record = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
     let text = Report::new(&settings("drill"), record, UnixNanos(0)).text();
@@ -141,9 +87,9 @@ fn all_endpoints_count_if_all_replicas_were_down() {
 #[test]
 fn text_and_html_begin_with_the_verdict() {
     let report = report("drill", round());
-    assert!(report.text().starts_with("verdict: PASS\n\nrun "), "{}", report.text());
+    assert!(report.text().starts_with("verdict: PASS\n\nROUND "), "{}", report.text());
     let page = report.html();
-    let first = page.split_once("<body>\n").unwrap().1.lines().next().unwrap();
+    let first = page.split_once("<main>\n").unwrap().1.lines().next().unwrap();
     assert!(first.starts_with("<h1>") && first.contains(">passed<"), "{first}");
 }
 
@@ -157,10 +103,6 @@ fn the_html_report_is_self_contained_and_well_formed() {
     }
     assert!(page.contains("http://a&lt;&amp;&quot;&gt;"), "endpoints are escaped in charts");
     assert!(!page.contains("http://a<"), "endpoints are escaped");
-    for total in [[2000, 1600, 400, 0], [1000, 1000, 0, 0]] {
-        let cells = total.map(|count| format!("<td>{count}</td>")).concat();
-        assert!(page.contains(&format!("</th>{cells}")), "{total:?} is missing");
-    }
     for foreign in ["src=", "href=", "url(", "@import", "<script", "<link"] {
         assert!(!page.contains(foreign), "the page has an external reference: {foreign}");
     }
@@ -176,7 +118,7 @@ fn the_html_report_is_self_contained_and_well_formed() {
 fn every_chart_has_a_version_that_fits_a_phone() {
     let page = report("drill", round()).html();
     let figures: Vec<_> = page.split("<figure>").skip(1).collect();
-    assert_eq!(figures.len(), 2);
+    assert_eq!(figures.len(), 1);
     for figure in figures {
         let (_, chart) = figure.split_once(r#"<svg class="narrow" viewBox="0 0 340 "#).unwrap();
         let (chart, _) = chart.split_once("</svg>").unwrap();

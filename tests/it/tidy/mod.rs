@@ -98,7 +98,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         ],
         &["tokio", "tracing"],
     ),
-    ("drill", &["api", "client", "settings", "time", "ctl", "os"], &["tokio"]),
+    ("drill", &["api", "client", "limits", "settings", "time", "ctl", "os"], &["tokio", "rand"]),
     (
         "job",
         &["client", "settings", "ctl", "exposition", "limits", "os", "time"],

@@ -24,7 +24,11 @@ fn routes() -> Vec<(&'static str, String)> {
         ("GET", "/", " status metrics -/metrics"),
         ("GET", "/api/v1/", "status metrics cluster usage groups admin/snapshot"),
         ("DELETE", "/api/v1/", "groups"),
-        ("PUT", "/api/v1/admin/", "wipe leader/transfer upgrade/finish unfence"),
+        (
+            "PUT",
+            "/api/v1/admin/",
+            "wipe member/crash member/silence leader/transfer upgrade/finish unfence",
+        ),
         ("PUT", "/api/v1/admin/member/", "add remove promote"),
     ];
     let routes = table.into_iter().flat_map(|(method, root, paths)| {

@@ -2,6 +2,9 @@
 //!
 //! The tests only assert on figures that do not depend on the machine's speed.
 
+mod faults;
+mod safety;
+
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -55,6 +58,17 @@ fn err(output: &Output) -> String {
 
 fn all_output(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), err(output))
+}
+
+fn endpoints(cluster: &Cluster) -> String {
+    let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
+    format!("--endpoint={}", endpoints.join(","))
+}
+
+/// Asserts the exit code, and parses the output of `--json=-`.
+fn report(output: &Output, code: i32) -> Value {
+    assert_eq!(output.status.code(), Some(code), "{}", all_output(output));
+    serde_json::from_slice(&output.stdout).unwrap()
 }
 
 fn json(path: &Path) -> Value {
@@ -133,8 +147,7 @@ fn killing_the_leader_loses_no_acknowledged_push() {
 fn an_exceeded_threshold_exits_with_code_1() {
     let dir = TempDir::new().unwrap();
     let output = local(dir.path(), &["--fault=stop", "--max-gap=1ns", "--json=-"]);
-    assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = report(&output, 1);
     assert_eq!(report["verdict"]["pass"], false);
     let reason = report["verdict"]["reasons"][0].as_str().unwrap();
     assert!(reason.contains("--max-gap"), "{reason}");
@@ -147,8 +160,7 @@ fn faults_that_need_root_are_run_or_reported_as_skipped() {
     let dir = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let flags = ["--fault=partition,power-cut,transfer", "--json=-"];
     let output = local(dir.path(), &flags);
-    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = report(&output, 0);
     assert_eq!(report["missing"], 0);
     for fault in ["partition", "power-cut", "transfer"] {
         let of_fault = |list: &str| {
@@ -170,12 +182,10 @@ fn a_live_cluster_is_drilled_and_left_as_it_was() {
     let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     cluster.push("g1", "job/mine", "mine 1\n");
     let before = cluster.scrape("g1");
-    let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
-    let endpoints = format!("--endpoint={}", endpoints.join(","));
+    let endpoints = endpoints(&cluster);
 
     let output = drill(&[&endpoints, "--json=-"]);
-    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = report(&output, 0);
     assert_eq!((&report["missing"], &report["kind"]), (&Value::from(0), &Value::from("live")));
     let round = &report["rounds"][0];
     assert_eq!(round["fault"], "transfer");
@@ -190,8 +200,7 @@ fn a_live_cluster_is_drilled_and_left_as_it_was() {
     );
     let one = format!("--endpoint={}", cluster.web_address("g1"));
     let output = drill(&[&one, "--fault-command", &transfer, "--json=-"]);
-    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let report = self::report(&output, 0);
     assert_eq!(report["identical"]["bytes"], "not compared", "one endpoint cannot differ");
     assert_eq!(cluster.scrape("g3"), before, "a drill leaves nothing behind");
 
@@ -344,9 +353,8 @@ fn a_command_that_fails_after_the_first_round_is_reported() {
         quorumgate_command().get_program().display(),
         cluster.web_address("g1")
     );
-    let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
     let output = drill(&[
-        &format!("--endpoint={}", endpoints.join(",")),
+        &endpoints(&cluster),
         "--rounds=3",
         &format!("--fault-command={fault}"),
         &format!("--heal-command=echo $QUORUMGATE_DRILL_ROUND >> {}", healed.display()),
@@ -455,8 +463,7 @@ fn a_drill_that_is_interrupted_reports_its_finished_rounds() {
 fn a_manual_fault_is_requested_and_detected() {
     let mut cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let leader = cluster.leader();
-    let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
-    let flags = ["--fault=manual".to_owned(), format!("--endpoint={}", endpoints.join(","))];
+    let flags = ["--fault=manual".to_owned(), endpoints(&cluster)];
     let flags = flags.each_ref().map(String::as_str);
     let drill = RunningDrill::new(&[&flags[..], &["--json=-"]].concat());
     drill.wait_for_log("kill, pause or isolate a replica now");
@@ -486,8 +493,8 @@ fn setup_errors_are_one_line_and_exit_code_2() {
     assert!(why.contains("gate-0 exited") && why.contains("--nope"), "{why}");
     let elsewhere = Server::start(&["--web.telemetry-path=/elsewhere"]);
     let why = setup_error(&drill(&[&format!("--endpoint={}", elsewhere.addr())]));
-    assert!(why.contains(&format!("{}: GET /metrics: returned 404", elsewhere.addr())), "{why}");
-    assert!(!why.contains("may be left"), "nothing was pushed: {why}");
+    assert!(why.contains("only one voter"), "{why}");
+    assert!(!why.contains("may be left"), "{why}");
 }
 
 #[test]
