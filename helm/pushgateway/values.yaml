@@ -172,6 +172,19 @@ cleanup:
   keepScheduled: true
   match: '{job=~".+"}'
 
+# A CronJob that runs failover drills through the Service; see "Failover drills" in README.md.
+drill:
+  # Also sets --cluster.enable-faults, so a change restarts the replicas.
+  enabled: false
+  # Such as "0 10 * * 2". When empty, drills run only on request.
+  schedule: ""
+  # Any of kill, stop and transfer.
+  faults: [kill, stop]
+  # More flags of `quorumgate drill`, such as --rounds=2. They override --max-failed=25% and --wait=5m.
+  args: []
+  # A scheduled drill is overdue this long after the last one. 0 derives it from the schedule, as for backups.
+  maxAgeHours: 0
+
 # Restores a backup or a Pushgateway's persistence file into the first replica, if that has no data yet.
 restore:
   # The claim that holds the file.
@@ -362,7 +375,7 @@ serviceMonitor:
   additionalLabels: {}
   # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
-  # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and the backup metric.
+  # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and the results of backups and drills.
   match: []
   # Divides the scrape into this many targets, up to 1024. Their `instance` labels end in /shard-0, /shard-1 and so on.
   shards: 1

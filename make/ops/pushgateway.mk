@@ -91,8 +91,27 @@ pushgateway-backup: ## save a snapshot to FILE; if that is a directory or unset,
 	trap 'rm -f -- "$$file.partial"' EXIT && \
 	umask 077 && $(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
 
-pushgateway-drill: ## transfer leadership under load, and report the effect on clients; takes DRILL_ARGS
-	@$(pgw_announce)
-	@$(pgw_web) && peers=$$($(pgw_peers)) && \
+# Sets `cronjob` if the release has drill.enabled. Other releases need no permission to read CronJobs.
+pgw_find_drill = cronjob= && flags=$$($(call pgw_replica,args)) && case $$flags in *--cluster.enable-faults*) \
+	name=$$(printf %.46s $(PUSHGATEWAY)) && cronjob=$$($(call pgw_get,cronjob/$${name%-}-drill,.metadata.name) --ignore-not-found);; esac
+# Sets `patch`, which adds DRILL_ARGS to the Job. Their --fault replaces the chart's, which is the last argument.
+pgw_drill_patch = args=/spec/template/spec/containers/0/args && remove= && add= && for word in $(DRILL_ARGS); do \
+	case $$word in --fault*) remove="{op: remove, path: $$args/-1},";; esac; \
+	add="$$add{op: add, path: $$args/-, value: '$$(printf %s "$$word" | sed "s/'/''/g")'},"; done && \
+	patch="[$$remove $$add {op: move, from: /metadata/name, path: /metadata/generateName}]"
+pgw_drill_job = $(pgw_drill_patch) && \
+	job=$$($(pgw_kubectl) create job "$$cronjob-" --from="cronjob/$$cronjob" --dry-run=client --output=json | \
+		$(pgw_kubectl) patch --local --filename=- --type=json --patch="$$patch" --output=json | \
+		$(pgw_kubectl) create --filename=- --output=name) || exit; \
+	trap "$(pgw_kubectl) delete $$job >&2; exit 130" INT TERM; \
+	echo "waiting for $$job; Ctrl-C stops it" >&2; \
+	state=; until echo "$$state" | grep -qwE 'Complete|Failed'; do \
+		sleep 2; state=$$($(call pgw_get,$$job,.status.conditions[*].type)) || exit; done; \
+	$(pgw_kubectl) logs "$$job" --container=ctl && echo "$$state" | grep -qw Complete
+pgw_drill_exec = $(pgw_web) && peers=$$($(pgw_peers)) && \
 	endpoints=$$(echo "$$peers" | sed "s|\([^,:]*\):[0-9]*|$$scheme://\1:9091$$prefix|g") && \
 	$(pgw_run) drill --endpoint "$$endpoints" $(DRILL_ARGS)
+
+pushgateway-drill: ## run a drill: real faults with the chart's drill.enabled, or else a leadership transfer; takes DRILL_ARGS
+	@$(pgw_announce)
+	@$(pgw_find_drill) && if [ -n "$$cronjob" ]; then $(pgw_drill_job); else $(pgw_drill_exec); fi

@@ -11,6 +11,7 @@ import backups
 import cluster_label
 import community
 import dead_pods
+import drills
 import extra_args
 import helm3
 import job_limits
@@ -51,6 +52,7 @@ MODULES = (
     objects,
     tools,
     backups,
+    drills,
     security,
     network,
     platforms,

@@ -36,6 +36,12 @@ If the flags are absent or hidden in an @FILE or a $(VARIABLE), it is what prece
 {{- printf "%s.%s.svc:%v" (include "pushgateway.fullname" .) (include "pushgateway.namespace" .) $port }}
 {{- end }}
 
+{{- /* The URL of the Service, for a tool in its namespace. */}}
+{{- define "pushgateway.serviceEndpoint" -}}
+{{- $port := include "pushgateway.serviceAddress" . | splitList ":" | last }}
+{{- printf "%s://%s:%s%s" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) $port (include "pushgateway.routePrefix" .) }}
+{{- end }}
+
 {{- /* The pods' names, separated by commas; each with `before` and `after`. */}}
 {{- define "pushgateway.replicas" -}}
 {{- $names := list }}

@@ -40,20 +40,20 @@ A pod that has one claim as two volumes does not start.
 {{ include "pushgateway.namespace" . }}/{{ include "pushgateway.fullname" . }}
 {{- end }}
 
-{{- /* backup.maxAgeHours, or an hour more than the day, week, month or year in which the schedule repeats. */}}
-{{- define "pushgateway.backupMaxAgeHours" -}}
-{{- $schedule := regexReplaceAll `\s+` (trim .Values.backup.schedule) " " | replace "?" "*" }}
+{{- /* For `backup` or `drill`: its maxAgeHours, or an hour more than the day, week, month or year in which the schedule repeats. */}}
+{{- define "pushgateway.maxAgeHours" -}}
+{{- $schedule := regexReplaceAll `\s+` (trim .schedule) " " | replace "?" "*" }}
 {{- $days := 366 }}
 {{- if regexMatch `\* \* \*$|@(hourly|daily|midnight|every)` $schedule }}{{ $days = 1 }}
 {{- else if regexMatch `\* \* \S+$|@weekly` $schedule }}{{ $days = 7 }}
 {{- else if regexMatch `\* \S+$|@monthly` $schedule }}{{ $days = 31 }}
 {{- end }}
-{{- .Values.backup.maxAgeHours | default (mul $days 24 | add1) | int }}
+{{- .maxAgeHours | default (mul $days 24 | add1) | int }}
 {{- end }}
 
 {{- /* files/backup-alerts.yml, for this release and its schedule. */}}
 {{- define "pushgateway.backupAlerts" -}}
-{{- $hours := include "pushgateway.backupMaxAgeHours" . }}
+{{- $hours := include "pushgateway.maxAgeHours" .Values.backup }}
 {{- $rules := .Files.Get "files/backup-alerts.yml" | replace "> 25 " (printf "> %s " $hours) | replace "for: 25h" (printf "for: %sh" $hours) }}
 {{- replace `backup!=""` (printf "backup=%q" (include "pushgateway.backupName" .)) $rules }}
 {{- end }}

@@ -43,12 +43,12 @@ tolerations:
 {{- end }}
 {{- end }}
 
-{{- /* A container that runs `quorumgate ctl`: its `name`, `args`, and optionally `env`, `mounts` and `resources`. */}}
+{{- /* A container that runs `quorumgate ctl`, or another `tool`: its `name`, `args`, and optionally `env`, `mounts` and `resources`. */}}
 {{- define "pushgateway.ctl" -}}
 name: {{ .name }}
 {{ include "pushgateway.container" .root }}
 args:
-  {{- concat (list "ctl") .args | toYaml | nindent 2 }}
+  {{- concat (list (.tool | default "ctl")) .args | toYaml | nindent 2 }}
 {{- with .env }}
 env:
   {{- toYaml . | nindent 2 }}

@@ -29,8 +29,10 @@ tlsConfig:
 {{- /* The query parameters that all shards have in common, as a map. */}}
 {{- define "pushgateway.scrapeParams" -}}
 {{- with .Values.serviceMonitor.match }}
-{{- /* The backup alerts need this group. */}}
-match[]: {{ $.Values.backup.enabled | empty | ternary . (append . `{job="quorumgate_backup"}`) | toJson }}
+{{- /* The alerts need the results of backups and drills. */}}
+{{- $match := $.Values.backup.enabled | empty | ternary . (append . `{job="quorumgate_backup"}`) }}
+{{- if ($.Values.drill).enabled }}{{ $match = append $match `{job="quorumgate_drill",run=""}` }}{{ end }}
+match[]: {{ toJson $match }}
 {{- end }}
 {{- if gt (int .Values.serviceMonitor.shards) 1 }}
 shards: [{{ quote .Values.serviceMonitor.shards }}]

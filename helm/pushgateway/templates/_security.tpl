@@ -105,6 +105,9 @@ cluster.tls.allowed-name: {{ quote . }}
 - --audit.required
 {{- end }}
 {{- end }}
+{{- if (.Values.drill).enabled }}
+- --cluster.enable-faults
+{{- end }}
 {{- if (.Values.staleReads).enabled }}
 - --read.consistency=stale
 - --read.max-staleness={{ .Values.staleReads.maxStaleness | default "1h" }}

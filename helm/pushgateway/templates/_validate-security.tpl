@@ -26,12 +26,12 @@
 {{- end }}
 {{- $running := (lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .)).spec | default dict }}
 {{- $resizes := and .Values.resizeHook.enabled $running.replicas (ne (int $running.replicas) (int .Values.replicaCount)) }}
-{{- $jobs := or .Values.backup.enabled (.Values.cleanup).enabled }}
+{{- $jobs := or .Values.backup.enabled (.Values.cleanup).enabled (.Values.drill).enabled }}
 {{- if and $security.lockedOut (not $security.mayPass) (or $resizes $jobs) }}
 {{- if (include "pushgateway.listener" . | fromJson).loopback }}
-{{- fail "\n\nextraArgs: backups, cleanup and scaling need to reach the replicas, which listen on a loopback address only. Add a second --web.listen-address, on a port that networkPolicy keeps closed to other pods.\n" }}
+{{- fail "\n\nextraArgs: drills, backups, cleanup and scaling need to reach the replicas, which listen on a loopback address only. Add a second --web.listen-address, on a port that networkPolicy keeps closed to other pods.\n" }}
 {{- end }}
-{{- fail "\n\ntools.existingSecret: backups, cleanup and scaling need credentials, and the chart cannot add them to your own configuration file. Name a Secret with a password or a token, or set tools.anonymous if the file requires neither.\n" }}
+{{- fail "\n\ntools.existingSecret: drills, backups, cleanup and scaling need credentials, and the chart cannot add them to your own configuration file. Name a Secret with a password or a token, or set tools.anonymous if the file requires neither.\n" }}
 {{- end }}
 {{- /* An operator who sets these flags directly is responsible for the order of the steps. */}}
 {{- if and (gt (int $running.replicas) 1) (not (regexMatch `--cluster\.(tls|secret)` (toJson .Values.extraArgs))) }}

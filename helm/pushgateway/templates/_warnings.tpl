@@ -61,6 +61,9 @@
 {{- if and $security.lockedOut (not $security.secrets.tools) (or .Values.backup.enabled (.Values.cleanup).enabled) }}
 - Backups and the clean-up have no credentials, so they fail if your file or proxy requires any. In that case, set tools.existingSecret.
 {{- end }}
+{{- if and $security.lockedOut (not $security.secrets.tools) (.Values.drill).enabled }}
+- Drills have no credentials. If your file or proxy requires any, set tools.existingSecret.
+{{- end }}
 {{- $network := include "pushgateway.network" . | fromJson }}
 {{- if and (or .Values.backup.bucket (.Values.restore).bucket) $network.egress (not $network.extraEgress) }}
 - Egress is restricted. Unless another policy allows connections to the bucket, add it to networkPolicy.extraEgress.

@@ -3,9 +3,7 @@
 {{- if eq $account "default" }}
 {{- fail "\n\nmarkDeadPods: every pod with the default service account would get its permission. Set serviceAccount.create to true, or name another account in serviceAccount.name.\n" }}
 {{- end }}
-{{- if and (regexMatch `^v?0\.[0-4]\b` (toString .Values.image.tag)) (not .Values.image.custom) }}
-{{- fail "\n\nmarkDeadPods: this needs image 0.5.0 or later. If image.tag is your own version number, set image.custom to true.\n" }}
-{{- end }}
+{{- include "pushgateway.refuseOldImage" (dict "root" . "key" "markDeadPods") }}
 {{- if not (include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexMatch `^((0\.0\.0\.0|\[::\])?:\d+)?$`) }}
 {{- fail "\n\nmarkDeadPods: the sidecars need the internal listener on all addresses. Remove --web.internal-listen-address from extraArgs, and set internalListener.port.\n" }}
 {{- end }}

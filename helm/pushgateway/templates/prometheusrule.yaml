@@ -3,6 +3,10 @@
 {{- $groups := (.Files.Get "files/alerts.yml" | fromYaml).groups }}
 {{- if ($values.batchJobs).enabled }}
 {{- $groups = concat $groups (.Files.Get "files/batch-job-alerts.yml" | fromYaml).groups }}
+{{- else if (.Values.drill).enabled }}
+{{- /* Only the first rule, BatchJobFailure, and only for the drill. */}}
+{{- $group := first (.Files.Get "files/batch-job-alerts.yml" | replace `job!=""` `job="quorumgate_drill"` | fromYaml).groups }}
+{{- $groups = append $groups (set $group "rules" (slice $group.rules 0 1)) }}
 {{- end }}
 {{- $backups := (include "pushgateway.backupAlerts" . | fromYaml).groups }}
 {{- include "pushgateway.refuseAlerts" (dict "root" . "groups" (concat $groups $backups)) }}

@@ -23,6 +23,7 @@ def script(container: "Container", program: str, image_path: str) -> str:
         f"for path in {files}; do mkdir -p .$path; mount --bind -o ro $path .$path; done",
         "for path in null zero full random urandom; do touch dev/$path; mount --bind /dev/$path dev/$path; done",
         "mount -t proc proc proc",
+        "mkdir dev/shm; mount -t tmpfs tmpfs dev/shm",
         "cp /etc/passwd /etc/group /etc/nsswitch.conf etc",
         f"cp {pod.directory}/resolv.conf {pod.directory}/hosts etc",
     ]

@@ -7,6 +7,7 @@ from stories import (
     bucket,
     dead_node,
     dead_pods,
+    drills,
     identity,
     losses,
     memory,
@@ -50,6 +51,8 @@ SHARED: dict[str, Callable[[Gate, Load], str]] = {
 STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
     "dead-node": dead_node.marked,
     "dead-node-default": dead_node.unmarked,
+    "drill": drills.manual,
+    "drill-secured": drills.secured,
     "wrong-image": upgrades.wrong_image,
     "upgrade-and-back": upgrades.upgrade_and_back,
     "upgrade-one-down": upgrades.upgrade_one_down,

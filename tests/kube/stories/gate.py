@@ -86,8 +86,9 @@ class Gate:
         self._api = Api(HERE, 6443, token)
 
     def sibling(self, namespace: str) -> "Gate":
-        """Creates a namespace, and returns the release of the same name in it, which is not installed yet."""
-        run("kubectl", "create", "namespace", namespace)
+        """Creates a namespace if needed, and returns the release of the same name in it, which is not installed yet."""
+        if not run("kubectl", "get", "namespace", namespace, "--ignore-not-found"):
+            run("kubectl", "create", "namespace", namespace)
         return Gate(self.chart, self.program, namespace)
 
     def kubectl(self, *words: str) -> str:

@@ -9,9 +9,7 @@ metadata:
 spec:
   {{- $endpoints := include "pushgateway.endpoints" . }}
   {{- if include "pushgateway.servesDirectly" . }}
-  {{- $port := include "pushgateway.serviceAddress" . | splitList ":" | last }}
-  {{- $service := printf "%s://%s:%s" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) $port }}
-  {{- $endpoints = printf "%s%s,%s" $service (include "pushgateway.routePrefix" .) $endpoints }}
+  {{- $endpoints = printf "%s,%s" (include "pushgateway.serviceEndpoint" .) $endpoints }}
   {{- end }}
   {{- $args := list "check" "--endpoint" $endpoints }}
   {{- $security := include "pushgateway.security" . | fromJson }}
