@@ -26,9 +26,11 @@ use crate::telemetry::trace::Span;
 
 use super::error::MembershipError::{self, Permanent, Retryable, Unconfirmed};
 use super::error::error_from_pb;
-use super::faults::FaultHook;
 use super::transfer::{Cause, LeaderTransfer};
 use crate::quorum::slots::Policy;
+
+/// Makes the process silent for this time, or else makes it exit.
+pub(crate) type FaultHook = fn(Option<Duration>);
 
 /// How long one change may take to be committed.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);

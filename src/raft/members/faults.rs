@@ -13,9 +13,6 @@ use crate::quorum::Quorum;
 use crate::raft::transport::Lane;
 use crate::raft::types::{Metrics, name_of};
 
-/// Makes the process silent for this time, or else makes it exit.
-pub(crate) type FaultHook = fn(Option<Duration>);
-
 /// The time for the response to reach the caller, possibly through the replica that is about to fail.
 const DELAY: Duration = Duration::from_millis(250);
 

@@ -6,7 +6,7 @@
 pub(super) mod autopilot;
 pub(super) mod changes;
 pub(super) mod error;
-pub(super) mod faults;
+mod faults;
 mod joins;
 pub(super) mod lag;
 pub(super) mod step_down;
