@@ -19,7 +19,7 @@ const EXAMPLES: &[&str] = &[
     "quorumgate drill --endpoint gate-1:9091,gate-2:9091,gate-3:9091",
     "quorumgate drill --endpoint http://gate:9091 --fault manual --wait 5m",
     "quorumgate drill --local 3 --fault all --json drill.json --max-gap 1s",
-    "quorumgate drill --endpoint http://gate:9091 --fault kill,stop --max-failed 25%",
+    "quorumgate drill --endpoint gate:9091 --fault kill,stop --max-failed 25%",
 ];
 
 const EXIT_CODES: &[(u8, &str)] = &[

@@ -82,26 +82,25 @@ fn a_command_that_hangs_is_killed_with_its_children_and_healed() {
 #[cfg(feature = "trials")]
 #[ignore = "slow"]
 fn the_bugs_of_trials_that_lose_pushes_or_serve_stale_scrapes_fail_a_drill() {
-    for (bug, finding) in [("ack-before-fsync", "are missing"), ("local-read", "were stale")] {
+    for (bug, names, finding) in
+        [("ack-before-fsync", &THREE[..1], "are missing"), ("local-read", THREE, "were stale")]
+    {
         // A slow disk makes both bugs likely.
-        let env = [("QUORUMGATE_BUG", bug), ("FAILPOINTS", "log-append-before=sleep(100)")];
-        let cluster = Cluster::new(THREE, RELAXED_TIMEOUTS).with_env(&env);
-        let mut cluster = cluster.bootstrap();
+        let env = [("QUORUMGATE_BUG", bug), ("FAILPOINTS", "log-append-before=sleep(500)")];
+        let mut cluster = Cluster::new(names, RELAXED_TIMEOUTS).with_env(&env).bootstrap();
+        let at: Vec<_> = names.iter().map(|it| cluster.web_address(it)).collect();
         let drill = RunningDrill::new(&[
-            &endpoints(&cluster),
+            &format!("--endpoint={}", at.join(",")),
             "--fault=manual",
-            "--rate=200",
-            "--scrapes=10",
+            "--scrapes=30",
+            "--duration=10s",
         ]);
         drill.wait_for_log("a replica now");
-        assert!(signal(
-            "STOP",
-            &THREE.iter().map(|it| cluster.server(it).pid()).collect::<Vec<_>>()
-        ));
-        for name in THREE {
-            cluster.kill(name);
-            cluster.start(name);
-        }
+        // The drill's pushes of this batch are acknowledged by then, but not yet written.
+        cluster.push("g1", "job/a", "a 1\n");
+        std::thread::sleep(std::time::Duration::from_millis(150));
+        cluster.kill("g1");
+        cluster.start("g1");
         let text = all_output(&drill.wait());
         assert!(text.contains(finding), "{bug}: {text}");
     }
