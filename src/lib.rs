@@ -50,13 +50,16 @@ pub use compat::{cli, config};
 #[deprecated(note = "use `harness::bench`")]
 pub use harness::bench;
 #[cfg(fuzzing)]
+#[doc(hidden)]
 #[deprecated(note = "use `harness::fuzzing`")]
 pub use harness::fuzzing;
 #[doc(hidden)]
 #[deprecated(note = "use `instrument::fault_injection`")]
 pub use instrument::fault_injection as trials;
+#[doc(hidden)]
 #[deprecated(note = "use the module of this name in `os`")]
 pub use os::{service_manager, signals, terminal};
+#[doc(hidden)]
 #[deprecated(note = "use `time::clock`")]
 pub use time::clock;
 

@@ -36,7 +36,7 @@ pub(crate) fn key(group: usize) -> GroupingKey {
 /// A push to `group`, whose values depend on `version`.
 pub(crate) fn push(body: &Body, group: usize, version: usize) -> Change {
     let families = parse_text(&body.text(group, version), &parse_rules()).unwrap();
-    prepare_push(key(group), PushMode::Replace, families, &push_rules())
+    prepare_push(key(group), PushMode::Replace, families, &push_rules()).packed()
 }
 
 impl State {

@@ -38,6 +38,7 @@ pub(crate) use rules::ParseOptions;
 pub use rules::{ParseError, ParseRules};
 pub use text::parse::parse_text;
 
+#[doc(hidden)]
 #[deprecated(note = "a former name")]
 pub use self::{ParsedBody as Understood, ReserveMemory as Room, parse_lenient as understand};
 

@@ -16,12 +16,12 @@
 //! This module must never read a clock, a random number, a file or the environment, block, log, or
 //! let hash map order affect anything that replicas must agree on.
 //!
-//! Data flow: `sanitize` turns a parsed push into a [`Change`] on the receiving replica;
-//! [`GroupStore::apply`] applies [`Batch`]es of changes; [`GroupStore::view`] serves reads;
+//! Data flow: `sanitize` turns a parsed push into a `change::Change` on the receiving replica;
+//! `GroupStore::apply_entry` applies batches of changes; [`GroupStore::view`] serves reads;
 //! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] save and load the state.
 
 mod apply;
-mod change;
+pub(crate) mod change;
 mod check;
 mod chunked;
 mod combine;
@@ -29,7 +29,7 @@ mod model;
 mod render;
 mod render_cache;
 mod restore;
-mod sanitize;
+pub(crate) mod sanitize;
 mod select;
 mod state;
 
@@ -40,8 +40,8 @@ pub(crate) use apply::forecast::{Forecast, Update};
 pub use apply::rekey::Rekeyed;
 pub use change::JobLimits;
 pub use change::{
-    AddLimits, AddMode, Addition, Batch, BatchHeader, Change, DecodeError, Deletion, Import,
-    Mutation, PushMode, PushedFamily, StateLimits,
+    AddLimits, AddMode, Addition, BatchHeader, DecodeError, Deletion, PushMode, PushedFamily,
+    StateLimits,
 };
 pub(crate) use change::{JobLimit, JobQuota, Source, Sources, WriterLimits};
 pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
@@ -61,15 +61,19 @@ pub use render::body::Exposition;
 pub(crate) use render::body::Sink;
 pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};
-pub use sanitize::{
-    AddOptions, PackedBody, PushRules, drop_repeated_bounds, is_valid_key, pack_body,
-    packed_addition, prepare_addition, prepare_push,
-};
+pub use sanitize::{AddOptions, PushRules, drop_repeated_bounds, is_valid_key};
 pub(crate) use sanitize::{ParsedPush, find_alterations, is_run_result};
 pub use select::{Selection, Selector};
 pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
 pub(crate) use state::{EntryReport, Removal, RemovalCause, Subset};
 
+// The product uses the items of these names in `change` and `sanitize`.
+pub use crate::compat::change::{Batch, Change, Import, Mutation};
+pub use crate::compat::prepare::{
+    PackedBody, pack_body, packed_addition, prepare_addition, prepare_push,
+};
+
+#[doc(hidden)]
 #[deprecated(note = "a former name")]
 pub use self::{
     BatchHeader as Terms, RemovedGroups as Swept, RemovedKeys as Gone, RenderOptions as Wish,

@@ -16,10 +16,11 @@ use crate::exposition::wire::take_delimited;
 use crate::exposition::{
     ParseOptions, ParseRules, parse_body, parse_lenient, parse_protobuf, parse_push, parse_text,
 };
+use crate::group::change::{Batch, Change, Mutation};
+use crate::group::sanitize::{prepare_addition, prepare_push};
 use crate::group::{
-    AddLimits, AddMode, AddOptions, Batch, Change, Deletion, Group, GroupStore, GroupingKey,
-    Mutation, Outcome, PushMode, PushRules, RequestId, Restore, Selection, Selector, StateLimits,
-    View, prepare_addition, prepare_push,
+    AddLimits, AddMode, AddOptions, Deletion, Group, GroupStore, GroupingKey, Outcome, PushMode,
+    PushRules, RequestId, Restore, Selection, Selector, StateLimits, View,
 };
 use crate::http::fuzzing::populated_store;
 use crate::instrument::peak_memory::measure;
@@ -216,7 +217,7 @@ fn apply(
     let batch = Batch::new(NOW, StateLimits::default(), mutations);
     let decoded = Batch::decode(batch.encode());
     assert_eq!(decoded.as_ref(), Ok(&batch), "the entry changed in encoding");
-    store.apply(store.view().applied_index() + 1, &batch)
+    store.apply_entry(store.view().applied_index() + 1, &batch)
 }
 
 const UTF8_TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };

@@ -1,7 +1,8 @@
 //! Translates any bytes as an OTLP request, and checks the invariants of the translation.
 
 use crate::exposition::ParseRules;
-use crate::group::{AddLimits, BatchFormat, Change, PushRules, WriterLimits};
+use crate::group::change::Change;
+use crate::group::{AddLimits, BatchFormat, PushRules, WriterLimits};
 use crate::instrument::peak_memory::measure;
 use crate::otlp::{Encoding, GroupBy, Options, translate};
 use crate::time::clock::UnixNanos;

@@ -13,8 +13,10 @@ use super::response::metric_json::AllGroups;
 use super::routes;
 use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::{ParseRules, parse_text};
-use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
-use crate::group::{GroupStore, PushRules, prepare_push};
+use crate::group::change::{Batch, Mutation};
+use crate::group::sanitize::prepare_push;
+use crate::group::{GroupStore, PushRules};
+use crate::group::{GroupingKey, PushMode, RequestId, StateLimits, View};
 use crate::instrument::peak_memory::measure;
 use crate::settings::Settings;
 use crate::time::clock::UnixNanos;
@@ -89,7 +91,7 @@ pub(crate) fn populated_store(hash_key: [u8; 16]) -> GroupStore {
         Mutation { id: RequestId([id; 16]), change }
     });
     let mut store = GroupStore::new(hash_key);
-    store.apply(1, &Batch::new(UnixNanos(0), StateLimits::default(), mutations.into()));
+    store.apply_entry(1, &Batch::new(UnixNanos(0), StateLimits::default(), mutations.into()));
     assert_eq!(store.view().series_count(), 11, "all pushes are stored");
     store
 }
@@ -100,7 +102,7 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation { id: RequestId([0; 16]), change }];
-    store.apply(2, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
+    store.apply_entry(2, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let view = store.view();
     for (path, group) in web_ui::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
         let path = format!("/{path}");

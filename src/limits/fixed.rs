@@ -255,9 +255,11 @@ pub(crate) const CLIENT_WARNINGS_PER_ADDRESS: usize = 30;
 /// The share that one job at one address may cause.
 pub(crate) const CLIENT_WARNINGS_PER_JOB: usize = 10;
 /// The former burst of failed client TLS handshakes that was logged.
+#[doc(hidden)]
 #[deprecated(note = "unused: failed handshakes have the quotas of all warnings about clients")]
 pub const HANDSHAKE_WARNINGS_MAX: u32 = 20;
 /// The former interval between logged handshakes after that burst.
+#[doc(hidden)]
 #[deprecated(note = "unused: failed handshakes have the quotas of all warnings about clients")]
 pub const HANDSHAKE_WARNING_INTERVAL: Duration = Duration::from_secs(3);
 /// Bytes that `push` and `run` read for one push: the default of `--limits.body-bytes`.

@@ -28,7 +28,8 @@ mod series;
 mod values;
 
 use crate::exposition::{ParseError, ParseRules, ReserveMemory};
-use crate::group::{AddLimits, BatchFormat, Change, GroupingKey, WriterLimits};
+use crate::group::change::Change;
+use crate::group::{AddLimits, BatchFormat, GroupingKey, WriterLimits};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 

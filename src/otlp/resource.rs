@@ -17,7 +17,8 @@ use super::values::{Header, recorded_points};
 use super::{Options, Resource};
 use crate::exposition::ParseError;
 use crate::exposition::name::bound_label;
-use crate::group::{BatchFormat, Change, GroupingKey, PushRules, Rule};
+use crate::group::change::Change;
+use crate::group::{BatchFormat, GroupingKey, PushRules, Rule};
 use crate::limits::WRITER_START_AHEAD_MAX;
 use crate::pb::client::MetricType;
 

@@ -12,13 +12,18 @@ use prost::Message as _;
 use prost::encoding::encode_varint;
 
 use crate::exposition::{ParseRules, parse_protobuf};
+use crate::group::change::Change;
+use crate::group::sanitize::prepare_push;
 use crate::group::{
-    Change, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, drop_repeated_bounds,
-    is_valid_key, prepare_push,
+    GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, drop_repeated_bounds,
+    is_valid_key,
 };
 use crate::pb::client::{Gauge, MetricFamily};
 use crate::time::clock::UnixNanos;
 
+pub use crate::compat::prepare::{FileContents, read};
+
+#[doc(hidden)]
 #[deprecated(note = "a former name")]
 pub use self::{CorruptFile as Damaged, FileContents as Past};
 
@@ -37,11 +42,11 @@ pub struct CorruptFile {
 
 /// The contents of a persistence file, as changes that recreate them.
 #[derive(Debug, Clone, Default)]
-pub struct FileContents {
+pub(crate) struct Contents {
     /// The changes with their times, oldest first.
-    pub changes: Vec<(UnixNanos, Change)>,
+    pub(crate) changes: Vec<(UnixNanos, Change)>,
     /// Descriptions of the groups and families that cannot be migrated, with the reasons.
-    pub left_out: Vec<String>,
+    pub(crate) left_out: Vec<String>,
 }
 
 /// Whether `head` is the start of a Pushgateway persistence file.
@@ -51,8 +56,8 @@ pub fn is_persistence_file(head: &[u8]) -> bool {
 }
 
 /// Parses a complete persistence file.
-pub fn read(file: &[u8], rules: &PushRules<'_>) -> Result<FileContents, CorruptFile> {
-    let mut contents = FileContents::default();
+pub(crate) fn parse(file: &[u8], rules: &PushRules<'_>) -> Result<Contents, CorruptFile> {
+    let mut contents = Contents::default();
     for group in gob::groups(file)? {
         match decode_key(&group) {
             Ok(key) => contents.add_group(&key, &group, rules)?,
@@ -72,7 +77,7 @@ fn decode_key(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
     if is_valid { Ok(key) } else { Err(format!("the group {key:?}: its label names are invalid")) }
 }
 
-impl FileContents {
+impl Contents {
     /// Adds the changes that recreate a group: one push per family, so that an invalid family does not
     /// affect the others, and the last successful and failed pushes.
     fn add_group(

@@ -8,7 +8,8 @@ const RULES: PushRules<'_> = PushRules { labels_max: usize::MAX, own: &[] };
 /// Summarizes a change, e.g. `j a,b` for a push of two families, and `j -` for a failed one.
 fn summary(change: &Change) -> String {
     match change {
-        Change::Push { key, families, .. } => {
+        Change::Push(push) => {
+            let (key, families) = (&push.key, push.unpack());
             let names: Vec<&str> = families.iter().map(|family| &*family.name).collect();
             format!("{} {}", key.job(), names.join(","))
         }
@@ -32,7 +33,7 @@ fn first_of_duplicate_quantiles_or_buckets_is_kept() {
 #[test]
 fn a_pushgateway_file_is_read() {
     assert!(is_persistence_file(FILE));
-    let contents = read(FILE, &RULES).unwrap();
+    let contents = parse(FILE, &RULES).unwrap();
     assert_eq!(contents.left_out, Vec::<String>::new());
     let mut changes: Vec<String> =
         contents.changes.iter().map(|(_, change)| summary(change)).collect();
@@ -61,16 +62,14 @@ fn a_pushgateway_file_is_read() {
     // Exactly the time that the Pushgateway's API reported.
     assert_eq!(at.clone().nth(4), Some(1_797_487_643_960_526_027));
     assert!(at.is_sorted());
-    let Some((_, Change::Push { key, .. })) = contents.changes.last() else {
-        panic!("{contents:?}")
-    };
+    let key = contents.changes.last().unwrap().1.key().unwrap();
     let labels: Vec<_> = key.labels().collect();
     assert_eq!(labels, [("job", "utf8"), ("x", "é/ "), ("y", "")]);
 }
 
 #[test]
 fn corruption_is_reported_with_its_offset() {
-    let error = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
+    let error = |file: &[u8]| parse(file, &RULES).unwrap_err().to_string();
     let prefix = "corrupt or not a Pushgateway persistence file: ";
     assert_eq!(error(b""), format!("{prefix}unexpected end of file at byte 0"));
     assert_eq!(error(&FILE[..2000]), format!("{prefix}unexpected end of file at byte 1467"));
@@ -80,7 +79,7 @@ fn corruption_is_reported_with_its_offset() {
 /// After a power loss, a file keeps its length but has zeros where writes were lost.
 #[test]
 fn partially_written_files_are_rejected() {
-    let error = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
+    let error = |file: &[u8]| parse(file, &RULES).unwrap_err().to_string();
     let prefix = "corrupt or not a Pushgateway persistence file: ";
     let zeros = "zeroed page (typical after a power loss) at byte";
     assert_eq!(error(&[0; 4096]), format!("{prefix}{zeros} 0"));
@@ -96,7 +95,7 @@ fn partially_written_files_are_rejected() {
     for from in (groups - 3..FILE.len() - 20).step_by(3) {
         let mut file = FILE.to_vec();
         file[from..].fill(0);
-        assert!(read(&file, &RULES).is_err(), "zeros from byte {from} on");
+        assert!(parse(&file, &RULES).is_err(), "zeros from byte {from} on");
     }
 }
 
@@ -108,7 +107,7 @@ fn groups_with_invalid_labels_are_skipped() {
         let offset = FILE.windows(found.len()).position(|bytes| bytes == found).unwrap();
         file[offset + at] = 0xfe;
     }
-    let contents = read(&file, &RULES).unwrap();
+    let contents = parse(&file, &RULES).unwrap();
     assert_eq!(contents.left_out, ["a group whose labels are not UTF-8"]);
     assert_eq!(contents.changes.len(), 9);
 }
@@ -124,8 +123,8 @@ proptest! {
         for (at, byte) in changes {
             file[at] = byte;
         }
-        drop(read(&file, &RULES));
-        drop(read(&file[..len], &RULES));
-        drop(read(&noise, &RULES));
+        drop(parse(&file, &RULES));
+        drop(parse(&file[..len], &RULES));
+        drop(parse(&noise, &RULES));
     }
 }

@@ -1,6 +1,6 @@
 //! Which changes end a cluster's provisional state.
 
-use crate::group::Change::{self, AnnounceHashKey, Expire, JobLimits, Upgrade};
+use crate::group::change::Change::{self, AnnounceHashKey, Expire, JobLimits, Upgrade};
 
 /// The job under which `ctl` records successful backups.
 pub(crate) const BACKUP_JOB: &str = "quorumgate_backup";

@@ -22,6 +22,7 @@ pub(crate) use metrics::{Handler, HealthIssue, LimitUse, Metrics, RejectReason, 
 pub use panic::install_panic_hook;
 pub use trace::flush_traces;
 
+#[doc(hidden)]
 #[deprecated(note = "renamed to `flush`")]
 pub use self::flush as settle;
 use crate::pb::client::LabelPair;

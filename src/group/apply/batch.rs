@@ -28,7 +28,7 @@ impl GroupStore {
     /// # Panics
     ///
     /// If `index` is not above the applied index, which means that the Raft layer is broken.
-    pub fn apply(&mut self, index: u64, batch: &Batch) -> Vec<Outcome> {
+    pub(crate) fn apply_entry(&mut self, index: u64, batch: &Batch) -> Vec<Outcome> {
         assert!(
             index > self.totals.applied_index,
             "entry {index} comes after entry {}",
@@ -120,7 +120,8 @@ impl GroupStore {
                 let group = change.key().and_then(|key| self.groups.get(key));
                 // The size of the entry, which is limited above, accounts for what a push replaces in kind.
                 let replaced = (change.encoded_len() / BYTES_PER_COST) as u64;
-                let drops_writers = matches!(change, Change::Delete { .. } | Change::Import(_));
+                let drops_writers =
+                    matches!(change, Change::Delete { .. }) || change.as_import().is_some();
                 let cost = if drops_writers { remove::cost } else { remove::families_cost };
                 sum += group.map_or(0, |group| cost(group).saturating_sub(replaced));
                 sum > CHEAP_COST_MAX

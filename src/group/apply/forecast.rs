@@ -1,8 +1,8 @@
 //! Predicts how much memory a change would take, without applying it.
 
 use super::push::AGGREGATED;
-use super::{overdue, shared};
-use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushedFamily};
+use super::{import, overdue, shared};
+use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushKind};
 use crate::group::check::{Delta, MergeError, Moves, Plan};
 use crate::group::model::footprint::{self, Footprint, Size};
 use crate::group::model::{Group, Outcome, Remarks, StoredFamily};
@@ -51,23 +51,13 @@ impl Forecast {
 impl Change {
     /// The size of what it stores; `None` if it stores nothing.
     pub(crate) fn size(&self) -> Option<Size> {
-        /// A series with the shortest labels has this length.
-        const SERIES_BYTES_MIN: u64 = 32;
-        let unpacked = |families: &[PushedFamily]| {
-            let bytes = self.encoded_len() as u64;
-            let series = bytes / SERIES_BYTES_MIN;
-            Size { families: families.len() as u64, series, packed: bytes, unpacked: bytes }
-        };
         let key = self.key()?;
         let size = match self {
-            Change::PackedPush { families, .. } | Change::SharedPush { families, .. } => {
-                families.size(key)
+            Change::FailedPush { .. } => {
+                let bytes = self.encoded_len() as u64;
+                Size { families: 0, series: bytes / 32, packed: bytes, unpacked: bytes }
             }
-            Change::Addition(addition) => addition.families.size(key),
-            Change::Push { families, .. } => unpacked(families),
-            Change::Import(import) => unpacked(&import.families),
-            Change::FailedPush { .. } => unpacked(&[]),
-            _ => return None,
+            _ => self.families()?.size(key),
         };
         Some(Size { packed: size.packed + key.memory(), ..size })
     }
@@ -141,18 +131,16 @@ impl GroupStore {
             self.check_plan(header, &mut plan, deadlines).map(|()| self.measure(&plan))
         };
         Some(match change {
-            Change::Push { .. } | Change::PackedPush { .. }
-                if group.is_some_and(Group::is_aggregated) =>
-            {
-                Err(Outcome::Rejected(AGGREGATED.to_owned()))
-            }
-            Change::Push { key, mode, .. }
-            | Change::PackedPush { key, mode, .. }
-            | Change::SharedPush { key, mode, .. } => {
-                let families = change.packed_families()?;
-                let families = overdue::add_to_push(families.list()?, gauge.as_ref());
-                let mut plan = self.plan(key, *mode, families, header.at)?;
-                if matches!(change, Change::SharedPush { .. }) {
+            Change::Push(push) if push.kind.is_import() => self
+                .plan_import(header, push, import::overdue_gauge(push).as_ref())
+                .map(|it| self.measure(&it)),
+            Change::Push(push) => {
+                if push.kind == PushKind::Plain && group.is_some_and(Group::is_aggregated) {
+                    return Some(Err(Outcome::Rejected(AGGREGATED.to_owned())));
+                }
+                let families = overdue::add_to_push(push.families.list()?, gauge.as_ref());
+                let mut plan = self.plan(&push.key, push.mode, families, header.at)?;
+                if push.kind != PushKind::Plain {
                     shared::keep_added(&mut plan, &mut Remarks::default());
                 }
                 check(plan)
@@ -170,9 +158,6 @@ impl GroupStore {
                     Err(MergeError::Malformed) => return None,
                 }
             }
-            Change::Import(import) => self
-                .plan_import(header, import, &import.stored_families())
-                .map(|it| self.measure(&it)),
             Change::FailedPush { reason, .. } => Err(Outcome::Rejected(reason.clone())),
             _ => return None,
         })

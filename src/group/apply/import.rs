@@ -4,36 +4,31 @@
 //! and records no failure on the group when it is rejected.
 
 use crate::group::apply::{overdue, push::malformed};
-use crate::group::change::{BatchHeader, Change, Import, Mutation, PushMode, StateLimits, pack};
+use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, PushMode, StateLimits};
 use crate::group::check::Plan;
 use crate::group::model::{
-    BatchFormat, Deadlines, GROUP_EXISTS, GroupGauge, Outcome, PackedFamilies, RequestId,
-    encode_time,
+    BatchFormat, Deadlines, GROUP_EXISTS, GroupGauge, Outcome, RequestId, encode_time,
 };
 use crate::group::state::GroupStore;
 
-/// The imported families unless they are malformed, and `push_overdue` if the group expects pushes.
-type ImportedFamilies = (Option<PackedFamilies>, Option<GroupGauge>);
-
-impl Import {
-    pub(super) fn stored_families(&self) -> ImportedFamilies {
-        let expected = self.schedule.expect_every.filter(|every| !every.is_zero());
-        (pack(&self.key, &self.families), expected.map(|_| overdue::gauge(false)))
-    }
+/// `push_overdue`, if the imported group expects pushes.
+pub(super) fn overdue_gauge(import: &Push) -> Option<GroupGauge> {
+    import.schedule.expect_every.filter(|every| !every.is_zero()).map(|_| overdue::gauge(false))
 }
 
 impl GroupStore {
-    pub(super) fn import(&mut self, header: BatchHeader, import: &Import) -> Outcome {
-        let families = import.stored_families();
-        match self.plan_import(header, import, &families) {
+    pub(super) fn import(&mut self, header: BatchHeader, import: &Push) -> Outcome {
+        let gauge = overdue_gauge(import);
+        match self.plan_import(header, import, gauge.as_ref()) {
             Ok(plan) => {
+                let aggregated = matches!(import.kind, PushKind::Import { aggregated: true, .. });
                 let now = header.agreed_at.unwrap_or(header.at);
                 let deadlines = Deadlines::default().after_success(&import.schedule, now);
                 let writers: Vec<_> =
                     plan.group.iter().flat_map(|it| it.writers()).cloned().collect();
-                self.store_push(plan, header.at, deadlines, import.aggregated);
+                self.store_push(plan, header.at, deadlines, aggregated);
                 // The imported totals may include what any running writer has pushed.
-                if header.format >= BatchFormat::V5 && (import.aggregated || !writers.is_empty()) {
+                if header.format >= BatchFormat::V5 && (aggregated || !writers.is_empty()) {
                     self.forget_writers(&import.key, &writers, now);
                 }
                 Outcome::Applied
@@ -48,20 +43,20 @@ impl GroupStore {
         &self,
         header: BatchHeader,
         id: RequestId,
-        import: &Import,
+        import: &Push,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         if let Some(earlier) = self.recent.find(&self.hashes, id, (0, &[])) {
             return Err(earlier.outcome);
         }
-        let families = import.stored_families();
-        let plan = self.plan_import(header, import, &families)?;
+        let gauge = overdue_gauge(import);
+        let plan = self.plan_import(header, import, gauge.as_ref())?;
         // A push would inherit the expiry settings of the group, or be rejected if that was added to.
         let delete =
             plan.group.filter(|it| it.is_scheduled() || it.is_aggregated()).map(|_| Mutation {
                 id: RequestId(id.0.map(|byte| !byte)),
                 change: Change::Delete { key: import.key.clone() },
             });
-        let push = Mutation { id, change: import.to_push() };
+        let push = Mutation { id, change: Push { kind: PushKind::Plain, ..import.clone() }.into() };
         // The limits have been checked; after the deletion the push would count as growth.
         let header = BatchHeader { limits: StateLimits::default(), ..header };
         Ok((header, delete.into_iter().chain([push]).collect()))
@@ -71,16 +66,17 @@ impl GroupStore {
     pub(super) fn plan_import<'a>(
         &self,
         header: BatchHeader,
-        Import { key, replace, aggregated, .. }: &'a Import,
-        (families, not_overdue): &'a ImportedFamilies,
+        Push { key, families, kind, .. }: &'a Push,
+        not_overdue: Option<&'a GroupGauge>,
     ) -> Result<Plan<'a>, Outcome> {
+        let PushKind::Import { replace, aggregated } = kind else { return Err(malformed()) };
         let group = self.groups.get(key);
         // A group that has had only failed pushes has no data to lose.
         if !replace && group.is_some_and(|group| group.push_time().is_some()) {
             return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
         }
-        let families = families.as_ref().and_then(PackedFamilies::list).ok_or_else(malformed)?;
-        let families = overdue::add_to_push(families, not_overdue.as_ref());
+        let families = families.list().ok_or_else(malformed)?;
+        let families = overdue::add_to_push(families, not_overdue);
         let mut plan =
             self.plan(key, PushMode::Replace, families, header.at).ok_or_else(malformed)?;
         if *aggregated && header.format >= BatchFormat::V5 {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::group::apply::overdue;
 use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added};
-use crate::group::change::{BatchHeader, Change};
+use crate::group::change::{BatchHeader, Push, PushKind};
 use crate::group::model::{
     Deadlines, Group, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Schedule, StoredFamily,
 };
@@ -25,10 +25,10 @@ impl GroupStore {
     pub(super) fn push_late(
         &mut self,
         header: BatchHeader,
-        change: &Change,
+        push: &Push,
         remarks: &mut Remarks,
     ) -> Option<Outcome> {
-        let Change::SharedPush { key, mode, families, delay, age_ms, .. } = change else {
+        let Push { key, mode, families, kind: PushKind::Run { delay, age_ms }, .. } = push else {
             return None;
         };
         let ended = delay
@@ -52,8 +52,7 @@ impl GroupStore {
             }
             return Some(Outcome::Applied);
         }
-        let schedule = change.schedule().copied().unwrap_or_default();
-        let deadlines = deadlines(group, &schedule, ended, has_run_since, header);
+        let deadlines = deadlines(group, &push.schedule, ended, has_run_since, header);
         let gauge = deadlines.expected.map(|it| overdue::gauge(it.overdue));
         let mut plan =
             self.plan(key, *mode, overdue::add_to_push(families, gauge.as_ref()), ended)?;

@@ -2,7 +2,7 @@
 
 use crate::group::apply::usage::truncate_reason;
 use crate::group::apply::{late, overdue, shared};
-use crate::group::change::{BatchHeader, Change, Mutation, PushMode};
+use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, PushMode};
 use crate::group::check::{Checker, Growth, Plan};
 use crate::group::model::{
     BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, Remarks, Schedule,
@@ -32,19 +32,12 @@ impl GroupStore {
     ) -> Outcome {
         let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
-            Change::SharedPush { delay: Some(_), .. } => {
-                self.push_late(header, change, remarks).unwrap_or_else(malformed)
-            }
-            Change::Push { key, mode, .. }
-            | Change::PackedPush { key, mode, .. }
-            | Change::SharedPush { key, mode, .. } => {
-                self.push(header, key, *mode, change, remarks).unwrap_or_else(malformed)
-            }
+            Change::Push(push) if push.kind.is_import() => self.import(header, push),
+            Change::Push(push) => self.push(header, push, remarks).unwrap_or_else(malformed),
             Change::FailedPush { key, reason, .. } => {
                 self.record_failure(header, key, schedule, reason.clone())
             }
             Change::Addition(addition) => self.add(header, addition, remarks),
-            Change::Import(import) => self.import(header, import),
             Change::Delete { key } => {
                 self.remove(self.groups.get(key).into_iter().cloned().collect());
                 Outcome::Applied
@@ -62,15 +55,14 @@ impl GroupStore {
     }
 
     /// Returns why a push would fail the consistency check at `at`, without applying it.
-    pub fn rejection_reason(&self, at: UnixNanos, change: &Change) -> Option<String> {
-        let (Change::Push { key, mode, .. } | Change::PackedPush { key, mode, .. }) = change else {
-            return None;
-        };
+    pub(crate) fn check_push(&self, at: UnixNanos, change: &Change) -> Option<String> {
+        let Change::Push(push) = change else { return None };
+        let Push { key, mode, families, kind: PushKind::Plain, .. } = &**push else { return None };
         if self.groups.get(key).is_some_and(|group| group.is_aggregated()) {
             return Some(AGGREGATED.to_owned());
         }
-        let checked = change.packed_families().and_then(|families| {
-            let families = families.list()?.into_iter().map(|family| (family, at));
+        let checked = families.list().and_then(|families| {
+            let families = families.into_iter().map(|family| (family, at));
             Some(
                 self.checker(BatchFormat::NEWEST)
                     .check(&Plan::new(self, key, *mode, families)?, at),
@@ -80,18 +72,11 @@ impl GroupStore {
     }
 
     /// Applies a push; `None` if it is malformed.
-    fn push(
-        &mut self,
-        header: BatchHeader,
-        key: &GroupingKey,
-        mode: PushMode,
-        change: &Change,
-        remarks: &mut Remarks,
-    ) -> Option<Outcome> {
-        let schedule = &change.schedule().copied().unwrap_or_default();
-        let families = change.packed_families()?;
-        let (is_shared, age_ms) = match *change {
-            Change::SharedPush { age_ms: ms, .. } if header.format >= BatchFormat::V5 => (true, ms),
+    fn push(&mut self, header: BatchHeader, push: &Push, remarks: &mut Remarks) -> Option<Outcome> {
+        let Push { key, mode, families, schedule, .. } = push;
+        let (is_shared, age_ms) = match push.kind {
+            PushKind::Run { delay: Some(_), .. } => return self.push_late(header, push, remarks),
+            PushKind::Run { age_ms, .. } if header.format >= BatchFormat::V5 => (true, age_ms),
             _ => (false, 0),
         };
         let group = self.groups.get(key);
@@ -100,7 +85,7 @@ impl GroupStore {
         let is_overtaken = last_run.is_some_and(|it| late::has_overtaken(it, header.at, age_ms));
         let at = match (is_overtaken, mode) {
             (false, _) => late::end_by_age(header.at, age_ms),
-            (true, PushMode::Replace) => return self.push_late(header, change, remarks),
+            (true, PushMode::Replace) => return self.push_late(header, push, remarks),
             // A failure is always stored: an age omits the time in transit, so the order is uncertain.
             (true, PushMode::Merge) => header.at,
         };
@@ -113,7 +98,7 @@ impl GroupStore {
         let deadlines = before.after_success(schedule, header.agreed_at.unwrap_or(header.at));
         let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
         let families = overdue::add_to_push(families.list()?, not_overdue.as_ref());
-        let mut plan = self.plan(key, mode, families, at)?;
+        let mut plan = self.plan(key, *mode, families, at)?;
         if is_shared {
             shared::keep_added(&mut plan, remarks);
         }

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use crate::group::model::{
-    BatchFormat, GroupingKey, PackedFamilies, Rule, Schedule, WriterId, millis,
-};
+use crate::group::model::{GroupingKey, PackedFamilies, Rule, Schedule, WriterId, millis};
 use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
@@ -44,16 +42,6 @@ pub struct Addition {
 }
 
 impl Addition {
-    /// The oldest log format that can express it.
-    pub(crate) fn format(&self) -> BatchFormat {
-        let is_new = |rule: &Rule| rule.number() >= Rule::Cumulative.number();
-        if self.sources.is_some() || self.rules.iter().any(is_new) {
-            BatchFormat::V5
-        } else {
-            BatchFormat::V4
-        }
-    }
-
     /// See [`Sources::is_export`].
     pub(crate) fn is_export(&self) -> bool {
         self.sources.as_ref().is_some_and(|it| it.is_export)

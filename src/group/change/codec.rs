@@ -7,8 +7,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::{
-    AddLimits, AddMode, Addition, Batch, BatchHeader, Change, Deletion, Import, JobLimits,
-    Mutation, PushMode, PushedFamily, Sources, StateLimits,
+    AddLimits, AddMode, Addition, Batch, BatchHeader, Change, Deletion, JobLimits, Mutation, Push,
+    PushKind, PushMode, PushedFamily, Sources, StateLimits,
 };
 use crate::group::model::{
     BatchFormat, GroupingKey, PackedFamilies, Rule, Schedule, decode_hash_key, decode_kind,
@@ -46,12 +46,12 @@ pub enum DecodeError {
 
 impl Batch {
     /// Encodes the batch for a log entry.
-    pub fn encode(&self) -> Bytes {
+    pub(crate) fn encode(&self) -> Bytes {
         encode_batch(&self.terms, self.mutations.iter())
     }
 
-    /// Decodes the output of [`Batch::encode`]. The batch borrows from `bytes` and keeps it alive.
-    pub fn decode(bytes: Bytes) -> Result<Batch, DecodeError> {
+    /// Decodes a log entry. The batch borrows from `bytes` and keeps it alive.
+    pub(crate) fn decode(bytes: Bytes) -> Result<Batch, DecodeError> {
         let batch = v1::Batch::decode(bytes)?;
         let format =
             BatchFormat::of_number(batch.format).ok_or(DecodeError::Format(batch.format))?;
@@ -75,11 +75,15 @@ impl Batch {
     }
 }
 
-/// Like [`Batch::encode`], for a header and mutations that are not in a [`Batch`].
+/// Encodes a log entry.
 pub(crate) fn encode_batch<'a>(
     terms: &BatchHeader,
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Bytes {
+    with_header(terms, encode_mutations(terms.format, mutations))
+}
+
+pub(crate) fn with_header(terms: &BatchHeader, mutations: Vec<v1::Mutation>) -> Bytes {
     let BatchHeader { format, hash_key, at, agreed_at, limits } = *terms;
     let batch = v1::Batch {
         format: format.number(),
@@ -88,18 +92,23 @@ pub(crate) fn encode_batch<'a>(
         groups_max: limits.groups,
         series_max: limits.series,
         bytes_max: limits.bytes,
-        mutations: encode_mutations(mutations),
+        mutations,
         hash_key: hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
     };
     Bytes::from(batch.encode_to_vec())
 }
 
-/// Encodes mutations that are stored or sent together. Jobs that run the same code often push at the same
-/// time, and shapes are most of a push, so equal shapes are encoded only once.
+/// Encodes mutations that are stored or sent together, for a reader of this `format`.
 pub(crate) fn encode_mutations<'a>(
+    format: BatchFormat,
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Vec<v1::Mutation> {
-    let mut encoded: Vec<_> = mutations.map(encode_mutation).collect();
+    share_shapes(mutations.map(|it| encode_mutation(format, it)).collect())
+}
+
+/// Jobs that run the same code often push at the same time, and shapes are most of a push, so equal
+/// shapes are encoded only once.
+pub(crate) fn share_shapes(mut encoded: Vec<v1::Mutation>) -> Vec<v1::Mutation> {
     let mut first_with = BTreeMap::new();
     for (mutation, position) in encoded.iter_mut().zip(0..) {
         if let Some(push) = packed_push_of(mutation) {
@@ -119,13 +128,9 @@ pub(crate) fn decode_mutations(encoded: Vec<v1::Mutation>) -> Result<Vec<Mutatio
         if let Some(push) = packed_push_of(&mut mutation)
             && let Some(first) = push.shapes_of
         {
-            push.shapes = match decoded.get(first as usize).map(|it| &it.change) {
-                Some(Change::PackedPush { families, .. } | Change::SharedPush { families, .. }) => {
-                    families.shapes.clone()
-                }
-                Some(Change::Addition(addition)) => addition.families.shapes.clone(),
-                _ => return Err(DecodeError::Malformed("reference to shapes")),
-            };
+            let families = decoded.get(first as usize).and_then(|it| it.change.families());
+            push.shapes =
+                families.ok_or(DecodeError::Malformed("reference to shapes"))?.shapes.clone();
         }
         decoded.push(decode_mutation(mutation)?);
     }
@@ -140,28 +145,9 @@ fn packed_push_of(mutation: &mut v1::Mutation) -> Option<&mut v1::PackedPush> {
     }
 }
 
-fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
+pub(crate) fn encode_mutation(format: BatchFormat, mutation: &Mutation) -> v1::Mutation {
     let change = match &mutation.change {
-        Change::Push { key, mode, families, schedule } => {
-            let families = families.iter().map(encode_family).collect();
-            let push = v1::Push { key: Some(encode_key(key)), mode: encode_mode(*mode), families };
-            match schedule {
-                Some(schedule) => encode_scheduled(Scheduled::Push(push), schedule),
-                None => Encoded::Push(push),
-            }
-        }
-        Change::PackedPush { key, mode, families, schedule }
-        | Change::SharedPush { key, mode, families, schedule, .. } => {
-            let schedule = schedule.as_deref().copied().unwrap_or_default();
-            let mut push = encode_packed(key, families, &schedule);
-            if let Change::SharedPush { delay, age_ms, .. } = &mutation.change {
-                push.shared = true;
-                push.age_ms = *age_ms;
-                push.ended_at_nanos = delay.as_ref().map(|it| it.start.0);
-                push.sent_at_nanos = delay.as_ref().map(|it| it.end.0);
-            }
-            Encoded::PackedPush(v1::PackedPush { mode: encode_mode(*mode), ..push })
-        }
+        Change::Push(push) => encode_push(format, push),
         Change::Addition(addition) => Encoded::Addition(encode_addition(addition)),
         Change::FailedPush { key, reason, schedule } => {
             let push = v1::FailedPush { key: Some(encode_key(key)), reason: reason.clone() };
@@ -176,21 +162,45 @@ fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
         Change::Expire { until, most } => {
             Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most })
         }
-        Change::Import(import) => Encoded::ImportGroup(v1::Import {
-            key: Some(encode_key(&import.key)),
-            families: import.families.iter().map(encode_family).collect(),
-            ttl_ms: import.schedule.ttl.map(millis),
-            ttl_by_rule_ms: millis(import.schedule.ttl_by_rule),
-            expect_every_ms: import.schedule.expect_every.map(millis),
-            replace: import.replace,
-            aggregated: import.aggregated,
-        }),
         Change::DeleteGroups(deletion) => Encoded::DeleteGroups(deletion.to_pb()),
         Change::JobLimits(limits) => Encoded::JobLimits(limits.to_pb()),
         Change::Upgrade => Encoded::Upgrade(v1::Upgrade {}),
         Change::AnnounceHashKey(key) => Encoded::AnnounceHashKey(Bytes::copy_from_slice(key)),
     };
     v1::Mutation { request_id: Bytes::copy_from_slice(&mutation.id.0), change: Some(change) }
+}
+
+fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
+    let Push { key, families, schedule, .. } = push;
+    let mode = encode_mode(push.mode);
+    let packed = || v1::PackedPush { mode, ..encode_packed(key, families, schedule) };
+    let unpacked = || push.unpack().into_iter().map(encode_family).collect();
+    match push.kind {
+        PushKind::Plain if format >= BatchFormat::V4 => Encoded::PackedPush(packed()),
+        PushKind::Plain => {
+            let push = v1::Push { key: Some(encode_key(key)), mode, families: unpacked() };
+            match schedule.if_set() {
+                Some(schedule) => encode_scheduled(Scheduled::Push(push), schedule),
+                None => Encoded::Push(push),
+            }
+        }
+        PushKind::Run { ref delay, age_ms } => Encoded::PackedPush(v1::PackedPush {
+            shared: true,
+            age_ms,
+            ended_at_nanos: delay.as_ref().map(|it| it.start.0),
+            sent_at_nanos: delay.as_ref().map(|it| it.end.0),
+            ..packed()
+        }),
+        PushKind::Import { replace, aggregated } => Encoded::ImportGroup(v1::Import {
+            key: Some(encode_key(key)),
+            families: unpacked(),
+            ttl_ms: schedule.ttl.map(millis),
+            ttl_by_rule_ms: millis(schedule.ttl_by_rule),
+            expect_every_ms: schedule.expect_every.map(millis),
+            replace,
+            aggregated,
+        }),
+    }
 }
 
 /// Encodes all of a packed push but its mode.
@@ -288,8 +298,7 @@ fn encode_key(key: &GroupingKey) -> v1::GroupingKey {
     v1::GroupingKey { labels: key.labels().map(label).collect() }
 }
 
-fn encode_family(family: &PushedFamily) -> v1::Family {
-    let PushedFamily { name, help, kind, metrics } = family.clone();
+fn encode_family(PushedFamily { name, help, kind, metrics }: PushedFamily) -> v1::Family {
     v1::Family { name, help, kind: kind_number(kind), metrics }
 }
 
@@ -303,17 +312,16 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         Encoded::Push(push) => {
             let mode = decode_mode(push.mode)?;
             let families = decode_families(push.families)?;
-            Change::Push { key: decode_key(push.key)?, mode, families, schedule: None }
+            Push::pack(decode_key(push.key)?, mode, &families).into()
         }
         Encoded::PackedPush(push) => {
             let mode = decode_mode(push.mode)?;
             let v1::PackedPush { shared, age_ms, .. } = push;
             let delay = push.ended_at_nanos.zip(push.sent_at_nanos);
             let (key, families, schedule) = decode_packed(push)?;
-            Change::PackedPush { key, mode, families, schedule: None }
-                .scheduled(schedule)
-                .shared(shared)
-                .delayed(delay.map(|(ended, sent)| UnixNanos(ended)..UnixNanos(sent)), age_ms)
+            let delay = delay.map(|(ended, sent)| UnixNanos(ended)..UnixNanos(sent));
+            let kind = if shared { PushKind::Run { delay, age_ms } } else { PushKind::Plain };
+            Push { schedule, kind, ..Push::new(key, mode, families) }.into()
         }
         Encoded::Addition(addition) => Change::Addition(Box::new(decode_addition(addition)?)),
         Encoded::FailedPush(push) => {
@@ -335,13 +343,11 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         Encoded::DeleteSelected(selection) => Change::DeleteSelected(
             Selection::from_pb(selection).ok_or(DecodeError::Malformed("selector"))?,
         ),
-        Encoded::ImportGroup(import) => Change::Import(Box::new(Import {
-            key: decode_key(import.key)?,
-            families: decode_families(import.families)?,
-            schedule: decode_schedule(import.ttl_ms, import.ttl_by_rule_ms, import.expect_every_ms),
-            replace: import.replace,
-            aggregated: import.aggregated,
-        })),
+        Encoded::ImportGroup(it) => Change::from(Push {
+            schedule: decode_schedule(it.ttl_ms, it.ttl_by_rule_ms, it.expect_every_ms),
+            kind: PushKind::Import { replace: it.replace, aggregated: it.aggregated },
+            ..Push::pack(decode_key(it.key)?, PushMode::Replace, &decode_families(it.families)?)
+        }),
         Encoded::DeleteGroups(deletion) => Change::DeleteGroups(Box::new(
             Deletion::from_pb(deletion).ok_or(DecodeError::Malformed("selector"))?,
         )),

@@ -1,11 +1,13 @@
 //! The changes that log entries carry, and their encoding.
 
 mod addition;
-mod codec;
+pub(crate) mod codec;
 mod deletion;
+mod format;
 mod job_limits;
 mod limited_entry;
 mod mutation;
+mod push;
 
 pub use addition::{AddLimits, AddMode, Addition};
 pub(crate) use addition::{Source, Sources, WriterLimits};
@@ -14,9 +16,7 @@ pub(crate) use codec::{decode_mutations, encode_batch, encode_mutations};
 pub use deletion::Deletion;
 pub use job_limits::JobLimits;
 pub(crate) use job_limits::{JobLimit, JobQuota};
-pub(crate) use mutation::pack;
-#[cfg(test)]
-pub(crate) use mutation::unpack;
-pub use mutation::{
-    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
-};
+pub(crate) use mutation::{Batch, Change, Mutation};
+pub use mutation::{BatchHeader, StateLimits};
+pub(crate) use push::{Push, PushKind};
+pub use push::{PushMode, PushedFamily};

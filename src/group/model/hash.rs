@@ -448,7 +448,7 @@ mod tests {
         for count in [1, 500, 5000] {
             let lines = (0..count).map(|n| format!("m{{instance=\"{n}\"}} {n}\n"));
             let push = put("j/i=1", &lines.collect::<Vec<_>>().concat());
-            let families = push.packed_families().unwrap();
+            let families = push.families().unwrap();
             let family = families.list().unwrap()[0];
             let (mut plain, metrics) = (hasher.family, family.unpack(&key));
             plain.bytes(b"m");

@@ -19,6 +19,11 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    /// `None` if it has no setting.
+    pub(crate) fn if_set(&self) -> Option<&Schedule> {
+        Some(self).filter(|it| **it != Schedule::default())
+    }
+
     /// Whether the client set a TTL or an expected interval.
     pub fn is_set_by_client(&self) -> bool {
         self.ttl.is_some() || self.expect_every.is_some()

@@ -14,11 +14,11 @@ mod pack;
 mod push;
 mod rules;
 
-pub(crate) use addition::is_run_result;
-pub use addition::{AddOptions, packed_addition};
+pub use addition::AddOptions;
+pub(crate) use addition::{is_run_result, packed_addition};
 pub(crate) use altered::find_alterations;
 pub use bounds::drop_repeated_bounds;
-pub use messages::{PackedBody, pack_body, prepare_addition, prepare_push};
+pub(crate) use messages::{prepare_addition, prepare_push};
 pub use names::is_valid_key;
 pub(crate) use push::ParsedPush;
 pub use rules::PushRules;

@@ -4,7 +4,7 @@ use super::PushRules;
 use super::names::is_valid_key;
 use super::pack::{Packing, Prepare, ROW_BYTES};
 use crate::exposition::flat::{Family, FlatBody, NUMBER_BYTES, Series, Value};
-use crate::group::change::{Change, PushMode};
+use crate::group::change::{Change, Push, PushMode};
 use crate::group::model::{
     GroupingKey, JOB, PackedFamilies, Packer, Reasons, TIME_FAMILIES, is_time_family,
 };
@@ -76,13 +76,13 @@ impl<'a> ParsedPush<'a> {
         jobs.find(|job| !job.is_empty() && *job != self.key.job().as_bytes())
     }
 
-    /// Returns a [`Change::PackedPush`], or a [`Change::FailedPush`] if the push is invalid.
+    /// Returns a [`Change::Push`], or a [`Change::FailedPush`] if the push is invalid.
     pub(crate) fn into_change(mut self, mode: PushMode, rules: &PushRules<'_>) -> Change {
         let mut reasons = Reasons::default();
         let (families, _) = self.pack(rules, &mut reasons, &|_, _| Ok(()));
         match reasons.into_text() {
             Some(reason) => self.into_failure(reason),
-            None => Change::PackedPush { key: self.key, mode, families, schedule: None },
+            None => Push::new(self.key, mode, families).into(),
         }
     }
 

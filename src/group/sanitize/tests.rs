@@ -2,7 +2,8 @@ use super::*;
 use crate::exposition::testing::label;
 use crate::exposition::wire::MetricsIter;
 use crate::exposition::{ParseRules, text::parse::parse_text};
-use crate::group::{Change, GroupingKey, PushMode, PushedFamily};
+use crate::group::change::Change;
+use crate::group::{GroupingKey, PushMode, PushedFamily};
 use crate::limits::Limits;
 use crate::pb::client::{
     Counter, Gauge, Histogram, Metric, MetricFamily, MetricType, Summary, Untyped,
@@ -33,7 +34,7 @@ fn untyped(labels: &[(&str, &str)], value: f64) -> Metric {
 
 fn prepare(key: &GroupingKey, families: Vec<MetricFamily>) -> Result<Vec<PushedFamily>, String> {
     match prepare_push(key.clone(), PushMode::Merge, families, &RULES) {
-        Change::Push { families, .. } => Ok(families),
+        Change::Push(push) => Ok(push.unpack()),
         Change::FailedPush { reason, .. } => Err(reason),
         other => panic!("{other:?}"),
     }

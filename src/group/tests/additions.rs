@@ -10,14 +10,14 @@ use super::persistence::{assert_same, restore};
 use super::*;
 use crate::group::model::{FamilyRef, Packer, Rule, ShapeRef};
 use crate::group::{
-    AddLimits, AddMode, Addition, DecodeError, Group, Import, PackedFamilies, Schedule,
-    decode_mutations, encode_mutations,
+    AddLimits, AddMode, Addition, DecodeError, Group, PackedFamilies, Schedule, decode_mutations,
+    encode_mutations,
 };
 use crate::pb::internal::v1::mutation::Change as Encoded;
 
 /// The series of a valid push as an addition, with these rules over and over.
 pub(super) fn addition_of(push: &Change, mode: AddMode, rules: &[Rule]) -> Addition {
-    let families = push.packed_families().unwrap().into_owned();
+    let families = push.families().unwrap().clone();
     let series = families.list().unwrap().iter().map(|it| it.series().count()).sum();
     let rules = rules.iter().copied().cycle().take(series).collect();
     let (limits, schedule) = Default::default();
@@ -87,7 +87,7 @@ proptest! {
     fn additions_match_the_model_and_survive_a_restore(batches in addition_batches(5..25)) {
         let (mut store, mut model) = (GroupStore::new(HASH_KEY), Model::default());
         for (batch, index) in batches.iter().zip(1..) {
-            prop_assert_eq!(store.apply(index, &Batch::decode(batch.encode()).unwrap()), model.apply(batch));
+            prop_assert_eq!(store.apply_entry(index, &Batch::decode(batch.encode()).unwrap()), model.apply(batch));
             prop_assert_eq!(contents(&store.view()), model.contents());
             assert_index(&store);
             // Fills the render caches, which the restored store lacks.
@@ -188,19 +188,13 @@ fn a_rejected_addition_changes_no_value_and_sets_the_failure_time() {
 
 #[test]
 fn an_added_group_rejects_ordinary_pushes_until_it_is_deleted_or_imported() {
-    let import = |replace| {
-        let Change::Push { key, families, .. } = put("j", "m 8\n") else { panic!() };
-        Change::Import(
-            Import { key, families, schedule: Schedule::default(), replace, aggregated: false }
-                .into(),
-        )
-    };
+    let import = |replace| put("j", "m 8\n").into_import(replace, false);
     let mut fixture = Fixture::with([set("j", "m 1\n"), put("j", "m 2\n")]);
     for way_out in [delete("j"), import(true)] {
         fixture.apply(add("j", "m 1\n"));
         fixture.apply(set("j", "n 1\n"));
-        for push in [put("j", "m 1\n"), post("j", "other 1\n").packed(), put("j", "")] {
-            assert!(fixture.store.rejection_reason(UnixNanos(0), &push).is_some());
+        for push in [put("j", "m 1\n"), post("j", "other 1\n"), put("j", "")] {
+            assert!(fixture.store.check_push(UnixNanos(0), &push).is_some());
             fixture.assert_rejects(push, "DELETE");
         }
         assert!(fixture.apply(import(false)).is_group_exists());
@@ -348,7 +342,7 @@ fn a_retry_counts_once_and_does_not_recreate_its_group() {
         let retry = |fixture: &mut Fixture| {
             let mutations = vec![Mutation { id: id(1), change: increment() }];
             let batch = Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations);
-            assert_eq!(fixture.store.apply(fixture.next, &batch), [Outcome::Applied]);
+            assert_eq!(fixture.store.apply_entry(fixture.next, &batch), [Outcome::Applied]);
             fixture.next += 1;
         };
         retry(&mut fixture);
@@ -397,10 +391,9 @@ fn malformed_additions_are_rejected() {
 
 #[test]
 fn additions_share_shapes_in_an_entry_and_need_format_4() {
-    let changes =
-        [add("j", "m 1\n"), post("k", "m 2\n").packed(), set("l", "m 3\n").scheduled(ttl(1))];
+    let changes = [add("j", "m 1\n"), post("k", "m 2\n"), set("l", "m 3\n").scheduled(ttl(1))];
     let mutations = changes.map(|change| Mutation { id: id(1), change });
-    let mut encoded = encode_mutations(mutations.iter());
+    let mut encoded = encode_mutations(BatchFormat::NEWEST, mutations.iter());
     assert_eq!(decode_mutations(encoded.clone()).unwrap(), mutations);
     let Some(Encoded::Addition(last)) = &mut encoded[2].change else { panic!("no addition") };
     assert_eq!(last.push.as_ref().unwrap().shapes_of, Some(0));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::additions::add;
 use super::writers::{counters, sum};
 use super::*;
-use crate::group::{Deletion, Import, Schedule, Selection, Selector};
+use crate::group::{Deletion, Schedule, Selection, Selector};
 use crate::instrument::peak_memory::measure;
 use crate::pb::internal::v1;
 
@@ -37,7 +37,7 @@ fn peak(store: &GroupStore, batch: &Batch) -> usize {
     let (mut store, bytes) = (store.clone(), batch.encode());
     drop(store.take_dirty());
     let _scrape = store.view();
-    let (outcomes, memory) = measure(|| store.apply(1 << 20, &Batch::decode(bytes).unwrap()));
+    let (outcomes, memory) = measure(|| store.apply_entry(1 << 20, &Batch::decode(bytes).unwrap()));
     assert!(outcomes.iter().all(|it| !matches!(it, Outcome::OverLimit(_))), "{outcomes:?}");
     memory.peak
 }
@@ -52,27 +52,19 @@ fn entry(changes: impl IntoIterator<Item = Change>) -> Batch {
 fn each_kind_of_entry_stays_within_its_bound() {
     let store = filled().store;
     let state = usize::try_from(store.view().state_bytes()).unwrap();
-    let Change::Push { key: new, families, .. } = put("new", &body(5000, 1)) else { panic!() };
-    let import = Import {
-        key: new,
-        families,
-        schedule: Schedule::default(),
-        replace: true,
-        aggregated: false,
-    };
+    let import = put("new", &body(5000, 1)).into_import(true, false);
     let everything = selection(r#"job=~".+""#);
     let rehash = BatchHeader { hash_key: Some([3; 16]), ..entry([]).terms };
     let reason = "x".repeat(100_000);
     for (name, batch, state_allowance) in [
         ("a push of one family", entry([put("j/i=1", &body(1, 5000))]), 0),
         ("a push of many families", entry([put("j/i=1", &body(5000, 1))]), 0),
-        ("a packed push", entry([put("j/i=1", &body(5000, 1)).packed()]), 0),
         ("an addition to one family", entry([add("j/i=1", &body(1, 5000))]), 0),
         ("an addition of many families", entry([add("j/i=1", &body(5000, 1))]), 0),
         ("a cumulative push", entry([sum("j/i=1", 1, &counters(0..5000, 1))]), 0),
-        ("a long key", entry([put(&format!("j/i={reason}"), &body(1, 100)).packed()]), 0),
+        ("a long key", entry([put(&format!("j/i={reason}"), &body(1, 100))]), 0),
         ("a failed push", entry([Change::FailedPush { key: key("f"), reason, schedule: None }]), 0),
-        ("an import", entry([Change::Import(import.into())]), 0),
+        ("an import", entry([import]), 0),
         ("a deletion", entry([delete("j/i=1")]), 0),
         ("a wipe", entry([Change::Wipe]), state / 2),
         ("a selection of format 3", entry([Change::DeleteSelected(everything.clone())]), state / 2),
@@ -86,7 +78,7 @@ fn each_kind_of_entry_stays_within_its_bound() {
         ("a hash key", Batch { terms: rehash, mutations: Vec::new() }, 3 * state),
     ] {
         let mut unpacked = batch.clone();
-        unpacked.mutations.iter_mut().for_each(|mutation| mutation.change.unpack());
+        unpacked.terms.format = BatchFormat::V3;
         let (peak_bytes, max) =
             (peak(&store, &batch), (64 << 10) + 32 * unpacked.encode().len() + state_allowance);
         assert!(peak_bytes <= max, "{name} takes {peak_bytes} bytes, not {max}");
@@ -170,10 +162,10 @@ fn an_entry_is_expensive_by_what_it_touches() {
 fn groups_created_in_the_future_count_as_covered_by_the_dry_run() {
     let mut store = GroupStore::new(HASH_KEY);
     let ahead = entry([put(&format!("j/v={}", "ab".repeat(50_000)), "m 1\n")]);
-    store.apply(1, &ahead);
+    store.apply_entry(1, &ahead);
     let terms = BatchHeader { at: UnixNanos(SECOND), ..ahead.terms };
-    store.apply(2, &Batch { terms, mutations: Vec::new() });
+    store.apply_entry(2, &Batch { terms, mutations: Vec::new() });
     let deletion = Deletion::new(selection(r#"v=~"c[ab]{0,9000}""#), &store.view());
     let mutations = vec![Mutation { id: id(3), change: Change::DeleteGroups(deletion.into()) }];
-    assert_eq!(store.apply(3, &Batch { terms, mutations }), [Outcome::Applied]);
+    assert_eq!(store.apply_entry(3, &Batch { terms, mutations }), [Outcome::Applied]);
 }

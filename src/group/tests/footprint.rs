@@ -302,7 +302,7 @@ proptest! {
     fn a_mask_shows_what_an_index_shows(batches in batches(1..20)) {
         let mut store = GroupStore::new(HASH_KEY);
         for (batch, index) in batches.iter().zip(1..) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
         }
         let view = store.view();
         let some: Vec<&Group> = view.groups().step_by(2).collect();

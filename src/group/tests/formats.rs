@@ -15,7 +15,7 @@ fn native(path: &str, buckets: usize) -> Change {
         positive_delta: vec![0; buckets],
         ..Histogram::default()
     };
-    let Change::Push { key, mode, families, schedule } = put(path, "h 1\n") else { panic!() };
+    let families = put(path, "h 1\n").into_push().unpack();
     let with_histogram = |family: &PushedFamily| {
         let mut metric = MetricsIter::new(&family.metrics).next().unwrap().decode().unwrap();
         (metric.untyped, metric.histogram) = (None, Some(histogram.into()));
@@ -28,7 +28,7 @@ fn native(path: &str, buckets: usize) -> Change {
         kind: MetricType::Histogram,
         metrics,
     };
-    Change::Push { key, mode, families: vec![family], schedule }
+    Push::pack(key(path), PushMode::Replace, &[family]).into()
 }
 
 /// The full text would take 3 MB, on each replica and at each restart; gigabytes for a larger histogram.

@@ -7,10 +7,12 @@ use proptest::prelude::*;
 
 use super::additions::{addition_of, numbered};
 use super::{RULES, id, key, post};
+use crate::group::change::{Batch, Change, Mutation, Push, PushKind};
 use crate::group::model::Rule;
+use crate::group::sanitize::prepare_push;
 use crate::group::{
-    AddMode, Batch, BatchFormat, BatchHeader, Change, Deletion, GroupStore, GroupingKey, Import,
-    Mutation, PushMode, Schedule, Selection, Selector, StateLimits, is_valid_key, prepare_push,
+    AddMode, BatchFormat, BatchHeader, Deletion, GroupStore, GroupingKey, PushMode, Schedule,
+    Selection, Selector, StateLimits, is_valid_key,
 };
 use crate::pb::client::{
     Bucket, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary,
@@ -164,15 +166,14 @@ fn schedule() -> impl Strategy<Value = Schedule> {
     })
 }
 
-pub(crate) fn import() -> impl Strategy<Value = Import> {
+pub(crate) fn import() -> impl Strategy<Value = Push> {
     let key = pick(&["a", "b", "c", "a/instance=", "b/z=1"]).prop_map(key);
     (key, vec(family(), 0..3), schedule(), any::<bool>()).prop_map(
         |(key, families, schedule, replace)| {
-            let families = match prepare_push(key.clone(), PushMode::Replace, families, &RULES) {
-                Change::Push { families, .. } => families,
-                _ => Vec::new(),
-            };
-            Import { key, families, schedule, replace, aggregated: false }
+            let change = prepare_push(key.clone(), PushMode::Replace, families, &RULES);
+            let families = change.families().cloned().unwrap_or_default();
+            let kind = PushKind::Import { replace, aggregated: false };
+            Push { schedule, kind, ..Push::new(key, PushMode::Replace, families) }
         },
     )
 }
@@ -205,7 +206,7 @@ fn overlapping_push() -> impl Strategy<Value = Change> {
         let other = other.map(|labels| format!("m{{{labels}}} 2\n")).unwrap_or_default();
         // A grouping label can make two series equal.
         let push = post(path, &[few, numbered(many), other].concat());
-        if push.packed_families().is_some() { push } else { post(path, "") }
+        if push.families().is_some() { push } else { post(path, "") }
     })
 }
 
@@ -213,7 +214,7 @@ fn addition() -> impl Strategy<Value = Change> {
     let of_any_type =
         family().prop_map(|family| prepare_push(key("a"), PushMode::Merge, vec![family], &RULES));
     let of_any_type =
-        of_any_type.prop_map(|it| if it.packed_families().is_some() { it } else { post("a", "") });
+        of_any_type.prop_map(|it| if it.families().is_some() { it } else { post("a", "") });
     let push = prop_oneof![5 => overlapping_push(), 1 => of_any_type];
     let rules = prop_oneof![
         8 => Just(vec![Rule::Sum]),
@@ -261,7 +262,7 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
         3 => grouping_key().prop_map(|key| Change::Delete { key }),
         1 => Just(Change::Wipe),
         2 => deletion,
-        4 => import().prop_map(|import| Change::Import(import.into())),
+        4 => import().prop_map(Change::from),
         1 => prop_oneof![Just(Change::Upgrade), Just(Change::AnnounceHashKey([2; 16]))],
     ]
 }

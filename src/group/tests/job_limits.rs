@@ -54,17 +54,17 @@ fn requests_of_one_entry_count_in_their_order() {
          (--limits.groups-per-job)"
             .to_owned(),
     );
-    assert_eq!(GroupStore::new(HASH_KEY).apply(1, &batch), expected);
+    assert_eq!(GroupStore::new(HASH_KEY).apply_entry(1, &batch), expected);
 }
 
 #[test]
 fn limits_hold_only_for_their_entry_and_from_format_4_on() {
     let mut store = GroupStore::new(HASH_KEY);
     let mut batch = limited(entry([put("a", "m 1\n")]), 0, 1);
-    assert!(matches!(store.apply(1, &batch)[..], [Outcome::OverLimit(_)]));
-    assert_eq!(store.clone().apply(2, &entry([put("a", "m 1\n")])), [Outcome::Applied]);
+    assert!(matches!(store.apply_entry(1, &batch)[..], [Outcome::OverLimit(_)]));
+    assert_eq!(store.clone().apply_entry(2, &entry([put("a", "m 1\n")])), [Outcome::Applied]);
     batch.terms.format = BatchFormat::V3;
-    assert_eq!(store.apply(2, &batch), [Outcome::Applied]);
+    assert_eq!(store.apply_entry(2, &batch), [Outcome::Applied]);
 }
 
 #[test]
@@ -90,9 +90,9 @@ proptest! {
                 let job = mutation.change.key().map_or("", GroupingKey::job).to_owned();
                 let (before, mut free) = (size(&store, &job), store.clone());
                 let plain = Batch { terms, mutations: vec![mutation] };
-                let unlimited = free.apply(index, &plain);
+                let unlimited = free.apply_entry(index, &plain);
                 let after = size(&free, &job);
-                let outcomes = store.apply(index, &limited(plain, groups_max, series_max));
+                let outcomes = store.apply_entry(index, &limited(plain, groups_max, series_max));
                 let exceeds = |old, new, max| max > 0 && new > old && new > max;
                 if exceeds(before.0, after.0, groups_max) || exceeds(before.1, after.1, series_max) {
                     prop_assert_eq!(size(&store, &job), before);

@@ -52,7 +52,7 @@ proptest! {
         for ((change, is_viewed), index) in std::iter::once(first).chain(changes).zip(1..) {
             let earlier = is_viewed.then(|| (store.view(), model.contents()));
             let batch = entry(index, vec![change]);
-            prop_assert_eq!(store.apply(index, &batch), model.apply(&batch));
+            prop_assert_eq!(store.apply_entry(index, &batch), model.apply(&batch));
             prop_assert_eq!(contents(&store.view()), model.contents());
             prop_assert!(earlier.is_none_or(|(view, expected)| contents(&view) == expected));
             let restored = restore(store.view().items()).unwrap();
@@ -76,7 +76,7 @@ fn an_increment_copies_its_family_only_for_a_new_series() {
 
         let mut peak = |index, number| {
             let batch = entry(index, vec![add("j", &numbered([number]))]);
-            let (outcomes, memory) = measure(|| store.apply(index, &batch));
+            let (outcomes, memory) = measure(|| store.apply_entry(index, &batch));
             assert_eq!(outcomes, [Outcome::Applied]);
             memory.peak
         };

@@ -30,10 +30,12 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
+use crate::group::change::{Batch, Change, Mutation, Push, PushKind};
+use crate::group::sanitize::prepare_push;
 use crate::group::state::{DeadlineQueue, WriterQueue, weight};
 use crate::group::{
-    Batch, BatchFormat, BatchHeader, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome,
-    PushMode, PushRules, RenderOptions, RequestId, StateLimits, View, prepare_push,
+    BatchFormat, BatchHeader, GroupStore, GroupingKey, HashKey, Outcome, PushMode, PushRules,
+    RenderOptions, RequestId, StateLimits, View,
 };
 use crate::limits::Limits;
 use crate::pb::client::MetricFamily;
@@ -66,6 +68,21 @@ pub(crate) fn put(path: &str, body: &str) -> Change {
 
 pub(crate) fn post(path: &str, body: &str) -> Change {
     push(PushMode::Merge, path, body)
+}
+
+impl Change {
+    pub(crate) fn into_push(self) -> Push {
+        let Change::Push(push) = self else { panic!("{self:?}") };
+        *push
+    }
+
+    fn into_import(self, replace: bool, aggregated: bool) -> Change {
+        Push { kind: PushKind::Import { replace, aggregated }, ..self.into_push() }.into()
+    }
+
+    fn into_run(self) -> Change {
+        Push { kind: PushKind::Run { delay: None, age_ms: 0 }, ..self.into_push() }.into()
+    }
 }
 
 pub(crate) fn delete(path: &str) -> Change {
@@ -110,7 +127,7 @@ impl Fixture {
         let (format, hash_key) = (self.format, self.hash_key);
         let terms = BatchHeader { format, hash_key, at, agreed_at: None, limits };
         let batch = Batch { terms, mutations: vec![mutation] };
-        let mut outcomes = self.store.apply(self.next, &batch);
+        let mut outcomes = self.store.apply_entry(self.next, &batch);
         self.next += 1;
         if self.store.view().group_count() < 10 {
             assert_index(&self.store);

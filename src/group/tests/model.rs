@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::model_merge::{Times, merge};
 use crate::exposition::testing;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
-use crate::group::change::unpack;
+use crate::group::change::{Batch, Change, Push, PushKind};
 use crate::group::model::{INSTANCE, Reasons, decode_time, metric_reason};
 use crate::group::{
-    AddMode, Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
-    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
+    AddMode, BatchFormat, Deadlines, GROUP_EXISTS, GroupingKey, Outcome, PUSH_FAILURE_TIME,
+    PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
 };
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 use crate::time::clock::UnixNanos;
@@ -103,18 +103,15 @@ impl Model {
                         || it.keep_scheduled && (ttl.is_some() || expected.is_some())
                 });
             }
-            Change::Import(import) => return self.import(batch, import),
+            Change::Push(import) if import.kind.is_import() => return self.import(batch, import),
             Change::Upgrade | Change::AnnounceHashKey(_) | Change::JobLimits(_) => {}
             Change::Wipe => self.groups.clear(),
             Change::Delete { key } => drop(self.groups.remove(key)),
             Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),
-            Change::PackedPush { .. } | Change::SharedPush { .. } => {
-                panic!("`packed.rs` and `totals.rs` test these")
-            }
-            Change::Push { key, .. } if self.groups.get(key).is_some_and(|it| it.is_aggregated) => {
+            Change::Push(push) if self.groups.get(&push.key).is_some_and(|it| it.is_aggregated) => {
                 let reason = "this group has been added to, and an ordinary push would overwrite its \
                               totals: push below /add or /set, or DELETE the group first";
-                return fail(self, key, reason.to_owned());
+                return fail(self, &push.key, reason.to_owned());
             }
             Change::Push { .. } | Change::Addition(_) => {
                 return match self.push(batch, change) {
@@ -147,10 +144,11 @@ impl Model {
         group.families.remove(PUSH_OVERDUE);
         group.deadlines = group.deadlines.after_success(&schedule, now);
         let mut families = match change {
-            Change::Push { mode, families, .. } => {
-                group.families.retain(|_, _| *mode == PushMode::Merge);
+            Change::Push(push) => {
+                let families = push.unpack();
+                group.families.retain(|_, _| push.mode == PushMode::Merge);
                 group.families.extend(families.iter().map(|it| (it.name.clone(), stored(it, at))));
-                families.clone()
+                families
             }
             Change::Addition(addition) => {
                 let lifetime = group.deadlines.expires_at.map(|end| end.0 - now.0);
@@ -165,7 +163,9 @@ impl Model {
                     Err(outcome) => return outcome,
                 }
                 group.is_aggregated |= addition.mode == AddMode::Add;
-                let families = unpack(key, &addition.families).unwrap().into_iter();
+                let families = Push::new(key.clone(), PushMode::Merge, addition.families.clone())
+                    .unpack()
+                    .into_iter();
                 families.filter(|family| !family.metrics.is_empty()).collect()
             }
             _ => panic!("no push"),
@@ -199,15 +199,17 @@ impl Model {
     }
 
     /// A PUT to a group without deadlines, undone unless it succeeds.
-    fn import(&mut self, batch: &Batch, import: &Import) -> Outcome {
+    fn import(&mut self, batch: &Batch, import: &Push) -> Outcome {
         let before = self.groups.clone();
         if let Some(group) = self.groups.get_mut(&import.key) {
-            if group.succeeded != 0 && !import.replace {
+            if group.succeeded != 0
+                && matches!(import.kind, PushKind::Import { replace: false, .. })
+            {
                 return Outcome::Rejected(GROUP_EXISTS.to_owned());
             }
             (group.deadlines, group.is_aggregated) = (Deadlines::default(), false);
         }
-        let outcome = self.change(batch, &import.to_push());
+        let outcome = self.change(batch, &Push { kind: PushKind::Plain, ..import.clone() }.into());
         if outcome != Outcome::Applied {
             self.groups = before;
         }

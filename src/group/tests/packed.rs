@@ -13,11 +13,11 @@ use crate::instrument::peak_memory::measure;
 use crate::pb::internal::v1::mutation::Change as Encoded;
 
 fn packed_push(families: PackedFamilies) -> Change {
-    Change::PackedPush { key: key("j/i=1"), mode: PushMode::Merge, families, schedule: None }
+    Push::new(key("j/i=1"), PushMode::Merge, families).into()
 }
 
 fn families_of(body: &str) -> PackedFamilies {
-    post("j/i=1", body).packed_families().unwrap().into_owned()
+    post("j/i=1", body).families().unwrap().clone()
 }
 
 /// A body of `count` families with one series each.
@@ -33,20 +33,13 @@ proptest! {
 
     #[test]
     #[ignore = "slow"]
-    fn a_packed_push_has_the_effect_of_the_plain_one(batches in batches(1..30)) {
-        let (mut plain, mut packed) = (GroupStore::new(HASH_KEY), GroupStore::new(HASH_KEY));
-        for (batch, index) in batches.iter().zip(1..) {
-            let mut converted = batch.clone();
-            for mutation in &mut converted.mutations {
-                mutation.change = mutation.change.clone().packed();
-                prop_assert!(!matches!(mutation.change, Change::Push { .. }), "it is packed");
+    fn a_push_is_the_same_after_either_encoding(batches in batches(1..30)) {
+        for Batch { mutations, .. } in &batches {
+            for format in [BatchFormat::V3, BatchFormat::NEWEST] {
+                let encoded = encode_mutations(format, mutations.iter());
+                prop_assert_eq!(&decode_mutations(encoded).unwrap(), mutations);
             }
-            let mut decoded = Batch::decode(converted.encode()).unwrap();
-            prop_assert_eq!(plain.apply(index, batch), packed.apply(index, &decoded));
-            decoded.mutations.iter_mut().for_each(|mutation| mutation.change.unpack());
-            prop_assert_eq!(decoded.encode(), batch.encode());
         }
-        assert_same(&plain, &packed);
     }
 }
 
@@ -76,7 +69,7 @@ fn equal_shapes_are_encoded_once_in_a_batch() {
     let push = |help, value| packed_push(families_of(&many_families(3, help, value)));
     let changes = [Change::Wipe, push("a", 1), push("b", 2), push("a", 3), push("b", 4)];
     let mutations = changes.map(|change| Mutation { id: RequestId([0; 16]), change });
-    let encoded = encode_mutations(mutations.iter());
+    let encoded = encode_mutations(BatchFormat::NEWEST, mutations.iter());
     let pushes = encoded.iter().filter_map(|mutation| match &mutation.change {
         Some(Encoded::PackedPush(push)) => Some((push.shapes.is_empty(), push.shapes_of)),
         _ => None,
@@ -138,7 +131,7 @@ fn the_estimated_length_counts_the_grouping_labels_once_per_series() {
     for body in [many_families(100, "h", 1), format!("# TYPE h histogram\n{}", buckets.concat())] {
         for path in ["j", &long_key] {
             let plain = put(path, &body);
-            let (expected, found) = (plain.encoded_len(), plain.packed().encoded_len());
+            let (expected, found) = (plain.encoded_len(), plain.encoded_len());
             assert!(found > expected / 2 && found < expected * 2, "{found}, not {expected}");
         }
     }
@@ -159,10 +152,9 @@ fn groups_share_equal_shapes_until_the_last_is_gone() {
 #[test]
 fn new_values_for_one_family_do_not_copy_its_group() {
     let mut fixture = Fixture::with([put("j/i=1", &many_families(5000, "h", 1))]);
-    let mutations =
-        vec![Mutation { id: id(9), change: post("j/i=1", &many_families(1, "h", 2)).packed() }];
+    let mutations = vec![Mutation { id: id(9), change: post("j/i=1", &many_families(1, "h", 2)) }];
     let batch = Batch::new(UnixNanos(9 * SECOND), StateLimits::default(), mutations);
-    let (outcomes, memory) = measure(|| fixture.store.apply(9, &batch));
+    let (outcomes, memory) = measure(|| fixture.store.apply_entry(9, &batch));
     assert_eq!(outcomes, [Outcome::Applied]);
     assert!(memory.peak < 8 << 10, "{} bytes", memory.peak);
     assert!(

@@ -38,7 +38,7 @@ proptest! {
     ) {
         let mut store = GroupStore::new(HASH_KEY);
         for (batch, index) in batches[..cut].iter().zip(1..) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
         }
         let mut items: Vec<Item> = store.view().items().collect();
         let middle = order.index(items.len());
@@ -49,7 +49,7 @@ proptest! {
         let mut restored = restore(items).unwrap();
         assert_same(&store, &restored);
         for (batch, index) in batches[cut..].iter().zip(cut as u64 + 1..) {
-            prop_assert_eq!(store.apply(index, batch), restored.apply(index, batch));
+            prop_assert_eq!(store.apply_entry(index, batch), restored.apply_entry(index, batch));
         }
         assert_same(&store, &restored);
     }
@@ -60,7 +60,7 @@ proptest! {
     ) {
         let mut store = GroupStore::new(HASH_KEY);
         for (batch, index) in batches.iter().zip(1..) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
         }
         let (mut new, mut old) = (Restore::new(HASH_KEY), Restore::new(HASH_KEY));
         for item in store.view().portable_items(HASH_KEY) {
@@ -88,7 +88,7 @@ proptest! {
         let mut store = GroupStore::new(HASH_KEY);
         let mut database: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
         for ((batch, index), take) in batches.iter().zip(1..).zip(takes) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
             if take || index == batches.len() as u64 {
                 for (key, value) in store.take_dirty().into_items() {
                     match value {
@@ -127,7 +127,7 @@ fn keyed_example() -> GroupStore {
     };
     let mut store = example();
     let mutations = vec![Mutation { id: id(90), change: post("j", "b 6\n") }];
-    store.apply(90, &Batch { terms, mutations });
+    store.apply_entry(90, &Batch { terms, mutations });
     store
 }
 
@@ -220,7 +220,7 @@ fn unchanged_items_are_not_dirty() {
     drop(store.take_dirty());
     assert_eq!(store.take_dirty().into_items().len(), 1, "only the metadata item");
     let mutations = vec![Mutation { id: id(99), change: post("j", "b 7\n") }];
-    store.apply(9, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
+    store.apply_entry(9, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let keys: Vec<u8> = store.take_dirty().into_items().iter().map(|(key, _)| key[0]).collect();
     assert_eq!(keys, *b"gpqm");
 }

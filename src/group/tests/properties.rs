@@ -11,7 +11,7 @@ use super::*;
 use crate::pb::client::LabelPair;
 
 fn apply_all(store: &mut GroupStore, first: u64, batches: &[Batch]) -> Vec<Vec<Outcome>> {
-    batches.iter().zip(first..).map(|(batch, index)| store.apply(index, batch)).collect()
+    batches.iter().zip(first..).map(|(batch, index)| store.apply_entry(index, batch)).collect()
 }
 
 /// Parses a text exposition into families, without sorting their metrics.
@@ -55,7 +55,7 @@ proptest! {
     fn a_naive_model_behaves_the_same(batches in batches(1..30)) {
         let (mut store, mut model) = (GroupStore::new(HASH_KEY), Model::default());
         for (batch, index) in batches.iter().zip(1..) {
-            prop_assert_eq!(store.apply(index, batch), model.apply(batch));
+            prop_assert_eq!(store.apply_entry(index, batch), model.apply(batch));
             prop_assert_eq!(contents(&store.view()), model.contents());
         }
         assert_index(&store);
@@ -71,7 +71,7 @@ proptest! {
         let mut views = Vec::new();
         for (((batch, index), read), expected) in batches.iter().zip(1..).zip(reads).zip(outcomes) {
             let batch = Batch::decode(batch.encode()).unwrap();
-            prop_assert_eq!(observed.apply(index, &batch), expected);
+            prop_assert_eq!(observed.apply_entry(index, &batch), expected);
             match read {
                 0 => drop(observed.take_dirty()),
                 1 => views.push((observed.view(), all_bodies(&observed.view(), &[]))),
@@ -90,7 +90,7 @@ proptest! {
     fn every_state_can_be_scraped(batches in batches(1..30)) {
         let mut store = GroupStore::new(HASH_KEY);
         for (batch, index) in batches.iter().zip(1..) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
             let view = store.view();
             let text = view.exposition(&[], TEXT, false).to_vec();
             let families = parse_back(&text);
@@ -121,10 +121,10 @@ proptest! {
             for mutation in &batch.mutations {
                 let part = Batch { mutations: vec![mutation.clone()], ..batch.clone() };
                 index += 1;
-                outcomes.append(&mut split.apply(index, &part));
+                outcomes.append(&mut split.apply_entry(index, &part));
             }
             if !batch.mutations.is_empty() {
-                prop_assert_eq!(unsplit.apply(n, batch), outcomes);
+                prop_assert_eq!(unsplit.apply_entry(n, batch), outcomes);
             }
         }
         prop_assert_eq!(all_bodies(&unsplit.view(), &[]), all_bodies(&split.view(), &[]));

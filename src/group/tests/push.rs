@@ -111,7 +111,7 @@ fn within_a_batch_the_later_push_decides_last_push_successful() {
     let mutations =
         changes.into_iter().zip(0..).map(|(change, n)| Mutation { id: id(n), change }).collect();
     let at = UnixNanos(1_800_000_000 * SECOND);
-    store.apply(1, &Batch::new(at, StateLimits::default(), mutations));
+    store.apply_entry(1, &Batch::new(at, StateLimits::default(), mutations));
     let view = store.view();
     let [j, k] = ["j", "k"].map(|path| view.group(&key(path)).unwrap());
     assert!(!j.last_push_successful() && k.last_push_successful());
@@ -123,12 +123,8 @@ fn assert_rejected(before: Vec<Change>, change: Change, expected: &str) {
     let mut fixture = Fixture::with(before);
     let stored = samples(&fixture.store.view());
     let groups = fixture.store.view().group_count();
-    let (key, existed) = match &change {
-        Change::Push { key, .. } | Change::FailedPush { key, .. } => {
-            (key.clone(), fixture.store.view().group(key).is_some())
-        }
-        other => panic!("{other:?}"),
-    };
+    let key = change.key().unwrap().clone();
+    let existed = fixture.store.view().group(&key).is_some();
     assert_eq!(fixture.apply(change), Outcome::Rejected(expected.to_owned()));
     let view = fixture.store.view();
     assert_eq!(samples(&view), stored);
@@ -267,15 +263,8 @@ fn a_key_with_colliding_push_times_creates_no_group() {
 #[test]
 fn an_invalid_key_creates_no_group() {
     let mut fixture = Fixture::new();
-    for change in [
-        put("j/__name__=x", ""),
-        Change::Push {
-            key: key("j/__x=1"),
-            mode: PushMode::Merge,
-            families: vec![],
-            schedule: None,
-        },
-    ] {
+    for change in [put("j/__name__=x", ""), Push::pack(key("j/__x=1"), PushMode::Merge, &[]).into()]
+    {
         assert!(matches!(fixture.apply(change), Outcome::Rejected(_)));
         assert_eq!(fixture.text(), "");
     }
@@ -369,10 +358,8 @@ fn families_without_metrics_are_kept_but_not_exposed() {
 
 #[test]
 fn malformed_pushes_are_rejected_and_change_nothing() {
-    let families = |families: Vec<(&str, &[u8])>| Change::Push {
-        key: key("j"),
-        mode: PushMode::Merge,
-        families: families
+    let families = |families: Vec<(&str, &[u8])>| {
+        let families: Vec<_> = families
             .into_iter()
             .map(|(name, metrics)| crate::group::PushedFamily {
                 name: name.to_owned(),
@@ -380,8 +367,8 @@ fn malformed_pushes_are_rejected_and_change_nothing() {
                 kind: MetricType::Untyped,
                 metrics: bytes::Bytes::copy_from_slice(metrics),
             })
-            .collect(),
-        schedule: None,
+            .collect();
+        Change::from(Push::pack(key("j"), PushMode::Merge, &families))
     };
     let mut fixture = Fixture::new();
     for change in [
@@ -403,7 +390,7 @@ fn a_request_takes_effect_once() {
             mutations.into_iter().map(|(n, change)| Mutation { id: id(n), change }).collect();
         let limits = StateLimits { groups: 1, ..StateLimits::default() };
         let batch = Batch::new(UnixNanos(0), limits, mutations);
-        (store.apply(index, &batch), text(&store.view()))
+        (store.apply_entry(index, &batch), text(&store.view()))
     };
     apply(1, vec![(1, put("j", "a 1\n"))]);
     apply(2, vec![(2, put("j", "a 2\n"))]);
@@ -433,7 +420,7 @@ fn old_requests_are_evicted_entry_by_entry() {
         let ids = next..next + per_entry;
         next += per_entry;
         let mutations = ids.map(|n| Mutation { id: id(n), change: change() }).collect();
-        store.apply(index, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
+        store.apply_entry(index, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     }
     let window: Vec<u64> = store.recent.by_index().iter().map(|r| r.index).collect();
     assert_eq!(window, [3, 4, 5, 6]);
@@ -456,7 +443,7 @@ fn times_from_a_wrong_clock_are_clamped() {
     for ((at, change), index) in pushes.into_iter().zip(1..) {
         let mutations = vec![Mutation { id: id(index), change }];
         let at = UnixNanos(at * SECOND);
-        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(index, &Batch::new(at, StateLimits::default(), mutations));
     }
     let view = store.view();
     let group = view.groups().next().unwrap();
@@ -470,7 +457,7 @@ fn time_never_goes_back() {
     for (index, at, expected) in [(1, 5, 5), (2, 3, 5), (3, 9, 9)] {
         let mutations = vec![Mutation { id: id(index), change: post("j", "a 1\n") }];
         let at = UnixNanos(at * SECOND);
-        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(index, &Batch::new(at, StateLimits::default(), mutations));
         let expected = UnixNanos(expected * SECOND);
         assert_eq!(store.view().last_at(), expected);
         assert_eq!(store.view().groups().next().unwrap().push_time(), Some(expected));

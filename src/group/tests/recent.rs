@@ -17,7 +17,7 @@ fn the_window_is_bounded_by_count_and_by_age() {
             |n| Mutation { id: id(index << 32 | n), change: Change::Delete { key: key("j") } };
         let mutations = (0..requests).map(change).collect();
         let at = UnixNanos(i64::try_from(seconds).unwrap() * SECOND);
-        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(index, &Batch::new(at, StateLimits::default(), mutations));
         let first = store.recent.by_index().iter().next().unwrap().index;
         // A restored window is identical, including what it evicts next.
         let view = store.view();

@@ -39,8 +39,9 @@ fn released_entries_produce_the_recorded_digests() {
             let entry = snap::raw::Decoder::new().decompress_vec(&entry).unwrap();
             let batch = Batch::decode(entry.clone().into()).unwrap();
             newest = newest.max(Some(batch.terms.format));
-            assert_eq!(batch.encode(), entry, "entry {index} is written as it was");
-            store.apply(index, &batch);
+            let public = crate::compat::change::Batch::decode(entry.clone().into()).unwrap();
+            assert_eq!(public.encode(), entry, "entry {index} is written as it was");
+            store.apply_entry(index, &batch);
             assert_eq!(format!("{:032x}", store.view().digest()), digest, "{format:?}, {index}");
         }
         assert_eq!(newest, Some(*format));

@@ -15,7 +15,7 @@ fn store_after(batches: &[Batch]) -> GroupStore {
     let mut store = GroupStore::new(HASH_KEY);
     for (batch, index) in batches.iter().zip(1..) {
         let terms = BatchHeader { hash_key: None, ..batch.terms };
-        store.apply(index, &Batch { terms, ..batch.clone() });
+        store.apply_entry(index, &Batch { terms, ..batch.clone() });
     }
     store
 }
@@ -45,7 +45,7 @@ proptest! {
         let mut early = store.view().rehash([9; 16]);
         for (batch, index) in batches[3..].iter().zip(4..) {
             let terms = BatchHeader { hash_key: None, ..batch.terms };
-            store.apply(index, &Batch { terms, ..batch.clone() });
+            store.apply_entry(index, &Batch { terms, ..batch.clone() });
             if index % 4 == 0 {
                 early.catch_up(store.view());
             }
@@ -62,13 +62,13 @@ proptest! {
         let (mut newest, mut older) = (store_after(&batches), store_after(&batches));
         let last = batches.last().unwrap().terms;
         let terms = BatchHeader::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
-        let mutation = Mutation { id: id(999), change: Change::Import(import.clone().into()) };
-        let outcome = newest.apply(99, &Batch { terms, mutations: vec![mutation] }).pop();
+        let mutation = Mutation { id: id(999), change: import.clone().into() };
+        let outcome = newest.apply_entry(99, &Batch { terms, mutations: vec![mutation] }).pop();
         let terms = BatchHeader { format: BatchFormat::V3, ..terms };
         match older.import_in_older_format(terms, id(999), &import) {
             Ok((terms, mutations)) => {
                 prop_assert!(mutations.iter().all(|it| it.change.format() <= BatchFormat::V3));
-                prop_assert_eq!(older.apply(99, &Batch { terms, mutations }).pop(), outcome);
+                prop_assert_eq!(older.apply_entry(99, &Batch { terms, mutations }).pop(), outcome);
                 let again = older.import_in_older_format(terms, id(999), &import);
                 prop_assert_eq!(again, Err(Outcome::Applied), "a retry writes nothing");
             }

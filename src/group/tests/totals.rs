@@ -3,7 +3,7 @@
 use super::additions::{add, addition_of, set, ttl};
 use super::writers::{counter, counters, from_writer, histogram, sum};
 use super::*;
-use crate::group::{AddMode, Import, Rule, Schedule};
+use crate::group::{AddMode, Rule, Schedule};
 
 fn export(rule: Rule, writer: u8, body: &str) -> Change {
     let mut addition = from_writer(&post("j", body), rule, writer, true);
@@ -164,7 +164,7 @@ fn a_metric_that_does_not_fit_leaves_room_for_the_others() {
 
 #[test]
 fn a_shared_push_replaces_only_what_pushes_have_stored() {
-    let shared = |body| put("j", body).packed().shared(true);
+    let shared = |body| put("j", body).into_run();
     let mut fixture =
         Fixture::with([put("j", "old 1\n"), add("j", "a 5\n"), set("j", "b 1\nc 1\n")]);
     assert_eq!(fixture.step(shared("a 0\nc 2\nnew 1\n")), "a 5; b 1; c 2; new 1 (Other 1)");
@@ -174,14 +174,9 @@ fn a_shared_push_replaces_only_what_pushes_have_stored() {
 
 #[test]
 fn a_run_updates_and_removes_its_own_metrics_after_an_import() {
-    let run = |body: &str| put("j", body).packed().shared(true);
-    let Change::Push { key, families, .. } = put("j", &(counter(7) + "a 5\nbatch_job_success 1\n"))
-    else {
-        panic!()
-    };
-    let import =
-        Import { key, families, schedule: Schedule::default(), replace: true, aggregated: true };
-    let mut fixture = Fixture::with([Change::Import(import.into())]);
+    let run = |body: &str| put("j", body).into_run();
+    let import = put("j", &(counter(7) + "a 5\nbatch_job_success 1\n")).into_import(true, true);
+    let mut fixture = Fixture::with([import]);
     assert_eq!(
         fixture.step(run(&(counter(2) + "batch_job_success 0\n"))),
         "a 5; batch_job_success 0; c 2"
@@ -194,7 +189,7 @@ fn additions_do_not_keep_a_run_from_becoming_overdue() {
     let schedule = Schedule { expect_every: ttl(2).ttl, ..ttl(3) };
     let result = "batch_job_success 1\n";
     // With `--add.jobs`, the result is an addition too.
-    for run in [put("j", result).packed().shared(true), set("j", result)] {
+    for run in [put("j", result).into_run(), set("j", result)] {
         let expiry = Change::Expire { until: UnixNanos(3 * SECOND), most: 1 };
         let mut fixture =
             Fixture::with([run.clone().scheduled(schedule), add("j", "a 1\n"), expiry]);

@@ -35,7 +35,7 @@ proptest! {
     ) {
         let mut store = GroupStore::new(HASH_KEY);
         for ((batch, index), interruption) in batches.iter().zip(1..).zip(interruptions) {
-            store.apply(index, batch);
+            store.apply_entry(index, batch);
             let (view, mut restore) = (store.view(), Restore::new(HASH_KEY));
             view.items().for_each(|item| restore.push(&item.key, &item.value).unwrap());
             prop_assert_eq!(sizes(&view), recount(&view));

@@ -10,8 +10,7 @@ use super::persistence::{assert_same, restore};
 use super::*;
 use crate::group::combine::tests::seeded;
 use crate::group::{
-    AddMode, Addition, Import, Item, RemarkKind, Rule, Schedule, Source, Sources, WriterId,
-    WriterLimits, stable_hash,
+    AddMode, Addition, Item, RemarkKind, Rule, Source, Sources, WriterId, WriterLimits, stable_hash,
 };
 
 /// An addition whose series all have this rule and writer.
@@ -169,7 +168,10 @@ fn the_limit_forgets_the_longest_idle_writer_of_any_group() {
         change: sum_within(job, writer, &counter(1), limits),
     });
     let mut store = GroupStore::new(HASH_KEY);
-    store.apply(1, &Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations.collect()));
+    store.apply_entry(
+        1,
+        &Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations.collect()),
+    );
     assert_eq!(store.view().jobs().map(|job| job.baselines).collect::<Vec<_>>(), [2, 0]);
 }
 
@@ -187,16 +189,15 @@ fn a_retry_gets_the_remarks_of_the_first_attempt_also_after_a_restore() {
     let fixture = Fixture::with([sum("j", 1, &counter(5)), sum("j", 1, &counter(4))]);
     let mut restored = restore(fixture.store.view().items()).unwrap();
     let retry = Mutation { id: id(2), change: Change::Wipe };
-    restored.apply(3, &Batch::new(UnixNanos(3 * SECOND), StateLimits::default(), vec![retry]));
+    restored
+        .apply_entry(3, &Batch::new(UnixNanos(3 * SECOND), StateLimits::default(), vec![retry]));
     assert_eq!(restored.report.remarks[0].1[0].kind(), RemarkKind::Late);
 }
 
 #[test]
 fn imported_totals_may_include_any_running_writer() {
-    let Change::Push { key, families, .. } = put("j", &counter(50)) else { panic!() };
-    let import =
-        Import { key, families, schedule: Schedule::default(), replace: true, aggregated: true };
-    let mut fixture = Fixture::with([sum("j", 1, &counter(5)), Change::Import(import.into())]);
+    let import = put("j", &counter(50)).into_import(true, true);
+    let mut fixture = Fixture::with([sum("j", 1, &counter(5)), import]);
     assert_eq!(fixture.step(sum("j", 1, &counter(20))), "c 50 (Uncounted 1)");
     assert_eq!(fixture.step(sum("j", 2, &counter(30))), "c 50 (Uncounted 1)");
     assert_eq!(fixture.step(sum("j", 2, &counter(31))), "c 51");

@@ -3,7 +3,9 @@
 use crate::exposition::flat::{Copies, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseOptions, ParseRules, parse_push};
-use crate::group::{Change, GroupingKey, ParsedPush, PushMode, PushRules, prepare_push};
+use crate::group::change::Change;
+use crate::group::sanitize::prepare_push;
+use crate::group::{GroupingKey, ParsedPush, PushMode, PushRules};
 use crate::instrument::peak_memory::measure;
 use crate::limits::Limits;
 
@@ -28,11 +30,11 @@ pub(super) fn check_packing(
         let copies = Copies::default();
         let messages = parse_push(format, body, parse, options, &mut |_| true, &copies);
         let messages = messages.map(FlatBody::into_messages).ok()?;
-        let expected = prepare_push(key.clone(), PushMode::Merge, messages, push).packed();
+        let expected = prepare_push(key.clone(), PushMode::Merge, messages, push);
         let parsed = parse_push(format, body, parse, options, &mut |_| true, &copies).ok()?;
         let change = ParsedPush::new(key, parsed).into_change(PushMode::Merge, push);
         assert_eq!(change, expected, "{}", body.escape_ascii());
-        Some(matches!(change, Change::PackedPush { .. }))
+        Some(matches!(change, Change::Push(_)))
     };
     let keys =
         [&[][..], &["instance", "g"]].map(|names| key(names.iter().map(|&it| it.to_owned())));

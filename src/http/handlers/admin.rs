@@ -4,7 +4,8 @@ use axum::extract::State;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 
-use crate::group::{Change, Outcome};
+use crate::group::Outcome;
+use crate::group::change::Change;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::{request_id, selection};
 use crate::http::response::error::{ApiError, ApiResult};

@@ -7,7 +7,8 @@ use axum::response::IntoResponse as _;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use crate::group::{Change, GroupingKey, Outcome, View};
+use crate::group::change::Change;
+use crate::group::{GroupingKey, Outcome, View};
 use crate::http::access::Verb;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings, writer};

@@ -33,7 +33,7 @@ pub(super) trait BodyParser: Sized + Send + 'static {
 }
 
 /// What a parser returns, and the memory that it takes.
-type Leased<P> = (<P as BodyParser>::Parsed, Held);
+pub(super) type Leased<P> = (<P as BodyParser>::Parsed, Held);
 
 /// Decompresses and parses the body. Queues again if it is larger than its parser permit allows.
 pub(super) async fn parse_body<P: BodyParser>(

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::HeaderMap;
-use http::header::{CONTENT_TYPE, HeaderName};
+use http::header::CONTENT_TYPE;
 
 use super::parse_body::BodyParser;
 use crate::exposition::alterations::{Alteration, Alterations};
@@ -10,12 +10,13 @@ use crate::exposition::flat::Copies;
 use crate::exposition::goquote::quote;
 use crate::exposition::media::{BodyFormat, body_format};
 use crate::exposition::{ParseOptions, ParseRules, ReserveMemory, parse_push};
+use crate::group::change::{Change, PushKind};
 use crate::group::{
-    AddMode, AddOptions, Change, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules, WriterId,
-    WriterLimits, find_alterations, is_run_result, is_valid_key, shorten,
+    AddMode, GroupingKey, PUSH_TIME, ParsedPush, PushMode, PushRules, find_alterations,
+    is_run_result, is_valid_key, shorten,
 };
 use crate::http::options::Options;
-use crate::http::request::path::NotUtf8;
+use crate::http::request::push::{Action, PushKey, PushRequest};
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
@@ -27,28 +28,11 @@ use crate::telemetry::trace::{self, Span};
 /// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
 pub(super) const RESERVED_FAMILIES: &[(&str, MetricType)] =
     &[("pushgateway_build_info", MetricType::Gauge)];
-/// Marks the result of `quorumgate run`, which keeps what additions have stored in its group.
-pub(super) const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
 const NEVER_ADDS: &str =
     "the job matches --add.jobs, and a late addition might count twice; send only the result";
 const PLAIN_KEY_LABELS_MAX: usize = 8;
 /// Longer job names are truncated in an error.
 const JOB_BYTES_SHOWN: usize = 64;
-
-/// What a push does with its group.
-#[derive(Clone, Copy)]
-pub(super) enum Action {
-    Push(PushMode),
-    Import,
-    /// A late result of a job that adds. An earlier attempt may have added its other metrics.
-    ResultOnly,
-    /// Adds or sets single series. With `rejects_other_job`, the key may not overwrite a pushed job.
-    Add {
-        options: AddOptions,
-        writer: Option<(WriterId, WriterLimits)>,
-        rejects_other_job: bool,
-    },
-}
 
 impl Action {
     /// Checks the push, and returns the change or the failure to record.
@@ -61,7 +45,6 @@ impl Action {
         let (options, writer, rejects_other_job) = match self {
             Action::Push(mode) => return push.into_change(mode, rules),
             Action::ResultOnly => return push.into_change(PushMode::Merge, rules),
-            Action::Import => return push.into_change(PushMode::Replace, rules),
             Action::Add { options, writer, rejects_other_job } => {
                 (options, writer, rejects_other_job)
             }
@@ -90,8 +73,7 @@ impl Action {
 
 /// Everything needed to turn the body of a push into a change.
 pub(super) struct PendingPush {
-    /// An error in the body takes precedence over one in the key.
-    key: Result<GroupingKey, NotUtf8>,
+    key: PushKey,
     action: Action,
     format: BodyFormat,
     rules: ParseRules,
@@ -99,7 +81,7 @@ pub(super) struct PendingPush {
     limits: Limits,
     /// Whether scrapes include self-metrics, which pushed families can collide with.
     inline_self_metrics: bool,
-    is_run: bool,
+    kind: PushKind,
     audit: LineHandle,
 }
 
@@ -140,7 +122,7 @@ impl BodyParser for PendingPush {
         let first_family = body.families.first().map_or(PUSH_TIME, |family| family.name);
         let key = self.key.map_err(|error| ApiError::Rejected(error.reason(first_family)))?;
         // An import carries the `push_overdue` that its source has set.
-        if !matches!(self.action, Action::Import) {
+        if !self.kind.is_import() {
             find_alterations(&mut body);
         }
         let mut alterations = std::mem::take(&mut body.alterations);
@@ -176,10 +158,7 @@ impl BodyParser for PendingPush {
                     *reason = format!("{reason}\ncause: {}", Alteration::SplitName);
                 }
                 check_entry_size(&change)?;
-                if matches!(self.action, Action::Import) {
-                    change.unpack();
-                }
-                if self.is_run {
+                if matches!(self.kind, PushKind::Run { .. }) {
                     alterations.allow(Alteration::ReplacedByName);
                 }
                 let warnings = alterations.warnings().chain(collision.flatten()).collect();
@@ -196,12 +175,12 @@ impl PendingPush {
     pub(super) fn new(
         options: &Options,
         headers: &HeaderMap,
-        key: Result<GroupingKey, NotUtf8>,
-        action: Action,
+        key: PushKey,
+        request: &PushRequest,
     ) -> PendingPush {
         PendingPush {
             key,
-            action,
+            action: request.action,
             format: body_format(headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok())),
             rules: ParseRules::new(&options.settings.limits, options.settings.utf8_names),
             options: ParseOptions {
@@ -210,7 +189,7 @@ impl PendingPush {
             },
             limits: options.settings.limits.clone(),
             inline_self_metrics: options.settings.inline_self_metrics,
-            is_run: headers.contains_key(RUN_RESULT),
+            kind: request.kind.clone(),
             audit: LineHandle::current(),
         }
     }
@@ -240,21 +219,15 @@ mod tests {
     use http::StatusCode;
 
     use super::*;
-    use crate::group::PushedFamily;
+    use crate::group::PackedFamilies;
+    use crate::group::change::Push;
 
     /// The zeroed bytes are never read, so the kernel does not have to allocate them.
     #[test]
     fn rejects_a_change_too_large_to_replicate() {
-        let push = |bytes: usize| Change::Push {
-            key: GroupingKey::new([("job".to_owned(), "j".to_owned())]),
-            mode: PushMode::Merge,
-            schedule: None,
-            families: vec![PushedFamily {
-                name: "a".to_owned(),
-                help: String::new(),
-                kind: MetricType::Gauge,
-                metrics: Bytes::from(vec![0; bytes]),
-            }],
+        let push = |bytes: usize| {
+            let families = PackedFamilies::new(vec![0; bytes].into(), Bytes::new());
+            Push::new(crate::group::tests::key("j"), PushMode::Merge, families).into()
         };
         assert_eq!(check_entry_size(&push(ENTRY_BYTES_MAX - 1000)), Ok(()));
         let rejected = check_entry_size(&push(ENTRY_BYTES_MAX)).unwrap_err();

@@ -1,7 +1,7 @@
 //! Sums, gauges and summaries: which are added, replaced, skipped and rejected.
 
 use super::*;
-use crate::group::Change;
+use crate::group::change::Change;
 use crate::group::tests::put;
 
 #[test]

@@ -1,7 +1,8 @@
 //! Cumulative points: who their writer is, and how the resources of one group share an addition.
 
 use super::*;
-use crate::group::{AddMode, Addition, Change, Rule};
+use crate::group::change::Change;
+use crate::group::{AddMode, Addition, Rule};
 
 fn summing() -> Options {
     Options { sum_cumulative: true, ..options() }

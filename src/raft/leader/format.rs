@@ -11,7 +11,8 @@ use openraft::async_runtime::WatchReceiver;
 
 use super::upgrade::{UpgradePhase, UpgradeStatus};
 use super::{contact::commit_known_to, view::Leader, window::DowngradeWindow};
-use crate::group::{BatchFormat, Change};
+use crate::group::BatchFormat;
+use crate::group::change::Change;
 use crate::raft::peers::core::Core;
 use crate::raft::runtime::{log_throttle::LogThrottle, random::random};
 

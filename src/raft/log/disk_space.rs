@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::group::{Change, Mutation};
+use crate::group::change::{Change, Mutation};
 use crate::raft::error::Unavailable;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::storage::BALLAST_BYTES;
@@ -114,18 +114,15 @@ impl DiskSpace {
         is_quorum_full: bool,
     ) -> Result<Option<Reservation>, Unavailable> {
         match mutation.change {
-            Change::Push { .. }
-            | Change::PackedPush { .. }
-            | Change::SharedPush { .. }
-            | Change::Addition(_)
-            | Change::FailedPush { .. }
-            | Change::Import(_) => match self.try_reserve(mutation.encoded_len() as u64)? {
-                reservation if is_quorum_full => {
-                    reservation.cancel();
-                    Err(Unavailable::DiskFull { free: 0, needed: 0 })
+            Change::Push(_) | Change::Addition(_) | Change::FailedPush { .. } => {
+                match self.try_reserve(mutation.encoded_len() as u64)? {
+                    reservation if is_quorum_full => {
+                        reservation.cancel();
+                        Err(Unavailable::DiskFull { free: 0, needed: 0 })
+                    }
+                    reservation => Ok(Some(reservation)),
                 }
-                reservation => Ok(Some(reservation)),
-            },
+            }
             Change::Delete { .. }
             | Change::Wipe
             | Change::DeleteSelected(_)

@@ -173,7 +173,8 @@ impl Members {
             Change::Recover(_) => Err(Permanent("the cluster has a leader".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
-                let proposed = self.proposer.propose_internal(group::Change::Upgrade, deadline);
+                let proposed =
+                    self.proposer.propose_internal(group::change::Change::Upgrade, deadline);
                 proposed.await.map_err(|unavailable| match unavailable {
                     Unavailable::NotUpgraded(why) => Permanent(why),
                     other => Retryable(other.to_string()),

@@ -7,7 +7,8 @@ use std::time::Duration;
 use openraft::LogIdOptionExt as _;
 use openraft::async_runtime::WatchReceiver;
 
-use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
+use crate::group::change::Batch;
+use crate::group::{BatchFormat, BatchHeader, StateLimits};
 use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
 use crate::raft::log::store::LogStore;
 use crate::raft::peers::core::Core;

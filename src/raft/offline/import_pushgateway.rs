@@ -4,8 +4,9 @@ use std::path::Path;
 
 use openraft::vote::RaftLeaderId as _;
 
-use crate::group::{Batch, GroupStore, Mutation, PushRules, RequestId, StateLimits};
-use crate::persistence::{self, FileContents};
+use crate::group::change::{Batch, Mutation};
+use crate::group::{GroupStore, PushRules, RequestId, StateLimits};
+use crate::persistence::{self, Contents};
 use crate::raft::types::{LeaderId, LogId};
 use crate::storage::{Identity, LeaderMarks, Lineage};
 use crate::telemetry;
@@ -19,13 +20,13 @@ use super::rebuild::InitialState;
 const TERM: u64 = 1;
 
 /// Reads a persistence file.
-pub(super) fn read(path: &Path) -> Result<FileContents, Error> {
+pub(super) fn read(path: &Path) -> Result<Contents, Error> {
     FileKind::Pushgateway.check(path)?;
     let unusable = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
     // The Pushgateway accepted these groups, so the configured limits do not apply.
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
-    let contents = persistence::read(&file, &rules)
+    let contents = persistence::parse(&file, &rules)
         .map_err(|err| unusable(format!("{err}; provide an intact copy")))?;
     for what in &contents.left_out {
         tracing::warn!(file = %path.display(), detail = what, "skipped data that cannot be imported");
@@ -34,20 +35,20 @@ pub(super) fn read(path: &Path) -> Result<FileContents, Error> {
 }
 
 /// Builds the state by applying each imported change as one log entry.
-pub(super) fn initial_state(contents: FileContents, identity: &Identity) -> InitialState {
+pub(super) fn initial_state(contents: Contents, identity: &Identity) -> InitialState {
     let mut store = GroupStore::new(identity.cluster);
     // Push timestamps in the future are clamped to the current time.
     let now = Clock::System.now();
     let mut last = 0;
     for ((at, change), index) in contents.changes.into_iter().zip(1..) {
         let at = at.min(now);
-        if let Some(reason) = store.rejection_reason(at, &change) {
+        if let Some(reason) = store.check_push(at, &change) {
             tracing::warn!(err = reason, "skipped data that conflicts with other imported groups");
             continue;
         }
         let id = RequestId(u128::from(index).to_be_bytes());
         let mutations = vec![Mutation { id, change }];
-        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(index, &Batch::new(at, StateLimits::default(), mutations));
         last = index;
     }
     drop(store.take_dirty());

@@ -9,7 +9,8 @@ use super::Replica;
 use super::read::{self, Consistency, ReadResult};
 use super::timeouts::diagnose;
 use crate::group::Footprint;
-use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
+use crate::group::change::{Change, Mutation};
+use crate::group::{BatchFormat, RequestId, View};
 use crate::pb::internal::v1::{Fault, change_members_request::Change as PbChange};
 use crate::raft::error::Unavailable;
 use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
@@ -58,11 +59,7 @@ impl Replica {
         {
             match Box::pin(self.format_at_least(BatchFormat::V5, deadline)).await {
                 Ok(_) => {}
-                Err(Unavailable::NotUpgraded(_))
-                    if matches!(change, Change::SharedPush { delay: None, .. }) =>
-                {
-                    change = change.shared(false);
-                }
+                Err(Unavailable::NotUpgraded(_)) if change.downgrade(BatchFormat::V4, false) => {}
                 Err(err) => return Err(err),
             }
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::group::Change;
+use crate::group::change::Change;
 use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
 use crate::raft::members::error::MembershipError::{self, Permanent, Retryable};

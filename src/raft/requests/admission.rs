@@ -12,9 +12,8 @@ use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
 use super::attempt::{Applied, MutationResult};
 use super::growth::{Overdraft, admit, margin, room_for_copies};
 use super::pending::PendingChange;
-use crate::group::{
-    BatchHeader, Change, Footprint, Forecast, Mutation, Outcome, RequestId, Size, StateLimits,
-};
+use crate::group::change::{Change, Mutation};
+use crate::group::{BatchHeader, Footprint, Forecast, Outcome, RequestId, Size, StateLimits};
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::raft::error::Unavailable;
 use crate::raft::peers::capacity::Capacity;
@@ -220,8 +219,8 @@ fn judge(
     {
         return None;
     }
-    let is_import = matches!(change, Change::Import(_));
-    let is_push = !is_import && !matches!(change, Change::SharedPush { delay: Some(_), .. });
+    let is_import = change.as_import().is_some();
+    let is_push = !matches!(change, Change::Push(it) if !it.kind.records_failure());
     let record_fits = is_push && is_invalid && admit(capacity, overdraft, &forecast);
     let has_record = record_fits || is_push && forecast.has_group;
     let (outcome, id, reason) = match forecast.rejection {

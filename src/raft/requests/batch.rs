@@ -3,7 +3,7 @@
 use tokio::sync::mpsc;
 
 use super::pending::PendingChange;
-use crate::group::Mutation;
+use crate::group::change::Mutation;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_MUTATIONS_MAX};
 
 /// Changes that share a log entry and keep their order in it. Never empty.

@@ -14,9 +14,9 @@ use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
+use crate::group::change::{Mutation, Push};
 use crate::group::{
-    BatchFormat, BatchHeader, Import, Mutation, Outcome, StateLimits, encode_batch,
-    encode_mutations,
+    BatchFormat, BatchHeader, Outcome, StateLimits, encode_batch, encode_mutations,
 };
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
@@ -38,7 +38,6 @@ use crate::time::clock::UnixNanos;
 use super::admission::{Admission, first_entry};
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::job_limits::JobLimiter;
-use super::older_format::{downgrade, import_of};
 use super::{pending::PendingChange, spans::BatchSpan};
 
 /// How long changes that set no expiry time wait for the other voters to report their clocks.
@@ -69,16 +68,15 @@ impl Committer {
         self.metrics.observe_batch(waiting.len());
         loop {
             waiting = without_expired(waiting, &detail);
-            if self.core.machine.newest_format() < Some(BatchFormat::V4) {
-                for one in &mut waiting {
-                    one.mutation.change.unpack();
-                }
-            }
             let leader = self.core.current();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
             if let FormatChoice::Older { format, why } = &choice {
-                let rewrite = |one| downgrade(one, *format, &leader, why);
-                waiting = waiting.into_iter().filter_map(rewrite).collect();
+                let is_leader = matches!(leader, Leader::Local(_));
+                for one in
+                    waiting.extract_if(.., |it| !it.mutation.change.downgrade(*format, is_leader))
+                {
+                    one.decide(Err(Unavailable::NotUpgraded(why.clone())));
+                }
             }
             let (count, copies) = match leader {
                 Leader::Local(_) => first_entry(&self.core, &waiting),
@@ -190,7 +188,7 @@ impl Committer {
             }
             Leader::Remote(peer) => tokio::select! {
                 biased;
-                attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
+                attempt = Box::pin(forward(&self.core, &peer, waiting, deadline)) => attempt,
                 () = self.core.wait_for_change(Some(peer.id)) => {
                     Attempt::retry(count, true, "the leader has changed")
                 }
@@ -321,7 +319,7 @@ impl Committer {
         &self,
         header: BatchHeader,
         one: &PendingChange,
-        import: &Import,
+        import: &Push,
         after: LogId,
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
@@ -414,6 +412,10 @@ impl Committer {
     }
 }
 
+fn import_of(pending: &PendingChange) -> Option<&Push> {
+    pending.mutation.change.as_import()
+}
+
 /// Fails the changes that have timed out or whose client is gone, and returns the others.
 fn without_expired(waiting: Vec<PendingChange>, detail: &str) -> Vec<PendingChange> {
     let now = Instant::now();
@@ -426,9 +428,16 @@ fn without_expired(waiting: Vec<PendingChange>, detail: &str) -> Vec<PendingChan
 }
 
 /// Forwards a batch to the leader.
-async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant) -> Attempt {
+async fn forward(
+    core: &Core,
+    peer: &LeaderPeer,
+    waiting: &[PendingChange],
+    deadline: Instant,
+) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
-    let mutations = encode_mutations(waiting.iter().map(|w| &w.mutation));
+    // The leader may have been rolled back since it reported its version, but it can read the log.
+    let format = core.machine.newest_format().unwrap_or(BatchFormat::V1);
+    let mutations = encode_mutations(format, waiting.iter().map(|w| &w.mutation));
     let traces =
         waiting.iter().enumerate().filter_map(|(at, w)| w.trace.step()?.to_pb(at)).collect();
     let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::proposer::Proposer;
-use crate::group::Change;
+use crate::group::change::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
 use crate::raft::peers::core::Core;

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::group::{BatchFormat, JobLimits, JobQuota, Mutation};
+use crate::group::change::Mutation;
+use crate::group::{BatchFormat, JobLimits, JobQuota};
 use crate::raft::runtime::log_throttle::LogThrottle;
 
 /// Returns the limits that are currently configured for a job. It must not block.

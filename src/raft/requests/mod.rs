@@ -11,7 +11,6 @@ pub(super) mod committer;
 pub(super) mod expiry;
 mod growth;
 pub(super) mod job_limits;
-mod older_format;
 pub(super) mod pending;
 pub(super) mod proposer;
 pub(super) mod reader;

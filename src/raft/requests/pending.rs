@@ -3,7 +3,8 @@
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::group::{Change, Mutation, Outcome};
+use crate::group::Outcome;
+use crate::group::change::Mutation;
 use crate::raft::error::Unavailable;
 
 use super::attempt::Applied;
@@ -33,7 +34,7 @@ impl PendingChange {
     /// timeout, unless the state machine remembers it and so gives that attempt the same outcome.
     pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
         // Before format 4, the leader rejects an import without a log entry.
-        let is_import = matches!(self.mutation.change, Change::Import(_));
+        let is_import = self.mutation.change.as_import().is_some();
         match result {
             Err(err) if self.proposed => self.give_up(&err.cause()),
             Ok(Applied { outcome: Outcome::OverLimit(why), .. }) if self.proposed => {
@@ -66,7 +67,7 @@ mod tests {
         result: Result<Applied, Unavailable>,
     ) -> Result<Applied, Unavailable> {
         let (reply, mut response) = oneshot::channel();
-        let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
+        let mutation = Mutation { id: RequestId([0; 16]), change: crate::group::change::Change::Wipe };
         let (deadline, trace) = (Instant::now(), ChangeTrace::default());
         PendingChange { mutation, deadline, forwarded: false, proposed, trace, reply }
             .decide(result);

@@ -13,7 +13,8 @@ use futures_util::future::join_all;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::group::{Change, Mutation, RequestId};
+use crate::group::RequestId;
+use crate::group::change::{Change, Mutation};
 use crate::limits::{BATCHES_IN_FLIGHT, PROPOSE_QUEUE_LEN};
 use crate::raft::error::Unavailable;
 use crate::raft::runtime::random::random;

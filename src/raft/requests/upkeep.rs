@@ -7,7 +7,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::{committer::Committer, proposer::Proposer};
-use crate::group::{BatchFormat, Change};
+use crate::group::BatchFormat;
+use crate::group::change::Change;
 use crate::raft::leader::{upgrade::UpgradePhase, view::Leader};
 use crate::raft::runtime::{blocking, random::random};
 

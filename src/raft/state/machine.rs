@@ -11,9 +11,10 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::group::change::{Batch, Change, Mutation, Push};
 use crate::group::{
-    Batch, BatchFormat, BatchHeader, Change, Dirty, EntryReport, Footprint, GroupStore, HashKey,
-    Import, Mutation, Outcome, Removal, RemovalCause, RemovedKeys, RequestId, View,
+    BatchFormat, BatchHeader, Dirty, EntryReport, Footprint, GroupStore, HashKey, Outcome, Removal,
+    RemovalCause, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
@@ -245,7 +246,7 @@ impl Machine {
             drop(state);
             return Ok(blocking::in_place(|| self.apply_unlocked(id, &batch)));
         };
-        let outcomes = store.apply(id.index, &batch);
+        let outcomes = store.apply_entry(id.index, &batch);
         Ok(self.publish(state, id, &batch, outcomes))
     }
 
@@ -257,7 +258,7 @@ impl Machine {
         if let Some(rekeyed) = self.rehash.finish(&before, &batch.terms) {
             store.adopt(rekeyed);
         }
-        let outcomes = store.apply(id.index, batch);
+        let outcomes = store.apply_entry(id.index, batch);
         let mut state = self.lock();
         state.store = Store::Present(store);
         let reply = self.publish(state, id, batch, outcomes);
@@ -309,7 +310,7 @@ impl Machine {
         &self,
         header: BatchHeader,
         id: RequestId,
-        import: &Import,
+        import: &Push,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         let _guard = self.store_lent.lock();
         self.lock().store.get_mut().expect(HAS_STORE).import_in_older_format(header, id, import)

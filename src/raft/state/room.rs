@@ -1,7 +1,8 @@
 //! Estimates the memory that applying a log entry takes, and waits for it.
 
 use super::machine::Machine;
-use crate::group::{Batch, BatchHeader, Change, Forecast, Mutation, Size};
+use crate::group::change::{Batch, Change, Mutation};
+use crate::group::{BatchHeader, Forecast, Size};
 use crate::memory::{self, Lease, Limit};
 use crate::raft::runtime::blocking;
 

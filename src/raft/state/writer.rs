@@ -404,7 +404,8 @@ mod tests {
     use openraft::vote::RaftLeaderId as _;
 
     use super::*;
-    use crate::group::{Batch, BatchHeader, GroupStore, Mutation, StateLimits};
+    use crate::group::change::{Batch, Mutation};
+    use crate::group::{BatchHeader, GroupStore, StateLimits};
     use crate::raft::state::last_applied::LastApplied;
     use crate::raft::tests::{id, push};
     use crate::raft::types::{Command, Entry, LeaderId, LogId};

@@ -7,9 +7,9 @@ use prost::Message as _;
 use super::cluster::{Cluster, THREE, address, eventually};
 use super::sim::writers::cumulative;
 use super::{id, push, soon};
+use crate::group::change::{Batch, Change, Mutation};
 use crate::group::{
-    Batch, BatchFormat, Change, GroupStore, Mutation, Restore, Schedule, Selection, StateLimits,
-    WriterLimits,
+    BatchFormat, GroupStore, Restore, Schedule, Selection, StateLimits, WriterLimits,
 };
 use crate::raft::error::Unavailable;
 use crate::time::clock::UnixNanos;
@@ -132,7 +132,7 @@ fn a_portable_snapshot_spreads_the_writers_over_its_items() {
             id: id(writer.into()),
             change: cumulative((writer, 1), WriterLimits::default()),
         });
-        store.apply(
+        store.apply_entry(
             entry.into(),
             &Batch::new(UnixNanos(1), StateLimits::default(), mutations.collect()),
         );

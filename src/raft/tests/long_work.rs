@@ -8,8 +8,9 @@ use openraft::vote::RaftLeaderId as _;
 
 use super::cluster::eventually;
 use super::{id, push, read_latest, shut_down, soon, start};
+use crate::group::change::{Batch, Change, Mutation};
 use crate::group::tests::put;
-use crate::group::{Batch, BatchHeader, Change, GroupStore, Mutation, StateLimits};
+use crate::group::{BatchHeader, GroupStore, StateLimits};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{Command, Entry, LeaderId, LogId};

@@ -9,7 +9,8 @@ use openraft::{EntryPayload, RaftLogReader as _};
 use tempfile::TempDir;
 
 use super::{id, push, storage_in};
-use crate::group::{Batch, GroupStore, Mutation, StateLimits};
+use crate::group::change::{Batch, Mutation};
+use crate::group::{GroupStore, StateLimits};
 use crate::raft::log::store::LogStore;
 use crate::raft::recovery::content;
 use crate::raft::recovery::recovered::Recovered;
@@ -111,7 +112,7 @@ fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let job = |n: u64| format!("{n}{}", "x".repeat(50_000));
     let pushes = (0..40).map(|n| Mutation { id: id(n), change: push(&job(n), 1.0) });
     let mutations = pushes.collect();
-    store.apply(1, &Batch::new(UnixNanos(1), StateLimits::default(), mutations));
+    store.apply_entry(1, &Batch::new(UnixNanos(1), StateLimits::default(), mutations));
     let view = store.view();
     let last_applied = LastApplied::default();
 

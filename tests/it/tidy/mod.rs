@@ -138,7 +138,22 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         ],
         &[],
     ),
-    ("compat", &["limits", "time", "group", "settings", "server", "telemetry", "tls"], &[]),
+    (
+        "compat",
+        &[
+            "limits",
+            "time",
+            "pb",
+            "exposition",
+            "group",
+            "persistence",
+            "settings",
+            "server",
+            "telemetry",
+            "tls",
+        ],
+        &["prost"],
+    ),
     ("main", &[], &["tokio", "tracing"]),
     ("lib", &["storage"], &[]),
 ];
@@ -210,7 +225,8 @@ fn violations(layer: &str, depth: usize, code: &str) -> Vec<String> {
         return vec![format!("layer `{layer}` is not in the table")];
     };
     let mut wrong = Vec::new();
-    for used in layers_named(depth, code) {
+    // A released item keeps its path.
+    for used in layers_named(depth, &code.replace("pub use crate::compat::", "")) {
         let is_layer = LAYERS.iter().any(|(name, ..)| *name == used);
         if used == "*" || (is_layer && used != layer && !ours.contains(&&*used)) {
             wrong.push(format!("`{layer}` may not use `{used}`"));

@@ -4,10 +4,9 @@ use super::missing::parse_push_time;
 use super::pusher::encode_body;
 use super::*;
 use crate::exposition::{ParseRules, parse_protobuf, parse_text};
-use crate::group::{
-    Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits,
-    View, prepare_push,
-};
+use crate::group::change::{Batch, Change, Mutation};
+use crate::group::sanitize::prepare_push;
+use crate::group::{GroupStore, GroupingKey, PushMode, PushRules, RequestId, StateLimits, View};
 use crate::pb::client::MetricFamily;
 use crate::time::clock::UnixNanos;
 
@@ -28,7 +27,7 @@ fn view_after(change: Change) -> View {
     let mut store = GroupStore::new([0; 16]);
     let mutations = vec![Mutation { id: RequestId([1; 16]), change }];
     let at = UnixNanos(1_700_000_000_000_000_000);
-    store.apply(1, &Batch::new(at, StateLimits::default(), mutations));
+    store.apply_entry(1, &Batch::new(at, StateLimits::default(), mutations));
     store.view()
 }
 
@@ -40,7 +39,7 @@ fn an_encoded_group_equals_the_original_push() {
     let view = view_after(change.clone());
     let body = encode_body(view.group(&key).unwrap());
     let again = pushed(&key, parse_protobuf(&body, &ParseRules::UNLIMITED).unwrap());
-    assert!(matches!(&again, Change::Push { families, .. } if families.len() == 5));
+    assert!(matches!(&again, Change::Push(push) if push.unpack().len() == 5));
     assert_eq!(again, change);
 }
 

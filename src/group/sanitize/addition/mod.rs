@@ -59,9 +59,9 @@ impl ParsedPush<'_> {
     }
 }
 
-/// Like [`prepare_addition`](super::prepare_addition), for the result of [`pack_body`](super::pack_body).
+/// Like [`prepare_addition`](super::prepare_addition), for the result of [`pack_body`](crate::group::pack_body).
 /// Returns `None` if the push may have a `clearmode`, is invalid or deserves a warning.
-pub fn packed_addition(
+pub(crate) fn packed_addition(
     key: &GroupingKey,
     families: PackedFamilies,
     options: &AddOptions,

@@ -15,9 +15,8 @@ use tokio::time::Instant;
 use self::body::{PendingExport, Translated};
 use self::tally::{Failure, Rejection, Tally};
 use super::parse_body::parse_body;
-use crate::group::{
-    BatchFormat, Change, GroupingKey, INSTANCE, Mutation, RemarkKind, Schedule, shorten,
-};
+use crate::group::change::{Change, Mutation};
+use crate::group::{BatchFormat, GroupingKey, INSTANCE, RemarkKind, Schedule, shorten};
 use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;

@@ -2,10 +2,9 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::exposition::{ParseRules, parse_text};
-use crate::group::{
-    Batch, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits, View,
-    prepare_push,
-};
+use crate::group::change::{Batch, Mutation};
+use crate::group::sanitize::prepare_push;
+use crate::group::{GroupStore, GroupingKey, PushMode, PushRules, RequestId, StateLimits, View};
 use crate::http::options::Options;
 use crate::limits::{Limits, PAGE_BYTES_MAX, PAGE_SERIES_MAX};
 use crate::settings::Settings;
@@ -43,7 +42,7 @@ fn view(pushes: &[(&[(&str, &str)], &str)]) -> View {
         let change = prepare_push(key, PushMode::Replace, families, &push_rules);
         let mutations = vec![Mutation { id: RequestId([index; 16]), change }];
         let at = UnixNanos((1_700_000_000 + i64::from(index)) * 1_000_000_000);
-        store.apply(u64::from(index), &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(u64::from(index), &Batch::new(at, StateLimits::default(), mutations));
     }
     store.view()
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use super::super::id;
 use super::clients::{Client, Groups, History, Operation, Response};
 use super::totals::{self, Answer, Increment, Scrape, Totals, series_and_value};
+use crate::group::change::Change;
+use crate::group::sanitize::prepare_addition;
 use crate::group::{
-    AddLimits, AddMode, AddOptions, Change, Group, GroupingKey, Outcome, PushRules, RequestId,
-    prepare_addition,
+    AddLimits, AddMode, AddOptions, Group, GroupingKey, Outcome, PushRules, RequestId,
 };
 use crate::pb::client::{Counter, LabelPair, Metric, MetricFamily, MetricType};
 use crate::raft::error::Unavailable;

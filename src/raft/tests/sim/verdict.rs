@@ -11,7 +11,8 @@ use super::counters::increment_of;
 use super::monitor::Record;
 use super::totals::series_and_value;
 use super::writers::{Writers, push_of};
-use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Schedule};
+use crate::group::change::{Batch, Change, Mutation};
+use crate::group::{GroupStore, Outcome, RequestId, Schedule};
 use crate::raft::types::convert;
 use crate::time::clock::UnixNanos;
 
@@ -92,7 +93,8 @@ impl Model {
         let schedule = change.schedule().copied().unwrap_or_default();
         let at = self.last_at;
         match change {
-            Change::Push { key, families, .. } => {
+            Change::Push(push) => {
+                let (key, families) = (&push.key, push.unpack());
                 let group = self.groups.entry(name(key)).or_default();
                 group.correct(at);
                 let before = group.expected.map(|(every, ..)| every);
@@ -174,7 +176,7 @@ pub(super) fn check_history(record: &Record, history: &[Operation]) -> Vec<Strin
         if let EntryPayload::Normal(command) = entry.payload {
             let batch = Batch::decode(command.0).unwrap();
             model.apply(index, &batch);
-            store.apply(index, &batch);
+            store.apply_entry(index, &batch);
         }
         let digest = store.view().digest();
         for (found, at) in seen.remove(&index).unwrap_or_default() {

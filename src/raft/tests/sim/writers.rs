@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use super::clients::Client;
 use super::counters::add_to;
-use crate::group::{Change, RequestId, Rule, Source, Sources, WriterId, WriterLimits};
+use crate::group::change::Change;
+use crate::group::{RequestId, Rule, Source, Sources, WriterId, WriterLimits};
 use crate::time::clock::UnixNanos;
 
 /// No client deletes this group.
