@@ -143,6 +143,10 @@ pub(super) struct RunArgs {
     /// Exit with 125 if the command succeeded, but not all its metrics were pushed
     #[arg(long)]
     fail_on_push_error: bool,
+    /// After a success, keep the group's other metrics: those that the command pushes itself, and
+    /// those of earlier runs
+    #[arg(long)]
+    pub(super) keep_metrics: bool,
     /// All exit codes that count as a success, such as 0,24. The exit status still passes through
     #[arg(long, value_name = "CODES", value_delimiter = ',', default_value = "0")]
     pub(super) success_exit_codes: Vec<u8>,
@@ -214,7 +218,8 @@ fn with_empty_values(line: &[OsString]) -> Vec<OsString> {
     let mut filled = line.to_vec();
     for (word, next) in filled.iter_mut().zip(line.iter().skip(1).take_while(|it| *it != "--")) {
         let text = word.to_string_lossy();
-        let is_kept = text.contains('=') || text == "--fail-on-push-error";
+        let is_kept =
+            text.contains('=') || matches!(&*text, "--fail-on-push-error" | "--keep-metrics");
         if is_flag(&text) && !is_kept && is_flag(&next.to_string_lossy()) {
             word.push("=");
         }

@@ -2,6 +2,7 @@
 //!
 //! A successful run is a PUT. A failed run is a POST, which keeps the time of the last success
 //! without reading it back: that would need the `read` permission, and race with other runs.
+//! With `--keep-metrics`, both are a POST.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,6 +31,9 @@ pub(super) struct Report {
     pub(super) group: GroupArgs,
     pub(super) code: u8,
     pub(super) is_success: bool,
+    /// Missing from the spool files of older versions.
+    #[serde(default)]
+    pub(super) keep_metrics: bool,
     pub(super) duration: Duration,
     pub(super) ended_nanos: i64,
     /// The metrics that other groups store without a type, as most shell scripts push them.
@@ -65,14 +69,15 @@ impl Report {
         self.push_with(gateway, &[], start + timeout).await.and(result)
     }
 
-    /// Pushes the result after `custom`. A metric has one type in all groups, so this follows theirs.
+    /// Pushes the result after `custom`. Follows the types of other groups if the gateway requires
+    /// that, as one without `--push.mixed-types` does.
     async fn push_with(
         &mut self,
         gateway: &mut Gateway<'_>,
         custom: &[u8],
         deadline: Instant,
     ) -> Result<(), PushError> {
-        let method = if self.is_success { Method::PUT } else { Method::POST };
+        let method = if self.is_success && !self.keep_metrics { Method::PUT } else { Method::POST };
         loop {
             let body = Bytes::from([custom, self.render().as_bytes()].concat());
             let result = gateway.push(&method, &body, deadline).await;

@@ -82,7 +82,9 @@ pub(super) fn run(job: Job, context: &Arc<Context>) -> Result<Exit, Answer> {
     custom.warnings.iter().for_each(|warning| context.warn(warning));
     let pushed = args.map_err(|err| NoResult(err.into())).and_then(|args| {
         let (group, code, untyped) = (args.group.clone(), exit.answer.code, BTreeSet::new());
-        let report = Report { group, code, is_success, duration, ended_nanos, untyped };
+        let keep_metrics = args.keep_metrics;
+        let report =
+            Report { group, code, is_success, keep_metrics, duration, ended_nanos, untyped };
         let (context, ended) = (Arc::clone(context), start + duration);
         deliver(&mut supervisor, Delivery { args, context, report, custom, ended })
     });

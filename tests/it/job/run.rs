@@ -248,3 +248,16 @@ fn rejected_metrics_mark_the_group_until_the_next_run() {
         std::thread::sleep(std::time::Duration::from_millis(1100));
     }
 }
+
+#[test]
+fn keep_metrics_keeps_what_the_command_has_pushed() {
+    for server in gateways(&[]) {
+        let text = "echo rows 7 | \"$0\" push --job j";
+        for (flags, warning) in [("", ""), ("--ttl --timeout 1m", "--ttl is ignored")] {
+            let mut run = script(&url(&server), &format!("--keep-metrics --job j {flags}"), text);
+            let program = run.get_program().to_owned();
+            finish(run.arg(program), "").assert(0, warning);
+            assert_eq!([SUCCESS, "rows"].map(|it| value(&server, it, "j")), [1.0, 7.0].map(Some));
+        }
+    }
+}

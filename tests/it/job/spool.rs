@@ -240,3 +240,17 @@ fn an_incomplete_flush_command_does_not_ask_for_a_job() {
         finish(&mut tool(&down(), words), "").assert(2, "error: --flush and --spool");
     }
 }
+
+#[test]
+fn a_late_success_keeps_metrics_unless_its_file_lacks_the_flag() {
+    let host = Host::new(Server::start(&[]));
+    assert_eq!(host.server.send("PUT", "/metrics/job/j", "rows 7\n").status, 200);
+    let field = r#""keep_metrics":true,"#;
+    for (saved, rows) in [(field, Some(7.0)), ("", None)] {
+        host.run_in_outage("j --keep-metrics", "true");
+        let file = host.files().remove(0);
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace(field, saved)).unwrap();
+        host.flush().assert(0, "");
+        assert_eq!([CODE, "rows"].map(|it| host.value(it)), [Some(0.0), rows]);
+    }
+}
