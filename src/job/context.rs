@@ -1,6 +1,7 @@
 //! What the steps of a command share: its environment, and its warnings.
 
-use parking_lot::Mutex;
+use std::io::{self, Write as _};
+use std::sync::atomic::AtomicBool;
 
 use super::args::GatewayArgs;
 use crate::client::access::choose_scheme;
@@ -8,18 +9,22 @@ use crate::client::container::ContainerServer;
 use crate::client::selection::Selection;
 use crate::client::{Endpoint, SetupError};
 use crate::ctl::Environment;
+use crate::os::escape;
 use crate::time::clock::{Clock, timestamp};
 
 pub(super) struct Context {
     pub(super) pid1_cmdline: Vec<u8>,
     pub(super) environment: Environment,
-    /// Printed at the exit, even if their step has failed or was abandoned.
-    pub(super) warnings: Mutex<Vec<String>>,
+    pub(super) stderr: io::Stderr,
+    /// Whether a terminating signal came while the command ran, so that SIGKILL may follow soon.
+    pub(super) is_stopping: AtomicBool,
 }
 
 impl Context {
+    /// Prints at once, because the process may be killed before it exits.
     pub(super) fn warn(&self, warning: impl std::fmt::Display) {
-        self.warnings.lock().push(format!("quorumgate: warning: {warning}\n"));
+        let line = format!("quorumgate: warning: {warning}\n");
+        self.stderr.lock().write_all(escape::lines(&line).as_bytes()).unwrap_or(());
     }
 
     /// An error does not show the URL, which may contain a password.

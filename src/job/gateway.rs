@@ -191,7 +191,7 @@ impl<'a> Gateway<'a> {
             self.has_sent.update(|it| it || !matches!(result, Err(RequestError::NotSent(_))));
             result
         };
-        let response = retry::send(&self.endpoints, &attempt, deadline).await?;
+        let response = retry::send(&self.endpoints, &attempt, deadline, self.context).await?;
         if !response.status.is_success() && undecided.get() > 0 {
             self.context.warn(MAY_BE_STORED);
         }

@@ -22,7 +22,6 @@ use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 
 use clap::CommandFactory as _;
-use parking_lot::Mutex;
 
 use self::args::{Job, PushArgs, RunArgs};
 pub use self::process::exit_by_signal;
@@ -42,14 +41,15 @@ pub fn commands() -> [clap::Command; 2] {
 
 /// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is as for
 /// `ctl::run`. Call it while the process has one thread: `run` relies on that to order signals.
+/// Warnings go directly to standard error.
 pub fn run(
     args: impl Iterator<Item = OsString>,
     pid1_cmdline: Vec<u8>,
     environment: Environment,
 ) -> Exit {
     let args: Vec<_> = args.collect();
-    let context =
-        Arc::new(context::Context { pid1_cmdline, environment, warnings: Mutex::default() });
+    let (stderr, is_stopping) = (std::io::stderr(), false.into());
+    let context = Arc::new(context::Context { pid1_cmdline, environment, stderr, is_stopping });
     let job = args.iter().take_while(|it| *it != "--").skip_while(|it| *it != "--job").nth(1);
     if job.is_some_and(|it| it.as_encoded_bytes().starts_with(b"--")) {
         context.warn("the name after --job looks like a flag; check for an empty shell variable");
@@ -60,7 +60,6 @@ pub fn run(
         usage::parse(args.into_iter()).and_then(|args| push::push(&args, &context)).map(Exit::from)
     };
     let mut exit = exit.unwrap_or_else(Exit::from);
-    exit.answer.err.insert_str(0, &context.warnings.lock().concat());
     // Messages quote the gateway, which quotes pushed names.
     exit.answer.err = escape::lines(&exit.answer.err).into_owned();
     exit

@@ -40,6 +40,8 @@ pub(super) struct Supervisor {
     signals: SignalDelivery<UnixStream, WithRawSiginfo>,
     waker: UnixStream,
     ignored: Ignored,
+    /// Whether a terminating signal came before the command had exited.
+    pub(super) is_stopping: bool,
     /// When the first terminating signal came after the command had exited.
     interrupted: Option<Instant>,
 }
@@ -54,7 +56,7 @@ impl Supervisor {
         // Always SIGCHLD: while it is ignored, the kernel discards exit statuses.
         let handled = handled.chain([SIGCHLD]);
         let signals = SignalDelivery::with_pipe(read, waker.try_clone()?, WithRawSiginfo, handled)?;
-        Ok(Supervisor { signals, waker, ignored, interrupted: None })
+        Ok(Supervisor { signals, waker, ignored, is_stopping: false, interrupted: None })
     }
 
     /// Runs `command` with more environment variables, and forwards signals until it exits.
@@ -73,12 +75,15 @@ impl Supervisor {
             while let Some((pid, status)) = os::wait(WaitOptions::NOHANG)? {
                 if pid == child {
                     // These came before the exit, perhaps causing it, and must not end the push.
-                    self.signals.pending().for_each(drop);
+                    for info in self.signals.pending() {
+                        self.is_stopping |= TERMINATING.contains(&info.si_signo);
+                    }
                     return Ok(ExitStatus::from_raw(status.as_raw()));
                 }
             }
             self.sleep();
             for info in self.signals.pending().filter(|info| info.si_signo != SIGCHLD) {
+                self.is_stopping |= TERMINATING.contains(&info.si_signo);
                 if let Some(signal) = Signal::from_named_raw(info.si_signo)
                     && !(info.si_code == SI_KERNEL && has_from_terminal(child, info.si_signo))
                 {

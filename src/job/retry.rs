@@ -3,6 +3,9 @@
 //! An endpoint joins when the previous one has failed or is slow, and then retries on its own
 //! schedule. A slow attempt is not cancelled: the idempotency key makes a duplicate harmless.
 
+use std::cell::Cell;
+use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -12,6 +15,7 @@ use http::header::RETRY_AFTER;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::context::Context;
 use super::error::PushError;
 use crate::client::access::reload_token;
 use crate::client::{Client, Endpoint, RequestError, Response, hedged};
@@ -21,6 +25,10 @@ use crate::time::clock::{self, Clock, UnixNanos};
 const HEAD_START: Duration = Duration::from_secs(2);
 /// The timeout of an attempt; it doubles whenever it expires. Above a replica's own request timeout.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
+/// When a pending push causes a warning, unless its timeout is near. cron mails all output, so a
+/// failover must stay silent.
+const WARN_AFTER: Duration = Duration::from_secs(7);
+const WARN_AFTER_STOPPING: Duration = Duration::from_secs(1);
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
@@ -30,7 +38,9 @@ pub(super) async fn send(
     endpoints: &[Endpoint],
     attempt: &impl AsyncFn(Client, Instant) -> Result<Response, RequestError>,
     deadline: Instant,
+    context: &Context,
 ) -> Result<Response, PushError> {
+    let last_error = &Cell::new(None);
     // The last endpoint joins before half of the time has passed.
     let share =
         time_until(deadline) / 2 / u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
@@ -48,18 +58,33 @@ pub(super) async fn send(
                 yields.cancel();
                 std::future::pending().await
             };
+            let on_failure = |why: &str| {
+                last_error.set(Some(format!("{}: {why}", endpoint.url)));
+                yields.cancel();
+            };
             let result = tokio::select! {
-                result = retry(endpoint, attempt, deadline, || yields.cancel()) => result,
+                result = retry(endpoint, attempt, deadline, on_failure) => result,
                 never = head_start => never,
             };
             result.map_err(|why| format!("{}: {why}", endpoint.url))
         });
     }
     let mut errors = Vec::new();
-    while let Some(result) = running.next().await {
-        match result {
-            Ok(response) => return Ok(response),
-            Err(why) => errors.push(why),
+    let is_stopping = context.is_stopping.load(Ordering::Relaxed);
+    let mut should_warn = is_stopping || time_until(deadline) > 2 * WARN_AFTER;
+    let mut delay = pin!(sleep(if is_stopping { WARN_AFTER_STOPPING } else { WARN_AFTER }));
+    loop {
+        tokio::select! {
+            result = running.next() => match result {
+                Some(Ok(response)) => return Ok(response),
+                Some(Err(why)) => errors.push(why),
+                None => break,
+            },
+            () = &mut delay, if should_warn => {
+                let why = last_error.take().unwrap_or_else(|| "no response".to_owned());
+                context.warn(format!("the push has not succeeded yet; still trying: {why}"));
+                should_warn = false;
+            }
         }
     }
     errors.sort();
@@ -71,7 +96,7 @@ async fn retry(
     endpoint: &Endpoint,
     attempt: &impl AsyncFn(Client, Instant) -> Result<Response, RequestError>,
     deadline: Instant,
-    on_failure: impl Fn(),
+    on_failure: impl Fn(&str),
 ) -> Result<Response, String> {
     let mut timeout = ATTEMPT_TIMEOUT;
     let mut backoff = BACKOFF_MIN;
@@ -89,7 +114,7 @@ async fn retry(
             }
             Err(err) => (err.to_string(), Duration::ZERO),
         };
-        on_failure();
+        on_failure(&error);
         let left = time_until(deadline);
         if left.is_zero() {
             // An earlier error says more than an attempt that the deadline has cut short.

@@ -6,6 +6,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::args::{Job, Mode, RunArgs};
@@ -50,6 +51,9 @@ pub(super) fn run(job: Job, context: &Arc<Context>) -> Result<Exit, Answer> {
     let mut supervisor = Supervisor::new().map_err(|err| {
         Answer::error(CANNOT_RUN, &format!("cannot install signal handlers: {err}"))
     })?;
+    if !fail_on_push_error {
+        errors.drain(..).for_each(|err| context.warn(err));
+    }
     let file = MetricsFile::create();
     // The variable is always set, so that a script that writes to it does not fail.
     let path = file.as_ref().map_or_else(|_| PathBuf::from("/dev/null"), MetricsFile::path);
@@ -61,6 +65,7 @@ pub(super) fn run(job: Job, context: &Arc<Context>) -> Result<Exit, Answer> {
     let status =
         supervisor.run(&command, [(VARIABLE, path.as_os_str()), (SUM_ADDRESS, address.as_ref())]);
     let (duration, ended_nanos) = (start.elapsed(), Clock::System.now().0);
+    context.is_stopping.store(supervisor.is_stopping, Ordering::Relaxed);
     let success_codes = args.as_ref().map_or(&[0][..], |args| &args.success_exit_codes);
     let exited_with = status.as_ref().ok().and_then(ExitStatus::code);
     let is_success = success_codes.iter().any(|code| exited_with == Some(i32::from(*code)));

@@ -9,6 +9,8 @@ use super::{Running, down, finish, script, tool, url, value};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::support::process::read_log;
+use crate::support::wait_for_text;
 
 #[test]
 fn the_result_arrives_although_the_leader_is_killed() {
@@ -135,4 +137,25 @@ fn a_gateway_that_returns_just_before_the_timeout_gets_the_metrics() {
     listener.set_nonblocking(true).unwrap();
     respond(&listener, "200 OK");
     running.finish().assert(0, "");
+}
+
+#[test]
+fn a_stopped_run_warns_while_its_push_is_pending() {
+    let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
+    for endpoint in [down(), hanging.local_addr().unwrap().to_string()] {
+        // Without the signal, this timeout is too short for the warning.
+        let mut run = script(&endpoint, "--job j --timeout 14s", "kill $PPID; exec sleep 60");
+        let running = Running::start(&mut run, Stdio::null());
+        wait_for_text("still trying", || read_log(&running.err));
+        assert!(!read_log(&running.err).contains("cannot push"));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn long_retries_cause_a_warning_that_names_the_endpoint() {
+    let endpoint = down();
+    let mut push = tool(&endpoint, "push --job j --allow-empty --timeout 1h");
+    let running = Running::start(&mut push, Stdio::null());
+    wait_for_text(&format!("still trying: {endpoint}"), || read_log(&running.err));
 }
