@@ -78,6 +78,7 @@ pub(crate) fn reload_token(endpoint: &mut Endpoint) {
     if let Some(file) = &endpoint.access.token_file
         && Path::new(file).is_file()
         && let Ok(token) = read_line_from_file(file)
+        && !token.trim().is_empty()
         && let Ok(mut value) = HeaderValue::try_from(format!("Bearer {}", token.trim()))
     {
         value.set_sensitive(true);
@@ -186,9 +187,15 @@ fn open(file: &str) -> Result<File, SetupError> {
 }
 
 /// Reads a single line from a file or pipe, without its byte order mark and line ending.
+/// Ignores blank lines around it, but keeps its spaces, which may be part of a password.
 pub(crate) fn read_line(source: impl Read, name: &str) -> Result<String, SetupError> {
     let text = read_text(source, name)?;
-    if text.contains('\n') { Err(SetupError::MultilineSecret(name.to_owned())) } else { Ok(text) }
+    let mut lines = text.lines().filter(|line| !line.trim().is_empty());
+    match (lines.next(), lines.next()) {
+        (_, Some(_)) => Err(SetupError::MultilineSecret(name.to_owned())),
+        (None, _) if text.contains('\n') => Err(SetupError::EmptySecret(name.to_owned())),
+        (line, _) => Ok(line.unwrap_or(&text).to_owned()),
+    }
 }
 
 fn read_text(source: impl Read, name: &str) -> Result<String, SetupError> {
@@ -213,6 +220,19 @@ mod tests {
     fn secret_files_may_have_a_bom_crlf_or_utf16() {
         for saved in [&b"ab\n"[..], b"\xef\xbb\xbfab\r\n", b"\xff\xfea\0b\0\r\0\n\0"] {
             assert_eq!(read_line(saved, "file").unwrap(), "ab");
+        }
+    }
+
+    #[test]
+    fn blank_lines_around_a_secret_are_ignored() {
+        for (saved, secret) in [
+            ("ab\n  \n", Some("ab")),
+            ("\r\n\t\r\n a b \r\n ", Some(" a b ")),
+            (" \n", Some(" ")),
+            (" \n \n", None),
+            ("a\n \nb", None),
+        ] {
+            assert_eq!(read_line(saved.as_bytes(), "file").ok().as_deref(), secret, "{saved:?}");
         }
     }
 

@@ -42,6 +42,8 @@ pub(super) enum PushError {
         max = ADDITION_RETRY_MAX
     )]
     MayBeAdded(Box<PushError>),
+    #[error("{0}; the values were not added, so it is safe to push them again")]
+    NotAdded(Box<PushError>),
     #[error("cannot push the job's result: {0}")]
     NoResult(Box<PushError>),
     #[error("pushed the job's result without the command's metrics: {0}")]
@@ -54,7 +56,9 @@ pub(super) enum PushError {
     Corrupt(serde_json::Error),
     #[error("they exceeded the spool's limit of {0} MiB")]
     NotSpooled(u64),
-    #[error("the result is for another gateway; flush it with --endpoint {0}, or delete it")]
+    #[error(
+        "the result is for another gateway; flush it with --endpoint {0} (after a rename, list the new endpoint first), or delete it"
+    )]
     OtherGateway(String),
     #[error("{0} of the spooled results could not be delivered in full")]
     Undelivered(usize),

@@ -191,7 +191,12 @@ impl<'a> Gateway<'a> {
             self.has_sent.update(|it| it || !matches!(result, Err(RequestError::NotSent(_))));
             result
         };
-        let response = retry::send(&self.endpoints, &attempt, deadline, self.context).await?;
+        let sent = retry::send(&self.endpoints, &attempt, deadline, self.context).await;
+        let response = sent.map_err(|err| match (self.mode, undecided.get()) {
+            (Mode::Add, 0) => PushError::NotAdded(err.into()),
+            (Mode::Add, _) => PushError::MayBeAdded(err.into()),
+            _ => err,
+        })?;
         if !response.status.is_success() && undecided.get() > 0 {
             self.context.warn(MAY_BE_STORED);
         }

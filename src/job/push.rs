@@ -13,7 +13,7 @@ use super::context::Context;
 use super::error::PushError;
 use super::gateway::{Gateway, block_on};
 use super::process;
-use super::spool::{Foreign, Spool};
+use super::spool::Spool;
 use crate::ctl::{Answer, usage};
 use crate::limits::ADDITION_RETRY_MAX;
 
@@ -31,7 +31,7 @@ pub(super) fn push(args: &PushArgs, context: &Context) -> Result<Answer, Answer>
             push_input(args, group, context)
         }
         (None, Some(dir)) => Spool::new(dir.clone(), &args.gateway, context)
-            .and_then(|spool| spool.flush(args.gateway.timeout, Foreign::Report)),
+            .and_then(|spool| spool.flush(args.gateway.timeout)),
         _ => return Err(usage::error("push", "no input: name a file or pipe the metrics in")),
     };
     Ok(result.map_or_else(|err| Answer::error(1, &err.to_string()), |()| Answer::default()))
@@ -49,10 +49,7 @@ fn push_input(args: &PushArgs, group: &GroupArgs, context: &Context) -> Result<(
     let timeout = args.gateway.timeout;
     let timeout = if is_addition { timeout.min(ADDITION_RETRY_MAX) } else { timeout };
     let text = std::mem::take(&mut body.text).into();
-    block_on(gateway.push(&method, &text, Instant::now() + timeout)).map_err(|err| match err {
-        PushError::TimedOut(_) if is_addition => PushError::MayBeAdded(err.into()),
-        _ => body.locate(err),
-    })
+    block_on(gateway.push(&method, &text, Instant::now() + timeout)).map_err(|err| body.locate(err))
 }
 
 fn read_input(args: &PushArgs, context: &Context) -> Result<Body, PushError> {

@@ -17,7 +17,7 @@ use super::gateway::{Gateway, block_on};
 use super::metrics_file::{MetricsFile, VARIABLE};
 use super::process::Supervisor;
 use super::report::{self, Report};
-use super::spool::{self, Foreign, Spool};
+use super::spool::{self, Spool};
 use crate::ctl::Answer;
 use crate::time::clock::Clock;
 
@@ -167,7 +167,7 @@ fn deliver(supervisor: &mut Supervisor, delivery: Delivery) -> Result<(), PushEr
         let flush = move || {
             spool::remove(&entry.path)?;
             drop(entry);
-            it.spool(dir)?.flush(left, Foreign::Skip)
+            it.spool(dir)?.flush(left)
         };
         let flushed = supervisor.finish(left, flush);
         flushed.unwrap_or_else(|err| context.warn(format!("flushing the spool: {err}")));

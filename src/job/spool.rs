@@ -41,13 +41,6 @@ struct Header {
     lacks_metrics: bool,
 }
 
-/// What a flush does about the results for other gateways, which it never delivers.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Foreign {
-    Skip,
-    Report,
-}
-
 pub(super) struct Spool<'a> {
     dir: PathBuf,
     endpoints: BTreeSet<String>,
@@ -138,7 +131,7 @@ impl<'a> Spool<'a> {
     }
 
     /// Delivers the results, newest first, so that a success never hides a later failure.
-    pub(super) fn flush(&self, timeout: Duration, foreign: Foreign) -> Result<(), PushError> {
+    pub(super) fn flush(&self, timeout: Duration) -> Result<(), PushError> {
         let start = Instant::now();
         let mut undelivered = 0;
         for name in self.names()?.iter().rev().filter(|name| !name.contains(".partial")) {
@@ -146,7 +139,6 @@ impl<'a> Spool<'a> {
             match self.deliver(&path, timeout.saturating_sub(start.elapsed())) {
                 Ok(()) => {}
                 Err(err @ PushError::TimedOut(_)) => return Err(err),
-                Err(PushError::OtherGateway(_)) if foreign == Foreign::Skip => {}
                 Err(err) => {
                     let fate = if err.is_worth_retrying() { "kept" } else { "removed" };
                     self.context.warn(format!("{} is {fate}: {err}", path.display()));

@@ -159,3 +159,16 @@ fn long_retries_cause_a_warning_that_names_the_endpoint() {
     let running = Running::start(&mut push, Stdio::null());
     wait_for_text(&format!("still trying: {endpoint}"), || read_log(&running.err));
 }
+
+#[test]
+fn an_addition_that_no_attempt_has_applied_is_reported_as_not_added() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let mut running = Running::start(&mut tool(&address, "push --job j --add"), Stdio::piped());
+    running.write("m 1\n");
+    running.process.0.stdin = None;
+    respond(&listener, "503 No\r\nRetry-After: 16\r\nX-Quorumgate-Error: code; applied=no");
+    running.finish().assert(1, "not added");
+    finish(&mut tool(&down(), "push --job j --add --timeout 1s"), "m 1\n").assert(1, "not added");
+}

@@ -254,3 +254,13 @@ fn a_late_success_keeps_metrics_unless_its_file_lacks_the_flag() {
         assert_eq!([CODE, "rows"].map(|it| host.value(it)), [Some(0.0), rows]);
     }
 }
+
+#[test]
+fn a_run_warns_about_results_for_another_endpoint() {
+    let host = Host::new(Server::start(&[]));
+    host.run_in_outage("j", "exit 3");
+    let mut run = host.run(&url(&host.server), "--job other --fail-on-push-error", "true");
+    finish(&mut run, "").assert(0, "is for another gateway");
+    host.flush().assert(0, "");
+    assert_eq!(host.value(CODE), Some(3.0));
+}
