@@ -52,6 +52,9 @@ pub(super) struct Metrics {
     /// Print the replica's self-metrics instead of the pushed metrics
     #[arg(long)]
     pub(super) own: bool,
+    /// The scrape path. Default: the server's, or `/metrics` under `restrict_read`
+    #[arg(long, value_name = "PATH", conflicts_with = "own")]
+    pub(super) path: Option<String>,
     #[command(flatten)]
     pub(super) remote: Remote,
 }

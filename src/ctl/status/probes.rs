@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use bytes::Bytes;
-use http::Method;
+use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
@@ -34,8 +34,16 @@ pub(in crate::ctl) async fn metrics(
 ) -> Result<Answer, Failure> {
     let path = if args.own {
         "/-/metrics".to_owned()
+    } else if let Some(path) = &args.path {
+        format!("/{}", path.trim_matches('/'))
     } else {
-        server_status(&args.remote).await?.telemetry_path().to_owned()
+        let response = args.remote.read("/api/v1/status").await?;
+        // A client with `restrict_read` may scrape, but may not read the server's flags.
+        if response.status == StatusCode::FORBIDDEN {
+            "/metrics".to_owned()
+        } else {
+            response.data::<ServerStatus>()?.telemetry_path().to_owned()
+        }
     };
     let mut stream = check_status(args.remote.get(&path, &[]).await?).await?;
     while let Some(text) = stream.next().await? {

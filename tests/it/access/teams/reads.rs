@@ -109,3 +109,19 @@ fn errors_and_hints_name_no_other_job() {
     assert_eq!((missed.status, &*missed.text()), (202, ""));
     assert_eq!(pod.send("GET", "/api/v1/admin/snapshot", "").status, 403);
 }
+
+#[test]
+fn ctl_metrics_prints_the_groups_of_the_team() {
+    let gate = Gateway::start(&auth_file("", ""), &[]);
+    for team in ["a", "b"] {
+        assert_eq!(gate.pod(team).push(&format!("j/team/{team}")), 200);
+    }
+    let pod = gate.pod("a");
+    for words in ["ctl metrics", "ctl metrics --path metrics"] {
+        let mut ctl = crate::harness::process::quorumgate_command();
+        ctl.env("QUORUMGATE_ENDPOINT", gate.server.addr().to_string());
+        ctl.env("QUORUMGATE_TOKEN", pod.bearer.trim_start_matches("Bearer "));
+        let output = ctl.args(words.split(' ')).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), pod.get("/metrics"), "{output:?}");
+    }
+}
