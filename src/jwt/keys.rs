@@ -11,7 +11,10 @@ pub(super) enum KeysError {
     /// Has only the position, because the file may be a private key.
     #[error("line {0}, column {1}: expected a JSON Web Key Set, as in {{\"keys\": [...]}}")]
     Syntax(usize, usize),
-    #[error("no usable signing key; use RSA with 2048 to 8192 bits, P-256, P-384 or Ed25519")]
+    #[error(
+        "no usable signing key; use RSA with 2048 to 8192 bits, P-256, P-384 or Ed25519, \
+         whose \"use\" is sig or jwt-svid and whose \"alg\" and \"key_ops\" allow verifying"
+    )]
     Empty,
 }
 
@@ -71,7 +74,9 @@ impl Key {
             _ => return None,
         };
         algorithms.retain(|it| jwk.common.key_algorithm.is_none_or(|only| only == (*it).into()));
-        let signs = matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature))
+        // A SPIFFE bundle marks the keys for tokens with `jwt-svid`.
+        let uses = [PublicKeyUse::Signature, PublicKeyUse::Other("jwt-svid".to_owned())];
+        let signs = jwk.common.public_key_use.is_none_or(|it| uses.contains(&it))
             && jwk.common.key_operations.is_none_or(|it| it.contains(&KeyOperations::Verify));
         let id = jwk.common.key_id;
         (signs && !algorithms.is_empty()).then_some(Key { id, algorithms, public })

@@ -25,6 +25,8 @@ pub(crate) enum TokenError {
     Malformed,
     #[error("the header is malformed, or its algorithm (alg) is not accepted")]
     Header,
+    #[error("the claim iss is missing or has the wrong type")]
+    NoIssuer,
     #[error("the claim {0} is missing or has the wrong type")]
     Claim(String),
     #[error("the token has expired (exp)")]
@@ -41,6 +43,13 @@ pub(crate) enum TokenError {
     UnknownKey,
     #[error("the issuer (iss) is not configured: {0:.200}")]
     Issuer(String),
+}
+
+impl TokenError {
+    /// Whether this error arises only after the signature was verified, so its sender may learn it.
+    pub(crate) fn has_valid_signature(&self) -> bool {
+        matches!(self, Self::Claim(_) | Self::Expired | Self::NotYetValid | Self::Audience(_))
+    }
 }
 
 /// A token that is well-formed, but not verified.
@@ -73,7 +82,7 @@ impl Token<'_> {
             return Err(TokenError::Header);
         }
         let issuer = claims.get("iss").and_then(Value::as_str);
-        let issuer = issuer.ok_or_else(|| TokenError::Claim("iss".to_owned()))?.to_owned();
+        let issuer = issuer.ok_or(TokenError::NoIssuer)?.to_owned();
         Ok(Token { encoded, header, issuer })
     }
 

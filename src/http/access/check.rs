@@ -133,7 +133,8 @@ impl AccessConfig<'_> {
         peer: Peer,
         timeout: Duration,
     ) -> Result<Caller, Denial> {
-        let invalid = || Denial::Unauthorized(self.schemes().invalid_token_challenges());
+        let challenges = self.schemes().invalid_token_challenges();
+        let invalid = || Denial::Unauthorized(challenges);
         let credential = Credential::from_token(token);
         let (auth, hash) = match (self.find_caller(&credential), self.auth, credential) {
             (None, Some(auth), Credential::Token(hash)) if !auth.issuers.is_empty() => (auth, hash),
@@ -145,7 +146,11 @@ impl AccessConfig<'_> {
                 return Denial::NoIssuerKeys;
             }
             warn_about_client!(peer, path, "rejected a bearer token", logged_source = %peer, %err);
-            invalid()
+            if err.has_valid_signature() {
+                Denial::InvalidClaims(err.to_string(), challenges)
+            } else {
+                invalid()
+            }
         })
     }
 

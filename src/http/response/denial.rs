@@ -10,6 +10,9 @@ pub(crate) enum Denial {
     /// The response does not reveal whether the user or the password was wrong.
     #[error("Unauthorized")]
     Unauthorized(Challenges),
+    /// Holds the reason why a correctly signed token is not accepted.
+    #[error("Unauthorized: {0}")]
+    InvalidClaims(String, Challenges),
     /// Holds a text that names the principal and the denied action.
     #[error("Forbidden: {0} (--auth.config.file)")]
     Forbidden(String, Challenges),
@@ -41,7 +44,7 @@ impl Denial {
     pub(crate) fn reason(&self) -> &'static str {
         match self {
             Denial::RateLimit => "rate_limit",
-            Denial::Unauthorized(_) => "unauthorized",
+            Denial::Unauthorized(_) | Denial::InvalidClaims(..) => "unauthorized",
             Denial::Forbidden(..) => "forbidden",
             Denial::CrossSite => "cross_site",
             Denial::PasswordsBusy => "passwords_busy",

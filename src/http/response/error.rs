@@ -168,7 +168,9 @@ impl ApiError {
                 Denial::PasswordsBusy => busy,
                 Denial::NoIssuerKeys => (Status::SERVICE_UNAVAILABLE, Code::NO_ISSUER_KEYS, None),
                 Denial::RateLimit => (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None),
-                Denial::Unauthorized(_) => (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None),
+                Denial::Unauthorized(_) | Denial::InvalidClaims(..) => {
+                    (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None)
+                }
                 Denial::Forbidden(..) | Denial::CrossSite => {
                     (Status::FORBIDDEN, Code::FORBIDDEN, None)
                 }
@@ -242,7 +244,9 @@ impl IntoResponse for ApiError {
         ErrorHeader { code, effect: self.effect() }.write(headers);
         match self {
             ApiError::Denied(
-                Denial::Unauthorized(challenges) | Denial::Forbidden(_, challenges),
+                Denial::Unauthorized(challenges)
+                | Denial::InvalidClaims(_, challenges)
+                | Denial::Forbidden(_, challenges),
             ) => {
                 for challenge in challenges {
                     headers.append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));

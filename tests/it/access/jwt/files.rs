@@ -69,3 +69,14 @@ fn invalid_issuers_prevent_the_start() {
         assert_start_fails(&site, "auth", reason);
     }
 }
+
+#[test]
+fn a_spiffe_bundle_provides_only_its_keys_for_tokens() {
+    let keys = ["jwt-svid", "x509-svid"].map(|mark| (mark, Signer::new(mark)));
+    let bundle =
+        keys.each_ref().map(|(mark, key)| merged(key.jwk(), &json!({"use": mark, "alg": null})));
+    let site = site_with(&[]);
+    site.write("keys.json", &json!({"keys": bundle, "spiffe_sequence": 1}).to_string());
+    let gate = start(&site, &auth_file(FROM_FILE));
+    assert_eq!(keys.map(|(_, key)| push(&gate, &key.token(&json!({})))), [200, 401]);
+}

@@ -145,3 +145,23 @@ fn a_cached_token_expires_but_a_static_one_does_not() {
     });
     until_push_gets(401, &gate, &token);
 }
+
+#[test]
+fn only_a_correctly_signed_token_is_explained() {
+    let [key, other_key] = ["k", "k"].map(Signer::new);
+    let site = site_with(&[&key]);
+    let gate = start(&site, &auth_file(FROM_FILE));
+    for (changes, reason) in [
+        (json!({"exp": 1}), "has expired"),
+        (json!({"exp": null}), "claim exp"),
+        (json!({"nbf": now() + 3000}), "not valid yet"),
+        (json!({"aud": "other"}), "(aud) is not quorumgate"),
+        (json!({"iss": null}), "Unauthorized\n"),
+        (json!({"iss": "other"}), "Unauthorized\n"),
+    ] {
+        let [signed, forged] =
+            [&key, &other_key].map(|it| send(&gate, &it.token(&changes), "PUT", "/metrics/job/a"));
+        assert!(signed.status == 401 && signed.text().contains(reason), "{}", signed.text());
+        assert_eq!((forged.status, &*forged.text()), (401, "Unauthorized\n"), "{changes}");
+    }
+}
