@@ -1,4 +1,5 @@
 # One gateway for many teams: workload identity, and a filtered scrape in shards.
+extraArgs: ["--push.mixed-types=*"]
 workloadIdentity:
   enabled: true
   audience: metrics
@@ -7,7 +8,7 @@ auth:
   issuers: [{name: gitlab, issuer: "https://gitlab.example", audience: metrics}]
   principals: [{name: pipelines, jwt: {issuer: gitlab, claims: {/namespace_id: "1234"}}}]
   rules:
-    - {principals: [pipelines], jobs: ["ci-*"], verbs: [push]}
+    - {principals: [pipelines], jobs: ["ci-*"], labels: {namespace: ""}, verbs: [push]}
     - {principals: [chart-workloads], labels: {namespace: "${/kubernetes.io/namespace}"}, restrict_read: true, verbs: [read]}
 networkPolicy: {egress: true}
 serviceMonitor:

@@ -83,7 +83,7 @@ pub(super) struct AuthFile {
     pub(super) has_tokens: bool,
     pub(super) issuers: Issuers,
     /// The valid `jwt` of each principal that has one.
-    token_filters: BTreeMap<String, TokenFilter>,
+    pub(super) token_filters: BTreeMap<String, TokenFilter>,
 }
 
 impl AuthFile {

@@ -6,7 +6,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::scope::Pattern;
-use crate::http::jobs::pattern::JobPattern;
+use crate::http::jobs::pattern::{JobPattern, Mistake};
+
+pub(super) const MISTYPED: &str = "a pattern in --auth.config.file may not work as intended";
 
 /// The `jwt` of a principal: the tokens that identify it.
 #[derive(Clone, PartialEq, Deserialize)]
@@ -24,6 +26,13 @@ impl TokenFilter {
             claims.ok_or("jwt needs claims; {/sub: '*'} accepts all of the issuer's tokens")?;
         let are_pointers = claims.keys().all(|name| name.starts_with('/'));
         are_pointers.then_some(()).ok_or("the name of a claim must start with a slash, as in /sub")
+    }
+
+    pub(super) fn warn_if_misleading(&self, principal: &str) {
+        let patterns = self.claims.iter().flat_map(BTreeMap::values);
+        for (pattern, err) in patterns.filter_map(|it| Some((it, it.mistake()?))) {
+            tracing::warn!(principal, %pattern, %err, "{MISTYPED}");
+        }
     }
 
     pub(super) fn matches(&self, issuer: &str, claims: &Value) -> bool {
@@ -61,6 +70,12 @@ impl Template {
 
     pub(super) fn has_claims(&self) -> bool {
         !self.claims.is_empty()
+    }
+
+    /// A mistake in the text around the claims.
+    pub(super) fn mistake(&self) -> Option<Mistake> {
+        let Pattern(pieces) = self.fill(&vec!["claim".to_owned(); self.claims.len()]);
+        JobPattern::from(pieces.join("*").as_str()).mistake()
     }
 
     pub(super) fn missing_claim(&self, claims: &Value) -> Option<&str> {

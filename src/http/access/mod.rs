@@ -99,6 +99,9 @@ impl AccessGuard {
             let _entered = runtime.enter();
             file.issuers.start(&data_dir, metrics);
             warn_of_unusable_credentials(file, &current(web.as_ref()));
+            for (principal, filter) in &file.token_filters {
+                filter.warn_if_misleading(principal);
+            }
             for (number, rule) in &file.rules {
                 rule.warn_if_misleading(*number);
             }

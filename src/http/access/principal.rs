@@ -152,7 +152,7 @@ impl Caller {
 
     /// Authorizes a change of the group with this key.
     pub(crate) fn check_group(&self, verb: Verb, key: &GroupingKey) -> Result<(), Denial> {
-        if self.has_scope(verb, |scope| scope.contains(|name| key.get(name))) {
+        if self.has_scope(verb, |scope| scope.contains_key(key)) {
             return Ok(());
         }
         let required = RequiredAccess { verb, job: Some(key.job().to_owned()) };

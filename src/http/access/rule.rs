@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::claims::Template;
+use super::claims::{MISTYPED, Template};
 use super::principal::ANONYMOUS;
 use super::rights::{Grant, Verb};
 use super::scope::Scope;
@@ -14,7 +14,7 @@ use crate::group::JOB;
 use crate::http::jobs::pattern::JobPattern;
 use crate::reload::list;
 
-type Labels = BTreeMap<String, Option<String>>;
+type Labels = BTreeMap<String, Option<JobPattern>>;
 
 /// A rule as it is written.
 #[derive(Deserialize)]
@@ -73,8 +73,8 @@ impl Rule {
             if name == JOB {
                 return Err("labels must not contain job; use jobs");
             }
-            let value = value.as_deref().filter(|value| !value.is_empty());
-            let value = value.ok_or("each label needs a value; use '*' for any value")?;
+            let value = value.as_ref().map(JobPattern::as_str);
+            let value = value.ok_or("each label needs a value; use '*' for any, or '' for none")?;
             scope.insert(name.clone(), vec![Template::parse(value)?]);
         }
         let rule = Rule { entry, scope };
@@ -143,13 +143,12 @@ impl Rule {
                  move admin to a rule without jobs in --auth.config.file"
             );
         }
-        let jobs = self.entry.jobs.iter();
-        let jobs = jobs.filter(|job| !(job.as_str().contains("${") && self.has_claims()));
-        for (pattern, err) in jobs.filter_map(|it| Some((it, it.mistake()?))) {
-            tracing::warn!(
-                rule, %pattern, %err,
-                "a job pattern in --auth.config.file may not work as intended"
-            );
+        let labels = self.entry.labels.iter().flat_map(Labels::values).flatten();
+        for pattern in self.entry.jobs.iter().chain(labels.filter(|it| !it.as_str().is_empty())) {
+            let template = Template::parse(pattern.as_str()).ok().filter(|_| self.has_claims());
+            if let Some(err) = template.map_or_else(|| pattern.mistake(), |it| it.mistake()) {
+                tracing::warn!(rule, %pattern, %err, "{MISTYPED}");
+            }
         }
     }
 }

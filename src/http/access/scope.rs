@@ -30,11 +30,16 @@ impl Scope {
         self.0.get(JOB).is_none_or(|patterns| patterns.iter().any(|it| it.matches(job)))
     }
 
-    /// Whether all groups with these labels are in the scope. An empty label counts as missing.
+    pub(super) fn contains_key(&self, key: &GroupingKey) -> bool {
+        self.contains(|name| Some(key.get(name).unwrap_or_default()))
+    }
+
+    /// Whether all groups with these labels are in the scope. `None` stands for any value. An empty
+    /// label counts as absent, which only the empty pattern matches.
     pub(super) fn contains<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
-        self.0.iter().all(|(name, patterns)| {
-            let value = label(name).filter(|value| !value.is_empty());
-            value.is_some_and(|value| patterns.iter().any(|it| it.matches(value)))
+        self.0.iter().all(|(name, patterns)| match label(name) {
+            Some("") => name != JOB && patterns.iter().any(|it| it.0 == [""]),
+            value => value.is_some_and(|value| patterns.iter().any(|it| it.matches(value))),
         })
     }
 }
@@ -55,6 +60,6 @@ pub(crate) struct ReadScope(pub(super) Vec<Scope>);
 
 impl ReadScope {
     pub(crate) fn contains(&self, key: &GroupingKey) -> bool {
-        self.0.iter().any(|scope| scope.contains(|name| key.get(name)))
+        self.0.iter().any(|scope| scope.contains_key(key))
     }
 }

@@ -1,4 +1,4 @@
-//! Job name patterns in configuration files and flags.
+//! Patterns for job names, label values and claims in configuration files and flags.
 
 use crate::exposition::confusable_name;
 
@@ -7,11 +7,11 @@ use crate::exposition::confusable_name;
 pub(crate) enum Mistake {
     #[error("looks like a regular expression, but only * is special; write ci-* instead of ci-.*")]
     Regex,
-    #[error("looks like a list, but matches as one name; give each job its own pattern")]
+    #[error("looks like a list, but matches as one name; give each name its own pattern")]
     List,
-    #[error("contains {0}, which a job's name would need too; retype it")]
+    #[error("contains {0}, which a name would need too; retype it")]
     Character(&'static str),
-    #[error("is empty; write * for all jobs")]
+    #[error("is empty; write * to match everything")]
     Empty,
 }
 
@@ -48,7 +48,9 @@ impl JobPattern {
     /// `com.example.*`, the last dot is probably meant literally.
     fn looks_like_regex(&self) -> bool {
         let after_first_dot = self.0.split_once('.').map_or("", |(_, rest)| rest);
-        after_first_dot.starts_with(['*', '+']) || self.0.contains(['^', '$', '|', '[', '\\', '?'])
+        after_first_dot.starts_with('*')
+            || [".+", "/.*", ":.*", "-.*", "_.*"].iter().any(|it| self.0.contains(it))
+            || self.0.contains(['^', '$', '|', '[', '\\', '?'])
     }
 
     pub(crate) fn matches(&self, job: &str) -> bool {
@@ -105,8 +107,18 @@ mod tests {
     #[test]
     fn recognizes_regular_expressions() {
         let is_regex = |pattern: &str| JobPattern(pattern.to_owned()).looks_like_regex();
-        for pattern in [".*", "ci-.*", "ci-.+", "^ci", "ci$", "(a|b)", "ci-[0-9]", r"ci-\d", "ci-?"]
-        {
+        for pattern in [
+            ".*",
+            "spiffe://a.org/.*",
+            "ci-.*",
+            "ci-.+",
+            "^ci",
+            "ci$",
+            "(a|b)",
+            "ci-[0-9]",
+            r"ci-\d",
+            "ci-?",
+        ] {
             assert!(is_regex(pattern), "{pattern}");
         }
         for pattern in ["*", "ci-*", "a.b", "*.example", "com.example.*", "c++", "backup (daily)"] {

@@ -73,3 +73,34 @@ fn a_principal_that_loses_a_claim_matches_nothing() {
     expect_log_after(&gate.server, TRUNCATED, || gate.site.write("auth.yml", &cut));
     assert_eq!([gate.pod("a").push("k"), gate.pod("a").push("k/team/a")], [403, 200]);
 }
+
+#[test]
+fn an_empty_pattern_requires_that_the_label_is_absent() {
+    let principal = "- {name: ci, jwt: {issuer: cluster, claims: {/sub: ci}}}\n";
+    let rule = "- {principals: [ci], jobs: ['*'], labels: {repo: '*', team: ''}, \
+                restrict_read: true, verbs: [push, delete, read]}\n";
+    let gate = Gateway::start(&auth_file(principal, rule), &[]);
+    let ci = gate.client(&serde_json::json!({"sub": "ci"}));
+    let groups = ["j/repo/r", "j/repo/r/team/a", "j", "j/repo@base64/="];
+    assert_eq!(groups.map(|group| ci.push(group)), [200, 403, 403, 403]);
+    assert_eq!(gate.pod("a").push("of-pod/repo/r/team/a"), 200);
+    let scrape = ci.get("/metrics");
+    assert!(scrape.contains("job=\"j\"") && !scrape.contains("of-pod"), "{scrape}");
+    // A selector that omits the label also matches the groups that have it.
+    let delete = |more: &str| {
+        ci.send("DELETE", &format!("/api/v1/groups?match={{repo=%22r%22{more}}}"), "").status
+    };
+    assert_eq!(delete(""), 403);
+    assert!((200..300).contains(&delete(",team=%22%22")));
+    assert!(gate.pod("a").get("/metrics").contains("of-pod"));
+}
+
+#[test]
+fn mistyped_patterns_for_labels_and_claims_cause_a_warning() {
+    let principal = "- {name: ci, jwt: {issuer: cluster, claims: {/sub: 'repo:.*'}}}\n";
+    let rule = "- {principals: [ci], verbs: [push], jobs: ['${/a}-.*', '${/a}-*'], \
+                labels: {a: '', b: 'x, y', c: '${/a}|y', d: '“last”'}}\n";
+    let gate = Gateway::start(&auth_file(principal, rule), &[]);
+    let log = gate.server.wait_for_log("typographic quote");
+    assert_eq!(log.matches("may not work as intended").count(), 5, "{log}");
+}
