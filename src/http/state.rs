@@ -19,6 +19,7 @@ use super::connection::client_log::warn_about_client;
 use super::exchange::Exchange;
 use super::options::Options;
 use super::request::consistency::{self, read_timeout};
+use super::request::path::base64_job;
 use super::request::writer;
 use super::response::error::{ApiError, ApiResult};
 use super::response::reply::{self, Reply};
@@ -108,7 +109,7 @@ impl RequestContext {
             let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
             warn_about_client!(
                 logged_source, path, once: err, "request accepted with a warning",
-                %method, %logged_source, err, path
+                %method, %logged_source, err, path, job = base64_job(path)
             );
         }
         reply::accepted(status, warnings)

@@ -18,7 +18,9 @@ pub use build_info::BuildInfo;
 pub(crate) use log::init_with_traces;
 pub use log::{LogConfig, LogFormat, LogLevel, flush, init, mute_libraries_while};
 pub use metrics::own_families;
-pub(crate) use metrics::{Handler, HealthIssue, LimitUse, Metrics, RejectReason, StateGauges};
+pub(crate) use metrics::{
+    Handler, HealthIssue, LimitUse, Loss, Metrics, RejectReason, StateGauges,
+};
 pub use panic::install_panic_hook;
 pub use trace::flush_traces;
 

@@ -341,6 +341,13 @@ QuorumgatePushesSlow:
       quorumgate_trouble{@a,reason="slow",severity="warning"}: 0+0x5 1x5
 
 QuorumgatePushesRefused:
+  - when: it happens before the first scrape of a new replica
+    at: 25m
+    series:
+      process_start_time_seconds{@a}: _x20 1190x10
+      quorumgate_refused_requests_total{@a,reason="full"}: _x20 1x10
+    fires: 'quorumgate has rejected requests in the last 15 minutes: full.'
+    labels: {job: quorumgate, reason: full}
   - when: one request is rejected
     at: 5m
     series:
@@ -355,6 +362,13 @@ QuorumgatePushesRefused:
       quorumgate_refused_requests_total{@a,reason="shutting_down"}: 0+1x20
 
 QuorumgatePushesInvalid:
+  - when: it happens before the first scrape of a new replica
+    at: 25m
+    series:
+      process_start_time_seconds{@a}: _x20 1190x10
+      pushgateway_http_requests_total{@a,handler="push",code="400"}: _x20 1x10
+    fires: 'quorumgate has rejected pushes with status 400 in the last 15 minutes.'
+    labels: {job: quorumgate}
   - when: the first invalid push arrives
     at: 25m
     series:
@@ -391,6 +405,29 @@ QuorumgatePushesRedirected:
     at: 20m
     series:
       quorumgate_redirected_pushes_total{@a}: 0 1x20
+
+QuorumgateValuesLost:
+  - when: the only push of a day is denied
+    at: 25m
+    series:
+      quorumgate_push_losses_total{@a,reason="denied"}: 0x20 1x10
+      quorumgate_push_losses_total{@a,reason="late"}: 4x30
+    fires: 'quorumgate has lost pushed values in the last 15 minutes: denied.'
+    labels: {job: quorumgate, reason: denied}
+  - when: it happens before the first scrape of a new replica
+    at: 25m
+    series:
+      process_start_time_seconds{@a}: _x20 1190x10
+      quorumgate_push_losses_total{@a,reason="uncounted"}: _x20 1x10
+    fires: 'quorumgate has lost pushed values in the last 15 minutes: uncounted.'
+    labels: {job: quorumgate, reason: uncounted}
+  - when: one loss is old, and a new replica has none
+    at: 25m
+    series:
+      process_start_time_seconds{@a}: 0x30
+      quorumgate_push_losses_total{@a,reason="denied"}: 0 1x30
+      process_start_time_seconds{@b}: _x20 1190x10
+      quorumgate_push_losses_total{@b,reason="denied"}: _x20 0x10
 
 QuorumgateLastPushFailed:
   - when: no push follows the failed one

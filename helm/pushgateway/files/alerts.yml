@@ -189,11 +189,14 @@ groups:
           runbook_url: docs/runbooks.md#quorumgatepushesslow
 
       # A single rejection alerts, because it may be a job's only push of the day.
+      # `increase` does not see what a replica has counted before its first scrape.
       - alert: QuorumgatePushesRefused
         expr: |-
           sum by (namespace, job, reason) (
-            increase(quorumgate_refused_requests_total{job="quorumgate",reason!="shutting_down"}[15m])
-          ) > 0
+            increase(quorumgate_refused_requests_total{job="quorumgate",reason!="shutting_down"}[15m]) > 0
+            or quorumgate_refused_requests_total{job="quorumgate",reason=~"body_too_large|disk_full|full|labels|series"} > 0
+              and on (job, instance) time() - process_start_time_seconds{job="quorumgate"} < 900
+          )
         labels: {severity: warning}
         annotations:
           summary: Requests are rejected.
@@ -209,6 +212,8 @@ groups:
               pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"}
               unless pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"} offset 15m
             ) and on (job, instance) up{job="quorumgate"} offset 15m == 1
+            or pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"}
+              and on (job, instance) time() - process_start_time_seconds{job="quorumgate"} < 900
           )
         labels: {severity: warning}
         annotations:
@@ -223,6 +228,20 @@ groups:
           summary: Pushes are rejected for their path.
           description: 'A client of {{ $labels.job }} sends a path with //, or with an empty job, and gets 400.'
           runbook_url: docs/runbooks.md#quorumgatepushesredirected
+
+      # The losses that the three alerts above do not cover.
+      - alert: QuorumgateValuesLost
+        expr: |-
+          sum by (namespace, job, reason) (
+            increase(quorumgate_push_losses_total{job="quorumgate"}[15m]) > 0
+            or quorumgate_push_losses_total{job="quorumgate"} > 0
+              and on (job, instance) time() - process_start_time_seconds{job="quorumgate"} < 900
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: Pushed values were not stored or not counted.
+          description: '{{ $labels.job }} has lost pushed values in the last 15 minutes: {{ $labels.reason }}.'
+          runbook_url: docs/runbooks.md#quorumgatevalueslost
 
       # A failed scrape marks all pushed series stale, so this alert and the next then use the last 5 minutes.
       # `up` distinguishes that from a deleted group. Older Prometheus versions lack last_over_time and keep_firing_for.

@@ -8,6 +8,7 @@ mod context;
 mod cors;
 mod from_fn;
 mod head;
+mod losses;
 mod observe;
 
 use std::convert::Infallible;

@@ -3,23 +3,27 @@
 use std::sync::Arc;
 
 use axum::extract::Request;
+use http::header::AUTHORIZATION;
 use http::{Method, StatusCode};
 use tokio::time::Instant;
 
 use super::context::RouteContext;
 use super::from_fn::Next;
 use super::head::head_bytes;
+use super::losses;
 use crate::api::error::ErrorHeader;
 use crate::group::shorten;
 use crate::http::connection::client_log::warn_about_client;
 use crate::http::connection::listener::Peer;
 use crate::http::exchange::Exchange;
+use crate::http::request::path::base64_job;
 use crate::http::response::denial::Denial;
 use crate::http::response::error::ApiError;
 use crate::http::response::otlp;
 use crate::http::response::reply::Reply;
 use crate::http::spans;
 use crate::limits::REFUSAL_BYTES_LOGGED;
+use crate::raft::Unavailable;
 use crate::telemetry::{Handler, Metrics};
 
 pub(super) async fn observe(
@@ -34,12 +38,18 @@ pub(super) async fn observe(
     }
     let method = request.method().clone();
     let uri = request.uri().clone();
+    let has_credentials = request.headers().contains_key(AUTHORIZATION);
     let bytes = head_bytes(&request).saturating_add(exchange.content_length.unwrap_or_default());
     let span = spans::start_request(&route.state.options, &route.spec, &request, &exchange);
     let span = span.fail_on_drop("the client went away");
     let mut reply = span.scope(next.run(request)).await;
     if let Some(error) = reply.extensions().get() {
         span.sync_scope(|| report(&route.state.metrics, error, &method, uri.path(), exchange.peer));
+        let is_invalid =
+            reply.status() == StatusCode::BAD_REQUEST && route.spec.handler_label.is_some();
+        if matches!(method, Method::PUT | Method::POST) && !is_invalid {
+            losses::report(&route, &exchange, &uri, error, has_credentials);
+        }
     } else if let Some(header) = ErrorHeader::for_status(reply.status()) {
         header.write(reply.headers_mut());
     }
@@ -88,25 +98,30 @@ pub(super) fn report(
     spans::record_error(error, &err);
     let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
     let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
+    let job = base64_job(path);
     match error {
-        ApiError::Internal(_) => tracing::error!(%method, %logged_source, err, "request failed"),
+        ApiError::Internal(_) => {
+            tracing::error!(%method, %logged_source, err, path, job, "request failed")
+        }
         ApiError::Rejected(_) => {
-            warn_about_client!(logged_source, path, "push rejected", %method, %logged_source, err, path);
+            warn_about_client!(logged_source, path, "push rejected", %method, %logged_source, err, path, job);
         }
         // These set no failure time on a group, so only the log shows which job failed.
-        _ if !method.is_safe() && is_client_mistake(error) => {
-            warn_about_client!(logged_source, path, "request rejected", %method, %logged_source, err, path);
+        _ if !method.is_safe() && needs_warning(error) => {
+            warn_about_client!(logged_source, path, "request rejected", %method, %logged_source, err, path, job);
         }
         _ => tracing::debug!(%method, %logged_source, err, path, "request rejected"),
     }
 }
 
-/// Whether the operator must look for the cause at the client, rather than in the replica's health.
-fn is_client_mistake(error: &ApiError) -> bool {
+/// Whether the log must name a change that fails with this error.
+fn needs_warning(error: &ApiError) -> bool {
     match error {
-        // Both are routine: some clients send credentials only after a 401.
-        ApiError::Denied(Denial::Unauthorized(_)) | ApiError::GroupExists => false,
-        ApiError::OverLimit(_) => true,
-        _ => error.status().is_client_error(),
+        // These are routine, except for the 401s that `losses` logs.
+        ApiError::Denied(Denial::Unauthorized(_) | Denial::InvalidClaims(..))
+        | ApiError::Unavailable(Unavailable::ShuttingDown)
+        | ApiError::GroupExists => false,
+        ApiError::Membership(_) => error.status().is_client_error(),
+        _ => true,
     }
 }

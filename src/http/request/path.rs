@@ -7,7 +7,7 @@ use crate::exposition::goquote::quote;
 use crate::exposition::name;
 use crate::group::{GroupingKey, JOB, shorten};
 use crate::http::response::error::{ApiError, ApiResult};
-use crate::http::routing::GroupPath;
+use crate::http::routing::{GroupPath, url};
 use crate::limits::Limits;
 
 const BASE64_SUFFIX: &[u8] = b"@base64";
@@ -119,6 +119,13 @@ pub(crate) fn decoded_job(route: &GroupPath) -> ApiResult<Vec<u8>> {
             "invalid base64 encoding in job name {decoded}: illegal base64 data at input byte {at}"
         ))
     })
+}
+
+/// The job of a path that has it in base64, for the log.
+pub(crate) fn base64_job(raw_path: &str) -> Option<String> {
+    let path = url::decode_path(raw_path)?;
+    let mut from_job = path.split(|byte| *byte == b'/').skip_while(|it| *it != b"job@base64");
+    String::from_utf8(gobase64::decode(from_job.nth(1)?).ok()?).ok()
 }
 
 /// A label's name and value as they appear in the path.

@@ -114,6 +114,17 @@ label_values! {
 }
 
 label_values! {
+    /// Why pushed values were lost, other than by status 400 or a [`RejectReason`].
+    pub(crate) enum Loss {
+        Denied = "denied",
+        Late = "late",
+        Overwritten = "overwritten",
+        Rejected = "rejected",
+        Uncounted = "uncounted",
+    }
+}
+
+label_values! {
     /// A health condition of this replica or its cluster, exposed as `quorumgate_trouble`.
     pub(crate) enum HealthIssue {
         /// This replica's state lags behind the leader's.

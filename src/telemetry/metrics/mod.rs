@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use histogram::Histogram;
-pub(crate) use labels::{Handler, HealthIssue, RejectReason};
+pub(crate) use labels::{Handler, HealthIssue, Loss, RejectReason};
 use labels::{Label as _, Method};
 use parking_lot::{Mutex, RwLock};
 use summary::Summary;
@@ -153,6 +153,7 @@ struct Inner {
     failed_scrapes: AtomicU64,
     /// Access denials by reason.
     denied: ValuesByLabel,
+    losses: ValuesByLabel,
     /// OTLP data points by outcome.
     otlp_points: ValuesByLabel,
     log_append_entries: Histogram,
@@ -189,6 +190,7 @@ impl Metrics {
         let inner = Inner {
             log_append_entries: Histogram::for_counts(),
             proposal_mutations: Histogram::for_counts(),
+            losses: Mutex::new(Loss::ALL.iter().map(|loss| (loss.name(), 0)).collect()),
             ..Inner::default()
         };
         Metrics { inner: Arc::new(inner) }
@@ -234,6 +236,13 @@ impl Metrics {
         *self.inner.denied.lock().entry(reason).or_default() += count;
     }
 
+    /// Counts a push that has lost values, if `is_lost`.
+    pub(crate) fn observe_loss(&self, loss: Loss, is_lost: bool) {
+        if is_lost {
+            *self.inner.losses.lock().entry(loss.name()).or_default() += 1;
+        }
+    }
+
     /// Counts a push or delete that was rejected for a path that the Pushgateway redirects.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
@@ -248,6 +257,8 @@ impl Metrics {
     pub(crate) fn count_cumulative(&self, late: u64, uncounted: u64) {
         self.inner.late_totals.fetch_add(late, Ordering::Relaxed);
         self.inner.uncounted_totals.fetch_add(uncounted, Ordering::Relaxed);
+        self.observe_loss(Loss::Late, late > 0);
+        self.observe_loss(Loss::Uncounted, uncounted > 0);
     }
 
     /// Counts the data points of an OTLP export. `repeated` ones were stored by an earlier attempt.

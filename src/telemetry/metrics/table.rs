@@ -168,6 +168,8 @@ static TABLE: &[Family] = &[
         .help("Time in seconds from proposing a mutation until its outcome is known."),
     histogram("quorumgate_proposal_mutations", |m| &m.proposal_mutations)
         .help("Number of mutations batched into one Raft log entry."),
+    counter("quorumgate_push_losses_total", |s| by_label("reason", &s.inner.losses))
+        .help("Pushes that lost values other than by status 400, a limit or an outage, by reason."),
     histogram("quorumgate_read_index_duration_seconds", |m| &m.read_index)
         .help("Time in seconds that a linearizable read waited before it could be served."),
     counter("quorumgate_redirected_pushes_total", |s| {

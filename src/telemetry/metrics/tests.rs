@@ -180,3 +180,13 @@ fn variants_are_sorted_by_label_value() {
     assert!(methods.is_sorted() && methods.map(Method::name).is_sorted());
     assert!(PUSH_METHODS.map(Method::name).is_sorted());
 }
+
+#[test]
+fn late_and_uncounted_values_are_losses() {
+    let metrics = Metrics::new();
+    for (late, uncounted) in [(0, 0), (5, 0), (1, 7)] {
+        metrics.count_cumulative(late, uncounted);
+    }
+    let losses = metrics.inner.losses.lock();
+    assert_eq!([losses["denied"], losses["late"], losses["uncounted"]], [0, 2, 1]);
+}

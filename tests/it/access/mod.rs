@@ -6,6 +6,7 @@ mod clients;
 mod cors;
 mod jwt;
 mod limits;
+mod losses;
 mod passwords;
 mod permissions;
 mod procedures;

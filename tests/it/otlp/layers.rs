@@ -130,3 +130,15 @@ fn expiry_applies_and_a_group_of_one_instance_needs_it() {
     assert!(group["ttl"] == "2h" && group["expect_every"] == "1h", "{group}");
     assert_eq!(samples(&gate, "j"), r#"runs_total{host_name="h",instance="i"} 1"#);
 }
+
+#[test]
+fn the_log_names_every_job_with_rejected_points() {
+    let gate = Server::start(&["--otlp.enable"]);
+    let jobs = ["job-one", "job-two", "job-three"];
+    let resources = jobs.map(|job| resource(job, &[counter("runs", 1.0), counter("bad", -1.0)]));
+    assert_partial(&export(&gate, &[], &request(&resources)), 3, "job-one");
+    for job in jobs {
+        gate.wait_for_log(job);
+    }
+    assert_eq!(gate.metric(r#"quorumgate_push_losses_total{reason="rejected"}"#), Some(1.0));
+}

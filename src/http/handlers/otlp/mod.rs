@@ -30,8 +30,8 @@ use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::otlp::{Encoding, Resource};
 use crate::raft::Unavailable;
 use crate::telemetry::audit::{self, AuditOutcome, LineHandle};
-use crate::telemetry::redact;
 use crate::telemetry::trace::Span;
+use crate::telemetry::{Loss, redact};
 
 const NEEDS_TTL: &str = "with --otlp.group-by=service.instance.id every process creates a group, so \
                          it needs a time to live: send the header X-Pushgateway-TTL, or set \
@@ -73,6 +73,7 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     audit::update_current(|line| line.set_id(ids.addition(0).0));
     let mut tally = Tally::default();
     tally.hides_other_jobs = ctx.caller.is_isolated();
+    tally.peer = Some(ctx.exchange.peer);
     commit.additions(resources, &mut tally).await?;
     commit.failures(&mut tally).await?;
     Ok(respond(&state, &ctx, encoding, tally))
@@ -155,12 +156,17 @@ fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Ta
     state.metrics.count_cumulative(late, uncounted);
     state.metrics.count_otlp_points(stored, repeated, rejected);
     audit::update_current(|line| line.repeat = stored == 0 && repeated > 0);
-    let mut texts = log_warnings(ctx, warnings);
+    // The client gets no warning for these, because a process that has merely restarted overwrites too.
+    let (overwritten, warnings): (Vec<_>, Vec<_>) =
+        warnings.into_iter().partition(|(kind, _)| *kind == RemarkKind::Overwritten);
+    state.metrics.observe_loss(Loss::Overwritten, !overwritten.is_empty());
+    let mut texts: Vec<_> = warnings.into_iter().map(|(_, text)| text).collect();
     let reply = match rejection {
         None if texts.is_empty() => success(encoding, None),
         None => success(encoding, Some((0, &texts.join("\n")))),
         Some(Rejection { error, .. }) if stored + repeated == 0 => error.into_response(),
         Some(Rejection { text, .. }) => {
+            state.metrics.observe_loss(Loss::Rejected, true);
             report_partial_success(ctx, rejected, &text);
             texts.insert(0, text);
             success(encoding, Some((rejected, &texts.join("\n"))))
@@ -170,23 +176,6 @@ fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Ta
         Some(position) => state.with_position(reply, position),
         None => reply,
     }
-}
-
-/// Logs the warnings, and returns those for the client.
-fn log_warnings(ctx: &RequestContext, warnings: Vec<(RemarkKind, String)>) -> Vec<String> {
-    let logged_source = ctx.exchange.peer;
-    let mut texts = Vec::new();
-    for (kind, err) in warnings {
-        // Each kind has a quota of its own, so that a frequent one hides no other.
-        let quota = kind.as_str_name();
-        warn_about_client!(
-            logged_source, quota, once: err.as_str(), "OTLP export accepted with a warning",
-            %logged_source, err
-        );
-        // A process that has merely restarted overwrites too.
-        texts.extend((kind != RemarkKind::Overwritten).then_some(err));
-    }
-    texts
 }
 
 /// Reports rejected points to the log, the span and the audit line, as the layers do for an error.

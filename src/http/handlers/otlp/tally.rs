@@ -3,15 +3,18 @@
 use std::collections::BTreeMap;
 
 use crate::group::{GroupingKey, Outcome, RemarkKind, shorten, without_other_job};
+use crate::http::connection::client_log::warn_about_client;
+use crate::http::connection::listener::Peer;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
-use crate::limits::FAILURE_REASON_BYTES_MAX;
+use crate::limits::{FAILURE_REASON_BYTES_MAX, REFUSAL_BYTES_LOGGED};
 use crate::otlp::Resource;
 use crate::raft::{Applied, Unavailable};
+use crate::telemetry::redact;
 
 /// Longer job names are truncated in a reason.
 const JOB_BYTES_SHOWN: usize = 64;
-/// An export may have thousands of groups, so it reports only this many warnings of each kind.
+/// An export may have thousands of groups, so its response has only this many warnings of each kind.
 const WARNINGS_MAX: usize = 4;
 
 /// The result of an export so far.
@@ -32,6 +35,8 @@ pub(super) struct Tally {
     pub(super) position: Option<LogPosition>,
     /// Whether a conflict must not name the other job.
     pub(super) hides_other_jobs: bool,
+    /// The client, for the log.
+    pub(super) peer: Option<Peer>,
     failures: BTreeMap<GroupingKey, Failure>,
 }
 
@@ -113,8 +118,16 @@ impl Tally {
     }
 
     fn warn(&mut self, resource: &Resource, kind: RemarkKind, text: &str) {
+        let err = with_job(resource, text);
+        if let Some(logged_source) = self.peer {
+            // Each kind has a quota of its own, so that a frequent one hides no other.
+            warn_about_client!(
+                logged_source, kind.as_str_name(), once: err.as_str(),
+                "OTLP export accepted with a warning", %logged_source, err
+            );
+        }
         if self.warnings.iter().filter(|(other, _)| *other == kind).count() < WARNINGS_MAX {
-            self.warnings.push((kind, with_job(resource, text)));
+            self.warnings.push((kind, err));
         }
     }
 
@@ -142,8 +155,20 @@ impl Tally {
         let text = with_job(resource, reason);
         let error = error(text.clone());
         let is_limit = |error: &ApiError| !matches!(error, ApiError::Rejected(_));
-        if self.rejection.as_ref().is_none_or(|first| is_limit(&error) && !is_limit(&first.error)) {
-            self.rejection = Some(Rejection { text, error });
+        let unreported = if self
+            .rejection
+            .as_ref()
+            .is_none_or(|first| is_limit(&error) && !is_limit(&first.error))
+        {
+            self.rejection.replace(Rejection { text, error }).map(|first| first.text)
+        } else {
+            Some(text)
+        };
+        // The response, and its line in the log, name only one job.
+        if let Some((text, logged_source)) = unreported.zip(self.peer) {
+            let text = redact::without_values(&text);
+            let err = &*shorten(&text, REFUSAL_BYTES_LOGGED);
+            warn_about_client!(logged_source, "", once: err, "OTLP points rejected", %logged_source, err);
         }
     }
 

@@ -1,0 +1,80 @@
+//! Counts the failed pushes that neither status 400 nor a `RejectReason` shows, and logs those with 401.
+
+use std::sync::Arc;
+
+use http::{StatusCode, Uri};
+use tokio::sync::Semaphore;
+
+use super::context::RouteContext;
+use crate::group::{Group, shorten};
+use crate::http::connection::client_log::warn_about_client;
+use crate::http::connection::listener::Peer;
+use crate::http::exchange::Exchange;
+use crate::http::request::path::{PathLabels, base64_job};
+use crate::http::response::denial::Denial;
+use crate::http::response::error::ApiError;
+use crate::limits::REFUSAL_BYTES_LOGGED;
+use crate::telemetry::{Handler, Loss};
+
+/// The KiB of memory for the pushes whose retry is awaited. Further ones are not reported.
+static AWAITED_KIB: Semaphore = Semaphore::const_new(4096);
+
+/// Reports the error of a PUT or POST that is not counted as an invalid push.
+pub(super) fn report(
+    route: &Arc<RouteContext>,
+    exchange: &Exchange,
+    uri: &Uri,
+    error: &ApiError,
+    has_credentials: bool,
+) {
+    let metrics = &route.state.metrics;
+    match error {
+        ApiError::NoRoute(..) => {
+            metrics.observe_loss(Loss::Rejected, uri.path().contains("/metrics"))
+        }
+        _ if route.spec.handler_label != Some(Handler::Push) || error.reject_reason().is_some() => {
+        }
+        ApiError::Denied(Denial::Unauthorized([scheme, ..]))
+            if scheme.starts_with("Basic") && !has_credentials && route.spec.has_group() =>
+        {
+            await_retry(route, exchange, uri);
+        }
+        ApiError::Denied(_) if error.status() == StatusCode::UNAUTHORIZED => {
+            report_denial(route, exchange.peer, uri.path(), &error.to_string());
+        }
+        ApiError::Denied(_) => metrics.observe_loss(Loss::Denied, true),
+        _ => metrics.observe_loss(Loss::Rejected, *error != ApiError::GroupExists),
+    }
+}
+
+/// Some clients send their password only after a 401, possibly to another replica. So the push is lost
+/// only if its group gets none within the request timeout.
+fn await_retry(route: &Arc<RouteContext>, exchange: &Exchange, uri: &Uri) {
+    let kib = u32::try_from(1 + uri.path().len() / 64).unwrap_or(u32::MAX);
+    let Ok(permit) = AWAITED_KIB.try_acquire_many(kib) else { return };
+    let utf8_names = route.state.settings().utf8_names;
+    let key =
+        route.group(uri).and_then(|it| PathLabels::parse(&it, utf8_names).ok()?.into_key().ok());
+    let last_push = move |route: &RouteContext| {
+        route.state.replica.view().group(key.as_ref()?).map(Group::last_push_at)
+    };
+    let (before, path) = (last_push(route), uri.path().to_owned());
+    let (peer, timeout) = (exchange.peer, exchange.timeout);
+    let route = Arc::downgrade(route);
+    drop(tokio::spawn(async move {
+        tokio::time::sleep(timeout).await;
+        if let Some(route) = route.upgrade()
+            && last_push(&route) == before
+        {
+            report_denial(&route, peer, &path, "Unauthorized: no credentials were sent");
+        }
+        drop(permit);
+    }));
+}
+
+fn report_denial(route: &RouteContext, logged_source: Peer, path: &str, err: &str) {
+    route.state.metrics.observe_loss(Loss::Denied, true);
+    let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
+    let job = base64_job(path);
+    warn_about_client!(logged_source, path, "push denied", %logged_source, err, path, job);
+}
