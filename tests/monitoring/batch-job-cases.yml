@@ -105,6 +105,13 @@ BatchJobDurationHigh:
       push_time_seconds{job="etl",job_id="b"}: 2x2
 
 BatchJobMissing:
+  - when: it has stopped in one of two namespaces
+    at: 6m
+    series:
+      push_time_seconds{job="my-cron-job",namespace="a"}: -86401x6
+      push_time_seconds{job="my-cron-job",namespace="b"}: 1x6
+    fires: my-cron-job has not pushed for an hour.
+    labels: {job: my-cron-job, namespace: a}
   - when: it pushes every hour, and the next scrape is still to come
     at: 61m
     series:
@@ -127,6 +134,13 @@ BatchJobMissing:
       push_time_seconds{job="my-cron-job",instance="new"}: _x50 3000x16
 
 BatchJobNotRunning:
+  - when: it has stopped in one of two namespaces
+    at: 31m
+    series:
+      push_time_seconds{job="daily-backup",namespace="a"}: -86401x31
+      push_time_seconds{job="daily-backup",namespace="b"}: 1x31
+    fires: daily-backup has not pushed for a day.
+    labels: {job: daily-backup, namespace: a}
   - when: its last push is more than a day old
     at: 31m
     series:

@@ -396,7 +396,7 @@ spec:
         runbook_url: docs/runbooks.md#batchjobnotrunning
         summary: A daily job is overdue.
       expr: |-
-        time() - max by (job) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
+        time() - max by (job, namespace, repository, project) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
         or absent_over_time(push_time_seconds{job="daily-backup"}[24h])
       for: 30m
       labels:

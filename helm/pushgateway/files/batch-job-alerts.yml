@@ -54,11 +54,12 @@ groups:
           description: 'The last run of {{ $labels.job }} took {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks.md#batchjobdurationhigh
 
-      # The newest group counts, since a job that pushes under the name of its pod leaves old ones behind.
+      # The newest group of each team counts, since a job that pushes under the name of its pod leaves old ones behind.
+      # If another label separates your teams, add it to `by` here and in the next rule.
       # Delayed, because a punctual push only shows at the next scrape.
       - alert: BatchJobMissing
         expr: |-
-          time() - max by (job) (max_over_time(push_time_seconds{job="my-cron-job"}[1h])) > 3600
+          time() - max by (job, namespace, repository, project) (max_over_time(push_time_seconds{job="my-cron-job"}[1h])) > 3600
           or absent_over_time(push_time_seconds{job="my-cron-job"}[1h])
         for: 5m
         labels: {severity: warning}
@@ -70,7 +71,7 @@ groups:
       # Delayed, because a run may take a little longer than that of the day before.
       - alert: BatchJobNotRunning
         expr: |-
-          time() - max by (job) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
+          time() - max by (job, namespace, repository, project) (max_over_time(push_time_seconds{job="daily-backup"}[24h])) > 24 * 3600
           or absent_over_time(push_time_seconds{job="daily-backup"}[24h])
         for: 30m
         labels: {severity: critical}
