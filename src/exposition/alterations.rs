@@ -54,6 +54,11 @@ pub(crate) enum Alteration {
     ValueOfOtherType,
     #[error("scrapes omit native buckets whose span offsets overflow 32 bits in Prometheus")]
     OverflowingSpans,
+    #[error(
+        "the buckets are not cumulative, or do not end at _count, so quantiles are wrong, and protobuf \
+         scrapes show untyped samples; each bucket must include the lower ones"
+    )]
+    Contradictory,
     #[error("the pushed value is dropped, because the gateway sets it")]
     PushTime,
     #[error(

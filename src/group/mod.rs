@@ -45,7 +45,6 @@ pub use change::{
 };
 pub(crate) use change::{JobLimit, JobQuota, Source, Sources, WriterLimits};
 pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
-pub(crate) use check::suffix_collision;
 pub(crate) use combine::{Context as CombineContext, combine};
 pub(crate) use model::footprint::{Footprint, Size};
 pub(crate) use model::labels::{compare_series, put_label};
@@ -56,6 +55,7 @@ pub use model::{
 pub(crate) use model::{
     FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten, without_other_job,
 };
+pub(crate) use model::{MixedTypes, matches_pieces, suffix_collision};
 pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
 pub use render::body::Exposition;
 pub(crate) use render::body::Sink;

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use super::access::{AccessGuard, Origins};
 use super::jobs::limits::JobLimitRules;
+use super::jobs::pattern::JobPattern;
 use super::request::adding::AddRules;
 use super::request::otlp::OtlpRules;
 use super::request::schedule::TtlRules;
 use super::routing::GroupPath;
 use crate::exposition::ParseOptions;
-use crate::settings::Settings;
+use crate::group::MixedTypes;
+use crate::settings::{Settings, list_items};
 use crate::telemetry::BuildInfo;
 use crate::time::clock::UnixNanos;
 
@@ -22,6 +24,7 @@ pub(crate) struct Options {
     pub(crate) guard: Option<Arc<AccessGuard>>,
     /// `--web.cors.origin`, if it is set.
     pub(crate) origins: Option<Origins>,
+    pub(crate) mixed_types: MixedTypes,
     /// The `--add.*` flags.
     pub(crate) add: AddRules,
     /// The `--otlp.*` flags; `None` without `--otlp.enable`.
@@ -36,6 +39,17 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// Reads `--push.mixed-types`.
+    pub(crate) fn mixed_types(settings: &Settings) -> MixedTypes {
+        let patterns = list_items(&settings.mixed_types).map(|pattern| {
+            if let Some(err) = JobPattern::from(pattern).mistake() {
+                tracing::warn!(pattern, %err, "a pattern in --push.mixed-types may not work as intended");
+            }
+            if pattern == "default" { MixedTypes::DEFAULT } else { pattern }
+        });
+        MixedTypes::new(&patterns.collect::<Vec<_>>().join(","))
+    }
+
     /// The group that this path names, if it has the form of one.
     pub(super) fn group_path(&self, raw_path: &str) -> Option<GroupPath> {
         GroupPath::split(

@@ -9,9 +9,9 @@ use super::series::{PointMerger, Row, part};
 use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
-    AddMode, Addition, BatchFormat, FamilyRef, GroupingKey, PUSH_FAILURE_TIME, PUSH_OVERDUE,
-    PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Source, Sources, compare_series,
-    suffix_collision,
+    AddMode, Addition, BatchFormat, FamilyRef, GroupingKey, MixedTypes, PUSH_FAILURE_TIME,
+    PUSH_OVERDUE, PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Source, Sources,
+    compare_series, suffix_collision,
 };
 use crate::pb::client::MetricType;
 
@@ -130,6 +130,7 @@ impl<'a> Families<'a> {
         let is_added = rules.iter().any(|rule| matches!(rule, Rule::Sum | Rule::Cumulative));
         Ok(Addition {
             age_ms: 0,
+            mixed_types: MixedTypes::default(),
             key: key.clone(),
             mode: if is_added { AddMode::Add } else { AddMode::Set },
             families: packer.finish(),

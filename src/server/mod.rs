@@ -432,6 +432,7 @@ fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Opt
         guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
         origins: origins.transpose().map_err(Error::Access)?,
         add: http::AddRules::new(settings),
+        mixed_types: http::Options::mixed_types(settings),
         ttl: http::TtlRules::open(settings, metrics)
             .map_err(|err| Error::TtlRules(err.to_string()))?,
         job_limits: http::JobLimitRules::open(settings, metrics).map_err(Error::Access)?,

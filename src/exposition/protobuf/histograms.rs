@@ -1,20 +1,24 @@
 //! Arranges stored histograms so that Prometheus can read them as protobuf.
 //!
-//! Its parser has three assumptions that pushes need not meet:
+//! Its parser has four assumptions that pushes need not meet:
 //!
 //! * The histograms of a family are all native or all classic. Otherwise it rejects the scrape, or
 //!   ignores the native buckets. It accepts two families of one name.
 //! * No classic bucket follows the one for `+Inf`. It ignores those that do.
 //! * Adding up the offsets of native spans does not overflow. Otherwise it rejects the scrape.
+//! * Classic buckets are cumulative, and end at the count. Otherwise it rejects the scrape, if it
+//!   converts them to native histograms. It accepts the same samples as untyped families.
 //!
 //! This is done when rendering, so that it also covers data that earlier versions have stored.
 
 use std::cmp::Ordering;
 
 use prost::Message as _;
+use smallvec::SmallVec;
 
-use crate::exposition::wire::{Fields, MetricRef, Wire, write_metric};
-use crate::pb::client::{BucketSpan, Histogram};
+use crate::exposition::float::write_float;
+use crate::exposition::wire::{Count, Fields, MetricRef, Wire, write_metric};
+use crate::pb::client::{BucketSpan, Histogram, LabelPair, Metric, MetricType, Untyped};
 
 /// Field numbers of `Metric`, `Histogram` and `Bucket`.
 const METRIC_HISTOGRAM: u32 = 7;
@@ -24,6 +28,9 @@ const ZERO_COUNT: u32 = 7;
 const NEGATIVE_SPAN: u32 = 9;
 const POSITIVE_SPAN: u32 = 12;
 const UPPER_BOUND: u32 = 2;
+/// Of both `Histogram` and `Bucket`.
+const COUNT: u32 = 1;
+const FLOAT_COUNT: u32 = 4;
 
 /// The most that the offsets and lengths of all spans may add up to. Those of real buckets stay far below.
 const SPAN_REACH_MAX: u64 = i32::MAX as u64;
@@ -32,7 +39,8 @@ const SPAN_REACH_MAX: u64 = i32::MAX as u64;
 pub(crate) fn is_readable<'a>(metrics: impl Iterator<Item = MetricRef<'a>>) -> bool {
     let mut first = None;
     metrics.map(Traits::of).all(|traits| {
-        !traits.needs_repair() && *first.get_or_insert(traits.is_native) == traits.is_native
+        let form = traits.form();
+        !traits.needs_repair() && form != Form::Samples && *first.get_or_insert(form) == form
     })
 }
 
@@ -42,10 +50,78 @@ pub(crate) fn has_overflowing_spans(histogram: &Histogram) -> bool {
     spans.map(reach).sum::<u64>() > SPAN_REACH_MAX
 }
 
-/// Whether a histogram belongs to the native one of the two families into which its name is split.
-pub(crate) fn is_native(metric: MetricRef<'_>) -> bool {
-    let traits = Traits::of(metric);
-    traits.is_native && traits.span_reach <= SPAN_REACH_MAX
+/// Upper bounds, with their cumulative counts.
+type Buckets = SmallVec<[(f64, f64); 32]>;
+
+#[inline]
+fn read_bucket(bucket: &[u8]) -> (f64, f64) {
+    let (mut bound, mut integer, mut float) = (None, None, None);
+    for found in Fields::new(bucket) {
+        match found {
+            (UPPER_BOUND, value) => bound = value.double(),
+            (COUNT, Wire::Varint(count)) => integer = Some(count),
+            (FLOAT_COUNT, count) => float = count.double(),
+            _ => {}
+        }
+    }
+    (bound.unwrap_or_default(), Count::new(integer, float).as_f64())
+}
+
+/// Whether the counts of the classic buckets fall, or do not end at the histogram's.
+pub(crate) fn is_contradictory(histogram: &Histogram) -> bool {
+    let buckets = histogram.bucket.iter().map(|it| {
+        (it.upper_bound(), Count::new(it.cumulative_count, it.cumulative_count_float).as_f64())
+    });
+    let count = Count::new(histogram.sample_count, histogram.sample_count_float);
+    contradict(count, &mut buckets.collect())
+}
+
+fn contradict(count: Count, buckets: &mut Buckets) -> bool {
+    buckets.sort_unstable_by(|a, b| compare_bounds(a.0, b.0));
+    let counts = buckets.iter().map(|(_, count)| *count);
+    let last = buckets.last().filter(|(bound, _)| *bound == f64::INFINITY).map(|it| it.1);
+    ![0.0].into_iter().chain(counts).chain([count.as_f64()]).chain(last).is_sorted()
+}
+
+/// The families into which the histograms of one name are split.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    Classic,
+    Native,
+    /// An untyped family for each suffix.
+    Samples,
+}
+
+pub(crate) fn form(metric: MetricRef<'_>) -> Form {
+    Traits::of(metric).form()
+}
+
+/// Passes on each sample of a histogram that has this suffix, as an untyped metric.
+pub(crate) fn samples(metric: MetricRef<'_>, wanted: &str, visit: &mut dyn FnMut(MetricRef<'_>)) {
+    let Some(value) = metric.value(MetricType::Histogram) else { return };
+    let pair = |(name, value): (&str, &str)| LabelPair {
+        name: Some(name.into()),
+        value: Some(value.into()),
+    };
+    value.for_each_sample(|suffix, bound, value| {
+        if suffix != wanted {
+            return;
+        }
+        let mut label: Vec<_> = metric.labels().map(pair).collect();
+        if let Some((name, bound)) = bound {
+            let mut text = Vec::new();
+            write_float(&mut text, bound);
+            // Prometheus spells the bounds of other histograms like this.
+            if text.iter().all(|it| matches!(it, b'-' | b'0'..=b'9')) {
+                text.extend(b".0");
+            }
+            label.push(pair((name, &String::from_utf8_lossy(&text))));
+        }
+        let untyped = Some(Untyped { value: Some(value) });
+        visit(MetricRef::from_body(
+            &Metric { label, untyped, ..Metric::default() }.encode_to_vec(),
+        ));
+    });
 }
 
 /// Writes a metric, repaired if necessary.
@@ -78,20 +154,19 @@ fn repair(histogram: &mut Histogram) {
 struct Traits {
     is_native: bool,
     is_unsorted: bool,
+    is_contradictory: bool,
     span_reach: u64,
 }
 
 impl Traits {
     fn of(metric: MetricRef<'_>) -> Traits {
         let mut traits = Traits::default();
-        let mut before = f64::NEG_INFINITY;
+        let (mut integer, mut float, mut buckets) = (None, None, Buckets::new());
         for found in Fields::new(field(metric.body(), METRIC_HISTOGRAM, Wire::bytes)) {
             match found {
-                (BUCKET, Wire::Bytes(bucket)) => {
-                    let bound = field(bucket, UPPER_BOUND, Wire::double);
-                    traits.is_unsorted |= compare_bounds(before, bound).is_gt();
-                    before = bound;
-                }
+                (BUCKET, Wire::Bytes(bucket)) => buckets.push(read_bucket(bucket)),
+                (COUNT, Wire::Varint(count)) => integer = Some(count),
+                (FLOAT_COUNT, count) => float = count.double(),
                 (ZERO_THRESHOLD, Wire::Fixed64(bits)) => {
                     traits.is_native |= f64::from_bits(bits) > 0.0;
                 }
@@ -103,7 +178,17 @@ impl Traits {
                 _ => {}
             }
         }
+        traits.is_unsorted = !buckets.is_sorted_by(|a, b| compare_bounds(a.0, b.0).is_le());
+        traits.is_contradictory = contradict(Count::new(integer, float), &mut buckets);
         traits
+    }
+
+    fn form(self) -> Form {
+        match (self.is_native && self.span_reach <= SPAN_REACH_MAX, self.is_contradictory) {
+            (true, _) => Form::Native,
+            (false, true) => Form::Samples,
+            (false, false) => Form::Classic,
+        }
     }
 
     fn needs_repair(self) -> bool {

@@ -232,6 +232,38 @@ pub enum ValueRef<'a> {
     Histogram(HistogramRef<'a>),
 }
 
+impl ValueRef<'_> {
+    /// Visits the lines of the text format: each with its suffix, its `quantile` or `le` label, and its value.
+    #[inline]
+    pub(crate) fn for_each_sample(
+        self,
+        mut visit: impl FnMut(&str, Option<(&'static str, f64)>, f64),
+    ) {
+        let (sum, count) = match self {
+            ValueRef::Number(number) => return visit("", None, number),
+            ValueRef::Summary(summary) => {
+                for (quantile, value) in summary.quantiles() {
+                    visit("", Some(("quantile", quantile)), value);
+                }
+                (summary.sum(), Count::Integer(summary.count()).as_f64())
+            }
+            ValueRef::Histogram(histogram) => {
+                let (count, mut infinity_seen) = (histogram.count().as_f64(), false);
+                for (bound, cumulative) in histogram.buckets() {
+                    visit("_bucket", Some(("le", bound)), cumulative.as_f64());
+                    infinity_seen |= bound == f64::INFINITY;
+                }
+                if !infinity_seen {
+                    visit("_bucket", Some(("le", f64::INFINITY)), count);
+                }
+                (histogram.sum(), count)
+            }
+        };
+        visit("_sum", None, sum);
+        visit("_count", None, count);
+    }
+}
+
 /// A count of observations: an integer, except in float histograms.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Count {

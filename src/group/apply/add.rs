@@ -95,7 +95,8 @@ impl GroupStore {
         settings: &MergeSettings,
         overdue_gauge: Option<&'a GroupGauge>,
     ) -> Result<(Plan<'a>, Effects), MergeError> {
-        let mut plan = Plan::empty(self, &addition.key);
+        let mut plan =
+            Plan { mixed_types: &addition.mixed_types, ..Plan::empty(self, &addition.key) };
         let families = Pushed::list(addition).ok_or(MergeError::Malformed)?;
         let owns_overdue = overdue_gauge.is_some() || plan.deadlines().expected.is_some();
         let planner = Planner::new(self, plan.key, &plan.hasher);
@@ -180,6 +181,7 @@ fn merge_settings(header: BatchHeader, addition: &Addition, deadlines: Deadlines
         Context { at: header.at, mode: addition.mode, buckets_max: addition.limits.buckets };
     MergeSettings {
         format: header.format,
+        mixed_types: addition.mixed_types.clone(),
         room: Room::Any,
         context,
         series_max: addition.limits.family_series,

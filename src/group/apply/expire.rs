@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::group::apply::overdue;
 use crate::group::change::PushMode;
+use crate::group::check::Plan;
 use crate::group::model::{Deadlines, Expected, Group, Outcome, RequestId};
 use crate::group::state::{GroupStore, RemovalCause};
 use crate::time::clock::UnixNanos;
@@ -65,7 +66,9 @@ impl GroupStore {
         // With this reference, the group would be copied.
         drop(group);
         let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });
-        if let Some(plan) = self.plan(&key, PushMode::Merge, vec![gauge.packed()], at) {
+        if let Some(plan) =
+            Plan::new(self, &key, PushMode::Merge, [(gauge.packed(), at)].into_iter())
+        {
             self.write(plan, at, |it| {
                 it.deadlines = Deadlines { expected, ..deadlines }.into_stored();
             });

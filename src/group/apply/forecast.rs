@@ -139,7 +139,7 @@ impl GroupStore {
                     return Some(Err(Outcome::Rejected(AGGREGATED.to_owned())));
                 }
                 let families = overdue::add_to_push(push.families.list()?, gauge.as_ref());
-                let mut plan = self.plan(&push.key, push.mode, families, header.at)?;
+                let mut plan = self.plan(push, families, header.at)?;
                 if push.kind != PushKind::Plain {
                     shared::keep_added(&mut plan, &mut Remarks::default());
                 }

@@ -4,7 +4,7 @@
 //! and records no failure on the group when it is rejected.
 
 use crate::group::apply::{overdue, push::malformed};
-use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, PushMode, StateLimits};
+use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, StateLimits};
 use crate::group::check::Plan;
 use crate::group::model::{
     BatchFormat, Deadlines, GROUP_EXISTS, GroupGauge, Outcome, RequestId, encode_time,
@@ -66,7 +66,7 @@ impl GroupStore {
     pub(super) fn plan_import<'a>(
         &self,
         header: BatchHeader,
-        Push { key, families, kind, .. }: &'a Push,
+        import @ Push { key, families, kind, .. }: &'a Push,
         not_overdue: Option<&'a GroupGauge>,
     ) -> Result<Plan<'a>, Outcome> {
         let PushKind::Import { replace, aggregated } = kind else { return Err(malformed()) };
@@ -77,8 +77,7 @@ impl GroupStore {
         }
         let families = families.list().ok_or_else(malformed)?;
         let families = overdue::add_to_push(families, not_overdue);
-        let mut plan =
-            self.plan(key, PushMode::Replace, families, header.at).ok_or_else(malformed)?;
+        let mut plan = self.plan(import, families, header.at).ok_or_else(malformed)?;
         if *aggregated && header.format >= BatchFormat::V5 {
             mark_as_added(&mut plan, header).ok_or_else(malformed)?;
         }

@@ -28,7 +28,7 @@ impl GroupStore {
         push: &Push,
         remarks: &mut Remarks,
     ) -> Option<Outcome> {
-        let Push { key, mode, families, kind: PushKind::Run { delay, age_ms }, .. } = push else {
+        let Push { key, families, kind: PushKind::Run { delay, age_ms }, .. } = push else {
             return None;
         };
         let ended = delay
@@ -54,8 +54,7 @@ impl GroupStore {
         }
         let deadlines = deadlines(group, &push.schedule, ended, has_run_since, header);
         let gauge = deadlines.expected.map(|it| overdue::gauge(it.overdue));
-        let mut plan =
-            self.plan(key, *mode, overdue::add_to_push(families, gauge.as_ref()), ended)?;
+        let mut plan = self.plan(push, overdue::add_to_push(families, gauge.as_ref()), ended)?;
         plan.removed.retain(|at| !group.and_then(|it| it.families.get(*at)).is_some_and(is_newer));
         keep_added(&mut plan, remarks);
         if let Err(outcome) = self.check_plan(header, &mut plan, deadlines) {

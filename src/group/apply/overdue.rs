@@ -58,7 +58,7 @@ impl GroupStore {
             && !matches!(change, Change::FailedPush { .. });
         let Some(key) = change.key().filter(|_| is_requested) else { return Vec::new() };
         let Some(entry) = self.families.get(PUSH_OVERDUE) else { return Vec::new() };
-        let slots: Vec<_> = if entry.kind == MetricType::Gauge {
+        let slots: Vec<_> = if entry.kinds.has(MetricType::Gauge) {
             let gauge = gauge(false);
             let scratch = &mut Vec::new();
             let series = self.hashes.series(key, gauge.packed().shape, scratch);

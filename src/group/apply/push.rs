@@ -98,7 +98,7 @@ impl GroupStore {
         let deadlines = before.after_success(schedule, header.agreed_at.unwrap_or(header.at));
         let not_overdue = deadlines.expected.map(|_| overdue::gauge(false));
         let families = overdue::add_to_push(families.list()?, not_overdue.as_ref());
-        let mut plan = self.plan(key, *mode, families, at)?;
+        let mut plan = self.plan(push, families, at)?;
         if is_shared {
             shared::keep_added(&mut plan, remarks);
         }
@@ -151,17 +151,23 @@ impl GroupStore {
     /// Plans a push at the time `at`; `None` if it is malformed.
     pub(super) fn plan<'a>(
         &self,
-        key: &'a GroupingKey,
-        mode: PushMode,
+        Push { key, mode, mixed_types, .. }: &'a Push,
         families: Vec<FamilyRef<'a>>,
         at: UnixNanos,
     ) -> Option<Plan<'a>> {
         let families = families.into_iter().map(|family| (family, at));
-        Plan::new(self, key, mode, families).filter(|_| key.is_exposable())
+        let plan = Plan::new(self, key, *mode, families).filter(|_| key.is_exposable())?;
+        Some(Plan { mixed_types, ..plan })
     }
 
     pub(crate) fn checker(&self, format: BatchFormat) -> Checker<'_> {
-        Checker { format, hashes: &self.hashes, families: &self.families, index: &self.index }
+        Checker {
+            format,
+            hashes: &self.hashes,
+            families: &self.families,
+            index: &self.index,
+            groups: &self.groups,
+        }
     }
 
     /// Returns an error text if `growth` exceeds a limit. What does not grow passes even above a limit.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::group::model::{GroupingKey, PackedFamilies, Rule, Schedule, WriterId, millis};
+use crate::group::model::{
+    GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, WriterId, millis,
+};
 use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
@@ -39,6 +41,7 @@ pub struct Addition {
     pub(crate) sources: Option<Sources>,
     /// For the result of a run: how long ago the command ended.
     pub(crate) age_ms: u64,
+    pub(crate) mixed_types: MixedTypes,
 }
 
 impl Addition {

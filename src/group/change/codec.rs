@@ -11,8 +11,8 @@ use super::{
     PushKind, PushMode, PushedFamily, Sources, StateLimits,
 };
 use crate::group::model::{
-    BatchFormat, GroupingKey, PackedFamilies, Rule, Schedule, decode_hash_key, decode_kind,
-    decode_request_id, kind_number, millis,
+    BatchFormat, GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, decode_hash_key,
+    decode_kind, decode_request_id, kind_number, millis,
 };
 use crate::group::select::Selection;
 use crate::pb::internal::v1;
@@ -167,7 +167,16 @@ pub(crate) fn encode_mutation(format: BatchFormat, mutation: &Mutation) -> v1::M
         Change::Upgrade => Encoded::Upgrade(v1::Upgrade {}),
         Change::AnnounceHashKey(key) => Encoded::AnnounceHashKey(Bytes::copy_from_slice(key)),
     };
-    v1::Mutation { request_id: Bytes::copy_from_slice(&mutation.id.0), change: Some(change) }
+    let mixed_types = match &mutation.change {
+        Change::Push(it) => it.mixed_types.0.as_deref(),
+        Change::Addition(it) => it.mixed_types.0.as_deref(),
+        _ => None,
+    };
+    v1::Mutation {
+        mixed_types: mixed_types.map(str::to_owned),
+        request_id: Bytes::copy_from_slice(&mutation.id.0),
+        change: Some(change),
+    }
 }
 
 fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
@@ -234,7 +243,7 @@ fn decode_packed(
 }
 
 fn encode_addition(addition: &Addition) -> v1::Addition {
-    let Addition { key, mode, families, rules, limits, schedule, sources, age_ms } = addition;
+    let Addition { key, mode, families, rules, limits, schedule, sources, age_ms, .. } = addition;
     let mode = match mode {
         AddMode::Add => v1::AddMode::Add,
         AddMode::Set => v1::AddMode::Set,
@@ -265,7 +274,8 @@ fn decode_addition(addition: v1::Addition) -> Result<Addition, DecodeError> {
     let limits =
         AddLimits { family_series: addition.family_series_max, buckets: addition.buckets_max };
     let sources = addition.sources.map(Sources::from_pb);
-    Ok(Addition { key, mode, families, rules, limits, schedule, sources, age_ms })
+    let mixed_types = MixedTypes::default();
+    Ok(Addition { key, mode, families, rules, limits, schedule, sources, age_ms, mixed_types })
 }
 
 fn encode_mode(mode: PushMode) -> i32 {
@@ -304,7 +314,9 @@ fn encode_family(PushedFamily { name, help, kind, metrics }: PushedFamily) -> v1
 
 fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
     let id = decode_request_id(&mutation.request_id).ok_or(DecodeError::Malformed("request id"))?;
-    Ok(Mutation { id, change: decode_change(mutation.change.ok_or(DecodeError::UnknownChange)?)? })
+    let mut change = decode_change(mutation.change.ok_or(DecodeError::UnknownChange)?)?;
+    change.set_mixed_types(MixedTypes(mutation.mixed_types.map(Into::into)));
+    Ok(Mutation { id, change })
 }
 
 fn decode_change(change: Encoded) -> Result<Change, DecodeError> {

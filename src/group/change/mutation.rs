@@ -5,7 +5,9 @@ use std::sync::Arc;
 use prost::Message as _;
 
 use super::{Addition, Deletion, JobLimits, Push, Sources};
-use crate::group::model::{BatchFormat, GroupingKey, HashKey, PackedFamilies, RequestId, Schedule};
+use crate::group::model::{
+    BatchFormat, GroupingKey, HashKey, MixedTypes, PackedFamilies, RequestId, Schedule,
+};
 use crate::group::select::Selection;
 use crate::time::clock::UnixNanos;
 
@@ -92,6 +94,14 @@ impl Change {
             Change::Addition(addition) => addition.schedule.if_set(),
             Change::FailedPush { schedule, .. } => schedule.as_deref(),
             _ => None,
+        }
+    }
+
+    pub(crate) fn set_mixed_types(&mut self, patterns: MixedTypes) {
+        match self {
+            Change::Push(push) => push.mixed_types = patterns,
+            Change::Addition(addition) => addition.mixed_types = patterns,
+            _ => {}
         }
     }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::group::model::{GroupingKey, PackedFamilies, Packer, Schedule};
+use crate::group::model::{GroupingKey, MixedTypes, PackedFamilies, Packer, Schedule};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -16,6 +16,7 @@ pub(crate) struct Push {
     pub(crate) families: PackedFamilies,
     pub(crate) schedule: Schedule,
     pub(crate) kind: PushKind,
+    pub(crate) mixed_types: MixedTypes,
 }
 
 /// What a push does with the stored families of its group that it does not contain.
@@ -74,7 +75,14 @@ pub struct PushedFamily {
 impl Push {
     /// A plain push without expiry settings.
     pub(crate) fn new(key: GroupingKey, mode: PushMode, families: PackedFamilies) -> Push {
-        Push { key, mode, families, schedule: Schedule::default(), kind: PushKind::Plain }
+        Push {
+            key,
+            mode,
+            families,
+            schedule: Schedule::default(),
+            kind: PushKind::Plain,
+            mixed_types: MixedTypes::default(),
+        }
     }
 
     /// Like [`Push::new`]. Malformed metrics stay malformed, so that applying rejects them.

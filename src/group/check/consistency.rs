@@ -4,15 +4,17 @@
 //! the pushed families that sort before it. So the result is deterministic, and an accepted push
 //! leaves a state that can be scraped.
 
+use std::cell::Cell;
+
 use super::{Plan, PlannedFamily};
-use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
 use crate::group::chunked::Hint;
 use crate::group::model::{
-    BatchFormat, FamilyRef, Fingerprint, GroupGauge, GroupingKey, Hashes, PUSH_FAILURE_TIME,
-    PUSH_TIME, Reasons, TIME_FAMILIES, encoded_metric_reason,
+    BatchFormat, FamilyRef, Fingerprint, GroupGauge, GroupingKey, Hashes, Kinds, PUSH_FAILURE_TIME,
+    PUSH_OVERDUE, PUSH_TIME, Reasons, StoredFamily, TIME_FAMILIES, encoded_metric_reason,
+    suffix_collision,
 };
-use crate::group::state::{Families, SeriesIndex};
+use crate::group::state::{Families, Groups, SeriesIndex};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -26,6 +28,7 @@ pub(crate) struct Checker<'a> {
     pub(crate) format: BatchFormat,
     pub(crate) hashes: &'a Hashes,
     pub(crate) families: &'a Families,
+    pub(crate) groups: &'a Groups,
     pub(crate) index: &'a SeriesIndex,
 }
 
@@ -39,6 +42,8 @@ struct Findings {
     has_taken_series: bool,
     /// Where the last checked name is among the stored ones.
     name_hint: Hint,
+    /// Whether `--push.mixed-types` has excused a conflict.
+    mixes: Cell<bool>,
 }
 
 impl Checker<'_> {
@@ -46,7 +51,7 @@ impl Checker<'_> {
     pub(crate) fn check(&self, plan: &Plan<'_>, at: UnixNanos) -> Option<String> {
         // The state is consistent, and stays so with other values or fewer families.
         if plan.group.is_some() && plan.pushed.iter().all(|it| it.new_shape.is_none()) {
-            return None;
+            return self.duplicate_sample(plan, false);
         }
         // In a loop of their own, the cache misses overlap.
         let new_shapes = plan.pushed.iter().filter_map(|it| it.new_shape.as_ref());
@@ -67,7 +72,7 @@ impl Checker<'_> {
         check(between, &mut findings);
         self.check_time(plan, PUSH_TIME, Some(at), &mut findings);
         check(after, &mut findings);
-        findings.reasons.into_text()
+        findings.reasons.into_text().or_else(|| self.duplicate_sample(plan, findings.mixes.get()))
     }
 
     /// Whether a new group's push time series would duplicate another group's. This happens when two
@@ -82,11 +87,14 @@ impl Checker<'_> {
         })
     }
 
-    /// Whether the pushed family `name` has another type than other groups' families, or one of their series.
+    /// Whether the pushed family `name` has a series of another group, or a type that no flag can allow.
     pub(crate) fn conflicts(&self, plan: &Plan<'_>, name: &str) -> bool {
         plan.pushed(name).and_then(|it| it.new_shape.as_ref()).is_some_and(|new| {
-            self.remaining_kind(plan, name, &mut Hint::default())
-                .is_some_and(|kind| kind != new.shape.kind)
+            (self.format < BatchFormat::V6 || name == PUSH_OVERDUE)
+                && self
+                    .remaining_kinds(plan, name, &mut Hint::default())
+                    .conflict(new.shape.kind)
+                    .is_some()
                 || new.fingerprints.iter().any(|series| self.is_taken(plan, *series))
         })
     }
@@ -126,21 +134,32 @@ impl Checker<'_> {
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
         let name = planned.name();
         let family = planned.family;
-        let Findings { reasons, colliding, has_taken_series, name_hint } = findings;
+        let Findings { reasons, colliding, has_taken_series, name_hint, mixes } = findings;
+        let may_mix = |name: &str| {
+            let is_allowed = plan.mixed_types.allow(self.format, name);
+            mixes.set(mixes.get() || is_allowed);
+            is_allowed
+        };
         let present = |other: &str| {
             let is_valid =
                 || other < name && colliding.binary_search_by(|it| (**it).cmp(other)).is_err();
             let pushed =
                 || plan.pushed(other).filter(|_| is_valid()).map(|it| it.family.shape.kind);
-            self.remaining_kind(plan, other, &mut Hint::default()).or_else(pushed)
+            let mut stored = self.remaining_kinds(plan, other, &mut Hint::default()).widest();
+            if stored.is_some() && (may_mix(name) || may_mix(other)) {
+                // A group must still agree with itself.
+                let own = plan.stored_named(other.as_bytes()).filter(|_| !plan.displaces(other));
+                stored = own.map(StoredFamily::kind);
+            }
+            stored.or_else(pushed)
         };
         if let Some(reason) = suffix_collision(name, family.shape.kind, present) {
             colliding.push(name.to_owned());
             return reasons.add(|| reason);
         }
         let Some(new) = &planned.new_shape else { return };
-        if let Some(kind) =
-            self.remaining_kind(plan, name, name_hint).filter(|kind| *kind != new.shape.kind)
+        if let Some(kind) = self.remaining_kinds(plan, name, name_hint).conflict(new.shape.kind)
+            && !may_mix(name)
         {
             if new.shape.series == 0 {
                 return reasons.add(|| wrong_family_kind(name, new.shape.kind, kind));
@@ -156,10 +175,13 @@ impl Checker<'_> {
         }
     }
 
-    /// The type of a stored family, unless the push replaces or removes its only member.
-    fn remaining_kind(&self, plan: &Plan<'_>, name: &str, hint: &mut Hint) -> Option<MetricType> {
-        let entry = self.families.list().get_after(name, hint)?;
-        (entry.members.len() > 1 || !plan.displaces(name)).then_some(entry.kind)
+    /// The stored types of a name, without the one that the push replaces or removes.
+    fn remaining_kinds(&self, plan: &Plan<'_>, name: &str, hint: &mut Hint) -> Kinds {
+        let Some(entry) = self.families.list().get_after(name, hint) else {
+            return Kinds::default();
+        };
+        let displaced = plan.stored_named(name.as_bytes()).filter(|_| plan.displaces(name));
+        displaced.map_or(entry.kinds, |it| entry.kinds.without(it.kind()))
     }
 
     /// Adds a reason for each series that another group already has.
@@ -180,42 +202,6 @@ impl Checker<'_> {
             }
         }
     }
-}
-
-/// Returns an error text if a family's sample names collide with a summary or histogram, as `x_count`
-/// does with a summary `x`. `present` looks up the type of an existing family.
-pub(crate) fn suffix_collision(
-    name: &str,
-    kind: MetricType,
-    present: impl Fn(&str) -> Option<MetricType>,
-) -> Option<String> {
-    for suffix in ["_count", "_sum", "_bucket"] {
-        let Some(base) = name.strip_suffix(suffix).filter(|base| !base.is_empty()) else {
-            continue;
-        };
-        let owner = match present(base) {
-            Some(MetricType::Summary) if suffix != "_bucket" => "summary",
-            Some(MetricType::Histogram) => "histogram",
-            _ => continue,
-        };
-        return Some(format!(
-            "collected metric named {} collides with previously collected {owner} named {}",
-            quote(name.as_bytes()),
-            quote(base.as_bytes()),
-        ));
-    }
-    let suffixes: &[&str] = match kind {
-        MetricType::Summary => &["_count", "_sum"],
-        MetricType::Histogram => &["_count", "_sum", "_bucket"],
-        _ => &[],
-    };
-    let mut sample_names = suffixes.iter().map(|suffix| format!("{name}{suffix}"));
-    let other = sample_names.find(|other| present(other).is_some())?;
-    Some(format!(
-        "collected histogram or summary named {} collides with previously collected metric named {}",
-        quote(name.as_bytes()),
-        quote(other.as_bytes()),
-    ))
 }
 
 /// The Pushgateway's error text for a family whose name already exists with another type.

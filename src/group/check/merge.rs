@@ -146,7 +146,7 @@ impl<'s> Merger<'s> {
                 )))
             }
             _ if self.updater.is_export => {
-                self.planner.admit_family(self.group.map(|it| it.slot), pushed).map(|()| None)
+                self.planner.admit_family(self.group, pushed, self.settings).map(|()| None)
             }
             _ => Ok(None),
         }

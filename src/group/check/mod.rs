@@ -7,11 +7,12 @@ mod merge;
 mod patch;
 mod plan;
 mod pushed;
+mod samples;
 mod series;
 mod settings;
 mod updates;
 
-pub(crate) use consistency::{COLLECTED_BEFORE, Checker, suffix_collision, wrong_family_kind};
+pub(crate) use consistency::{COLLECTED_BEFORE, Checker, wrong_family_kind};
 pub(crate) use merge::Merger;
 pub(crate) use plan::{Delta, Growth, NewShape, Plan, PlannedFamily, Planner};
 pub(crate) use pushed::Pushed;

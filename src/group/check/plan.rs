@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::group::change::PushMode;
 use crate::group::model::{
-    Content, Deadlines, FamilyRef, FamilySum, Fingerprint, Group, GroupHasher, GroupingKey, Patch,
-    SeriesTime, Shape, ShapeRef, StoredFamily, TIME_FAMILIES, Values, family_bytes, is_time_family,
-    time_bytes,
+    Content, Deadlines, FamilyRef, FamilySum, Fingerprint, Group, GroupHasher, GroupingKey,
+    MixedTypes, Patch, SeriesTime, Shape, ShapeRef, StoredFamily, TIME_FAMILIES, Values,
+    family_bytes, is_time_family, time_bytes,
 };
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
@@ -26,6 +26,7 @@ pub(crate) struct Plan<'a> {
     pub(crate) removed: Vec<usize>,
     /// How the accounted size of the group's cumulative writers changes.
     pub(crate) writer_bytes: Delta,
+    pub(crate) mixed_types: &'a MixedTypes,
 }
 
 /// One pushed family.
@@ -89,6 +90,7 @@ impl<'a> Plan<'a> {
             pushed: Vec::new(),
             removed: Vec::new(),
             writer_bytes: Delta::default(),
+            mixed_types: &MixedTypes(None),
         }
     }
 

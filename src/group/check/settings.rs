@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::group::combine::Context;
-use crate::group::model::BatchFormat;
+use crate::group::model::{BatchFormat, MixedTypes};
 use crate::time::clock::UnixNanos;
 
 /// An `expired_before` at which nothing has expired.
@@ -13,6 +13,7 @@ pub(crate) const NEVER: UnixNanos = UnixNanos(i64::MIN);
 #[derive(Debug)]
 pub(crate) struct MergeSettings {
     pub(crate) format: BatchFormat,
+    pub(crate) mixed_types: MixedTypes,
     pub(crate) room: Room,
     /// Its time is the push time of the families.
     pub(crate) context: Context,

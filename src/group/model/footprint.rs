@@ -8,7 +8,7 @@ pub(crate) const GROUP_BYTES: u64 = 392;
 /// For the deadlines of a group: their allocation, and their entry in the queue.
 pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.
-const NAME_BYTES: u64 = 92;
+const NAME_BYTES: u64 = 108;
 pub(crate) const LIST_BYTES: u64 = 290;
 /// For a metric name: an allowance for gaps in the heap, which measurements with glibc show.
 const NAME_GAP_BYTES: u64 = 32;

@@ -21,11 +21,14 @@ pub enum BatchFormat {
     /// Adds cumulative writers, shared pushes, series notes, and the rejection of single OTLP points. A
     /// series that is shown continues, unused bucket bounds expire, and a push over a limit is a failure.
     V5 = 5,
+    /// Groups may disagree on a metric's type. Baselines have created times, writers keep their identity
+    /// when a collector changes their attributes, and the group with the most baselines loses them first.
+    V6 = 6,
 }
 
 impl BatchFormat {
     /// The newest format that this version supports.
-    pub const NEWEST: BatchFormat = BatchFormat::V5;
+    pub const NEWEST: BatchFormat = BatchFormat::V6;
 
     /// The format's number on disk and on the wire.
     pub fn number(self) -> u32 {
@@ -34,7 +37,7 @@ impl BatchFormat {
 
     /// The format with this number, if this version knows it.
     pub fn of_number(number: u32) -> Option<BatchFormat> {
-        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3, BatchFormat::V4, BatchFormat::V5]
+        [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6]
             .into_iter()
             .find(|format| format.number() == number)
     }

@@ -1,17 +1,21 @@
 //! Writes the headers and samples of stored families and self-metrics, as text or delimited protobuf.
 
+use std::cell::Cell;
+
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
-use crate::exposition::protobuf::histograms::{is_native, is_readable, write_readable};
+use crate::exposition::protobuf::histograms::{Form, form, is_readable, samples, write_readable};
 use crate::exposition::protobuf::{escape_metrics, write_delimited_header};
-use crate::exposition::text::render::{Output, SampleWriter, write_header, write_samples};
-use crate::exposition::wire::{MetricRef, MetricsIter, encode_metrics};
+use crate::exposition::text::render::{
+    Output, SampleWriter, write_header, write_help, write_samples,
+};
+use crate::exposition::wire::{MetricRef, MetricsIter, encode_metrics, value_field};
 use crate::group::chunked::Chunk;
 use crate::group::model::labels::merge;
-use crate::group::model::{StoredFamily, unpack_series};
+use crate::group::model::{Kinds, SUFFIXES, StoredFamily, suffix_collision, unpack_series};
 use crate::group::render_cache::ChunkInfo;
-use crate::group::state::{FamilyEntry, FamilyMember, Groups, Mask};
+use crate::group::state::{Families, FamilyEntry, FamilyMember, Groups, Mask};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::{MetricFamily, MetricType};
 
@@ -37,6 +41,10 @@ pub(super) fn encode_self_metrics(families: &[MetricFamily]) -> Vec<SelfMetric<'
     encoded.collect()
 }
 
+fn is_histogram(kind: MetricType) -> bool {
+    matches!(kind, MetricType::Histogram | MetricType::GaugeHistogram)
+}
+
 /// What a scrape shows under one name: a stored family, a self-metric, or both merged.
 #[derive(Clone, Copy)]
 pub(super) struct Merged<'v> {
@@ -59,6 +67,7 @@ impl<'v> Merged<'v> {
 #[derive(Clone, Copy)]
 pub(super) struct FamilyWriter<'v> {
     pub(super) groups: &'v Groups,
+    pub(super) families: &'v Families,
     pub(super) mask: Option<&'v Mask>,
     pub(super) format: Format,
 }
@@ -92,6 +101,30 @@ impl<'v> FamilyWriter<'v> {
         })
     }
 
+    /// The types of the members that the scrape shows.
+    pub(super) fn kinds(self, entry: &'v FamilyEntry) -> Kinds {
+        if self.mask.is_none() {
+            return entry.kinds;
+        }
+        let needed = if entry.has_several_kinds() { usize::MAX } else { 1 };
+        self.of_entry(Some(entry))
+            .take(needed)
+            .map(StoredFamily::kind)
+            .fold(Kinds::default(), Kinds::with)
+    }
+
+    /// Whether a family would share sample names with one that the scrape shows.
+    pub(super) fn collides(self, name: &str, kind: MetricType) -> bool {
+        suffix_collision(name, kind, |name| self.kinds(self.families.get(name)?).widest()).is_some()
+    }
+
+    /// The types of the families that protobuf has for one name.
+    pub(super) fn shown_kinds(self, merged: Merged<'v>) -> impl Iterator<Item = MetricType> {
+        let stored = merged.entry.map(|it| self.kinds(it)).unwrap_or_default();
+        let common = merged.self_metric.map(|it| it.kind).or_else(|| stored.common());
+        common.map_or(stored, |it| Kinds::default().with(it)).iter()
+    }
+
     /// The length of all encoded metrics of `entry`.
     pub(super) fn metrics_len(self, entry: Option<&'v FamilyEntry>) -> usize {
         self.of_entry(entry).map(|family| family.content.metrics_len).sum()
@@ -111,45 +144,84 @@ impl<'v> FamilyWriter<'v> {
         })
     }
 
-    /// Whether the family has histograms that delimited protobuf cannot show as they are stored.
+    /// Whether the family has types or histograms that delimited protobuf cannot show as they are stored.
     pub(super) fn needs_splitting(self, merged: Merged<'v>) -> bool {
-        let is_histogram = |entry: &FamilyEntry| {
-            matches!(entry.kind, MetricType::Histogram | MetricType::GaugeHistogram)
-        };
-        if self.format.encoding != Encoding::ProtoDelimited
-            || !merged.entry.is_some_and(is_histogram)
-        {
+        let Some(entry) = merged.entry.filter(|_| self.format.encoding == Encoding::ProtoDelimited)
+        else {
             return false;
+        };
+        if entry.has_several_kinds() || !entry.kinds.iter().any(is_histogram) {
+            return entry.has_several_kinds();
         }
         let stored = self.of_entry(merged.entry).flat_map(|family| family.packed().series());
         let own = MetricsIter::new(merged.own_metrics());
         !is_readable(own.chain(stored.map(|(_, value)| MetricRef::from_body(value))))
     }
 
-    /// Calls `visit` with each metric of a family, in exposition order.
-    pub(super) fn for_each_metric(self, merged: Merged<'v>, mut visit: impl FnMut(MetricRef<'_>)) {
-        MetricsIter::new(merged.own_metrics()).for_each(&mut visit);
-        for metric in self.of_entry(merged.entry).flat_map(StoredFamily::each_metric) {
-            MetricsIter::new(&metric).for_each(&mut visit);
+    /// Calls `visit` with each metric that is [shown](Self::shown_kinds) as `kind`, in exposition order.
+    pub(super) fn for_each_metric(
+        self,
+        merged: Merged<'v>,
+        kind: MetricType,
+        visit: &mut dyn FnMut(MetricRef<'_>),
+    ) {
+        MetricsIter::new(merged.own_metrics()).for_each(&mut *visit);
+        let (takes_all, mut body) = (self.shown_kinds(merged).count() == 1, Vec::new());
+        for family in self.of_entry(merged.entry).filter(|it| takes_all || it.kind() == kind) {
+            for (own, value) in family.packed().series() {
+                body.clear();
+                merge(own, family.packed().shape.implied(&family.key), |it| body.extend(it.field));
+                let start = body.len();
+                body.extend(value);
+                // An untyped value differs from a counter or a gauge only in its field number.
+                if let Some(key) = body.get_mut(start).filter(|_| family.kind() != kind) {
+                    *key = value_field(kind) << 3 | *key & 7;
+                }
+                visit(MetricRef::from_body(&body));
+            }
         }
     }
 
-    /// Writes the selected metrics as a delimited family, repaired and escaped. A first pass finds its length.
+    /// Writes a delimited family for each type, and for each [`Form`] of histograms.
+    fn write_split(self, out: &mut impl Output, merged: Merged<'v>) {
+        let Some(header) = self.header(merged) else { return };
+        for kind in self.shown_kinds(merged) {
+            let has_samples = Cell::new(false);
+            let of_form = |wanted, visit: &mut dyn FnMut(MetricRef<'_>)| {
+                self.for_each_metric(merged, kind, &mut |metric| match form(metric) {
+                    form if form == wanted => visit(metric),
+                    form => has_samples.update(|it| it || form == Form::Samples),
+                });
+            };
+            for form in
+                [Form::Classic].into_iter().chain(is_histogram(kind).then_some(Form::Native))
+            {
+                self.write_rewritten(out, FamilyHeader { kind, ..header }, |visit| {
+                    of_form(form, visit);
+                });
+            }
+            for suffix in SUFFIXES.into_iter().filter(|_| has_samples.get()) {
+                let (name, kind) = (&[header.name, suffix].concat(), MetricType::Untyped);
+                self.write_rewritten(out, FamilyHeader { name, kind, ..header }, |visit| {
+                    of_form(Form::Samples, &mut |metric| samples(metric, suffix, visit));
+                });
+            }
+        }
+    }
+
+    /// Writes metrics as a delimited family, repaired and escaped. A first pass finds its length.
     fn write_rewritten(
         self,
         out: &mut impl Output,
-        merged: Merged<'v>,
-        is_selected: impl Fn(MetricRef<'_>) -> bool,
+        header: FamilyHeader<'_>,
+        metrics: impl Fn(&mut dyn FnMut(MetricRef<'_>)),
     ) {
-        let Some(header) = self.header(merged) else { return };
         let mut readable = Vec::new();
         let mut pass = |write: &mut dyn FnMut(&[u8])| {
-            self.for_each_metric(merged, |metric| {
-                if is_selected(metric) {
-                    readable.clear();
-                    write_readable(&mut readable, metric);
-                    write(&escape_metrics(&readable, self.format.escaping));
-                }
+            metrics(&mut |metric| {
+                readable.clear();
+                write_readable(&mut readable, metric);
+                write(&escape_metrics(&readable, self.format.escaping));
             });
         };
         let mut len = 0;
@@ -162,19 +234,15 @@ impl<'v> FamilyWriter<'v> {
 
     /// Writes an entire family.
     pub(super) fn write_family(self, out: &mut impl Output, merged: Merged<'v>) {
-        if self.needs_splitting(merged) {
-            self.write_rewritten(out, merged, |metric| !is_native(metric));
-            return self.write_rewritten(out, merged, is_native);
-        }
         let Format { encoding, escaping } = self.format;
         let Merged { entry, self_metric } = merged;
         let escaped = entry.is_some_and(FamilyEntry::needs_escaping);
         let escaped = escaping != Escaping::AllowUtf8 && (escaped || self_metric.is_some());
-        if encoding == Encoding::Text || !escaped {
+        if encoding == Encoding::Text || !escaped && !self.needs_splitting(merged) {
             self.write_preamble(out.buffer(), merged);
             return entry.map_or((), |it| self.write_samples(out, it, self.of_entry(entry)));
         }
-        self.write_rewritten(out, merged, |_| true);
+        self.write_split(out, merged);
     }
 
     /// Writes what precedes a family's stored samples: the header and any self-metric samples.
@@ -184,7 +252,14 @@ impl<'v> FamilyWriter<'v> {
         let escaping = self.format.escaping;
         let samples = merged.own_metrics();
         if self.format.encoding == Encoding::Text {
-            write_header(out, name, help, kind, escaping);
+            let lacks_type = |it: &'v FamilyEntry| {
+                self.kinds(it).common().is_none() || it.collides && self.collides(name, kind)
+            };
+            if merged.entry.is_some_and(lacks_type) {
+                write_help(out, name, help, escaping);
+            } else {
+                write_header(out, name, help, kind, escaping);
+            }
             write_samples(out, name, kind, samples, escaping);
             return;
         }
@@ -211,7 +286,7 @@ impl<'v> FamilyWriter<'v> {
             }
             return;
         }
-        let writer = SampleWriter::new(&entry.name, entry.kind, self.format.escaping);
+        let mut writer = SampleWriter::new(&entry.name, MetricType::Untyped, self.format.escaping);
         let mut families = families.into_iter().peekable();
         let mut batch = Vec::with_capacity(BATCH_FAMILIES);
         while families.peek().is_some() {
@@ -225,6 +300,7 @@ impl<'v> FamilyWriter<'v> {
                 if out.is_aborted() {
                     return;
                 }
+                writer.kind = family.kind();
                 let is_legacy = !family.needs_escaping();
                 for (own, value) in family.packed().series() {
                     writer.write(out, MetricRef::from_body(value), |labels| {
@@ -247,6 +323,10 @@ impl<'v> FamilyWriter<'v> {
         } else {
             entry.members.chunks().find_map(|it| self.chunk_info(entry, it).help.as_deref())
         };
-        Some(FamilyHeader { name: &entry.name, help: help.unwrap_or(""), kind: entry.kind })
+        Some(FamilyHeader {
+            name: &entry.name,
+            help: help.unwrap_or(""),
+            kind: self.kinds(entry).widest()?,
+        })
     }
 }

@@ -8,11 +8,11 @@
 
 use std::sync::Arc;
 
+use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::prototext::{self, Layout};
 use crate::exposition::text::render::Output as _;
-use crate::group::check::suffix_collision;
 use crate::group::chunked::Chunk;
 use crate::group::render::body::{Body, Collector, Exposition, Sink};
 use crate::group::render::families::{FamilyWriter, Merged, SelfMetric, encode_self_metrics};
@@ -55,13 +55,14 @@ impl View {
         options: RenderOptions,
         sink: &mut dyn Sink,
     ) -> bool {
-        let writer = FamilyWriter { groups: &self.groups, mask: self.mask.as_ref(), format };
-        let mut self_metrics = encode_self_metrics(self_metrics);
-        let stored = |name: &str| {
-            let entry = self.families.get(name)?;
-            writer.of_entry(Some(entry)).next().map(|_| entry.kind)
+        let writer = FamilyWriter {
+            groups: &self.groups,
+            families: &self.families,
+            mask: self.mask.as_ref(),
+            format,
         };
-        self_metrics.retain(|it| suffix_collision(it.name, it.kind, stored).is_none());
+        let mut self_metrics = encode_self_metrics(self_metrics);
+        self_metrics.retain(|it| !writer.collides(it.name, it.kind));
         self_metrics.sort_by(|a, b| a.name.cmp(b.name));
         let body = Body::new(options.gzip, options.keep, sink);
         let mut gatherer = Gatherer { body, writer };
@@ -173,7 +174,7 @@ impl<'v> Gatherer<'_, 'v> {
             let (before, rest) = split_at_name(self_metrics, |name| name < &*family.name);
             let (same, after) = split_at_name(rest, |name| name <= &*family.name);
             self.write_self_metrics(before);
-            let same = same.first().filter(|it| it.kind == family.kind);
+            let same = same.first().filter(|it| writer.kinds(family).common() == Some(it.kind));
             if family.is_large() && writer.mask.is_none() {
                 self.write_large(family, same);
             } else {
@@ -238,14 +239,21 @@ impl<'v> Gatherer<'_, 'v> {
     fn write_prototext(&mut self, layout: Layout, merged: Merged<'v>) {
         let Some(header) = self.writer.header(merged) else { return };
         let escaping = self.writer.format.escaping;
-        prototext::write_header(self.body.buffer(), layout, header, escaping);
-        self.writer.for_each_metric(merged, |metric| {
-            if !self.body.is_aborted
-                && let Some(metric) = metric.decode()
-            {
-                prototext::write_metric(self.body.buffer(), layout, &metric, escaping);
-            }
-        });
-        self.body.buffer().push(b'\n');
+        for kind in self.writer.shown_kinds(merged) {
+            prototext::write_header(
+                self.body.buffer(),
+                layout,
+                FamilyHeader { kind, ..header },
+                escaping,
+            );
+            self.writer.for_each_metric(merged, kind, &mut |metric| {
+                if !self.body.is_aborted
+                    && let Some(metric) = metric.decode()
+                {
+                    prototext::write_metric(self.body.buffer(), layout, &metric, escaping);
+                }
+            });
+            self.body.buffer().push(b'\n');
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::exposition::alterations::Alteration;
 use crate::exposition::flat::FlatBody;
-use crate::exposition::protobuf::histograms::has_overflowing_spans;
+use crate::exposition::protobuf::histograms::{has_overflowing_spans, is_contradictory};
 use crate::group::model::{PUSH_OVERDUE, is_time_family};
 use crate::pb::client::Metric;
 
@@ -35,5 +35,9 @@ fn of_metric(metric: &Metric) -> Option<Alteration> {
     if values.into_iter().filter(|is_set| *is_set).count() > 1 {
         return Some(Alteration::ValueOfOtherType);
     }
-    has_overflowing_spans(metric.histogram.as_ref()?).then_some(Alteration::OverflowingSpans)
+    let histogram = metric.histogram.as_ref()?;
+    if has_overflowing_spans(histogram) {
+        return Some(Alteration::OverflowingSpans);
+    }
+    is_contradictory(histogram).then_some(Alteration::Contradictory)
 }

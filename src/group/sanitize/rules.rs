@@ -1,6 +1,7 @@
 //! The rules that a push is checked against, and the ways in which a series can break them.
 
-use crate::group::check::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
+use crate::group::check::{COLLECTED_BEFORE, wrong_family_kind};
+use crate::group::model::suffix_collision;
 use crate::pb::client::MetricType;
 
 /// The rules that the receiving replica checks a push against.

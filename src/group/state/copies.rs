@@ -52,7 +52,7 @@ impl View {
     fn each_copy(&self, change: &Change, mut copy: impl FnMut(&Group, Part, u64)) {
         // Other groups lose a `push_overdue` of the wrong type.
         let overdue = change.expects_pushes().then(|| self.families.get(PUSH_OVERDUE)).flatten();
-        if let Some(entry) = overdue.filter(|it| it.kind != MetricType::Gauge) {
+        if let Some(entry) = overdue.filter(|it| !it.kinds.has(MetricType::Gauge)) {
             for group in entry.members.iter().filter_map(|it| self.groups.at(it.slot)) {
                 copy(group, Part::List, group.list_bytes());
             }

@@ -3,13 +3,16 @@
 //! The index refers to groups by slot and holds no values, so a push that changes only values leaves it
 //! alone.
 
+use std::ops::{Add as _, Sub as _};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use super::Groups;
 use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
 use crate::group::model::footprint;
-use crate::group::model::{Group, GroupingKey, Hashes, Slot, StoredFamily};
+use crate::group::model::{
+    Group, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, StoredFamily, decode_kind, suffix_collision,
+};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
@@ -53,11 +56,12 @@ pub(crate) struct FamilyMember {
     pub(crate) slot: Slot,
     /// Where the family was last found among those of the group.
     position: AtomicU16,
-    /// The weight and two flags. They are packed because a deletion may copy all members.
+    /// The weight, the type and two flags. They are packed because a deletion may copy all members.
     bits: u16,
 }
 
 impl FamilyMember {
+    const KIND: u16 = 1 << 11;
     const OPENS_CHUNK: u16 = 1 << 14;
     const NEEDS_ESCAPING: u16 = 1 << 15;
 
@@ -65,13 +69,18 @@ impl FamilyMember {
     fn new(family: &StoredFamily, slot: Slot, mark: u32) -> FamilyMember {
         let weight = weight(&family.content.values);
         let bits = weight
+            + Self::KIND * family.kind() as u16
             + Self::OPENS_CHUNK * u16::from(opens_chunk(mark, weight.into()))
             + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping());
         FamilyMember { key: Arc::clone(&family.key), slot, position: AtomicU16::new(0), bits }
     }
 
     pub(crate) fn weight(&self) -> u16 {
-        self.bits & !(Self::OPENS_CHUNK | Self::NEEDS_ESCAPING)
+        self.bits % Self::KIND
+    }
+
+    pub(crate) fn kind(&self) -> MetricType {
+        decode_kind((self.bits % Self::OPENS_CHUNK / Self::KIND).into()).unwrap_or_default()
     }
 
     /// Whether a metric or label name is outside the legacy character set.
@@ -163,20 +172,21 @@ impl Members {
     }
 }
 
-/// One metric name: its type, and the groups that have series of it.
+/// One metric name: its types, and the groups that have series of it.
 #[derive(Debug, Clone)]
 pub(crate) struct FamilyEntry {
     pub(crate) name: Arc<str>,
     /// The help text of a current or former member, whose allocation new shapes can share.
     pub(crate) some_help: Arc<str>,
-    /// The type that all members have.
-    pub(crate) kind: MetricType,
+    pub(crate) kinds: Kinds,
+    /// Whether it shares sample names with another metric, as a summary `x` does with `x_count`.
+    pub(crate) collides: bool,
     /// Sorted by grouping key; never empty.
     pub(crate) members: Members,
     /// The sum of the members' weights.
     pub(crate) weight: u64,
     /// Number of members with a metric or label name that needs escaping.
-    escaped: u64,
+    escaped: u32,
     /// The hash of the name that decides chunk boundaries.
     mark: u32,
 }
@@ -192,6 +202,10 @@ impl FamilyEntry {
         self.escaped > 0
     }
 
+    pub(crate) fn has_several_kinds(&self) -> bool {
+        self.kinds.iter().nth(1).is_some()
+    }
+
     /// Its memory, without that of each member.
     pub(crate) fn memory(&self) -> u64 {
         footprint::name(&self.name) + self.lists() * footprint::LIST_BYTES
@@ -203,7 +217,8 @@ impl FamilyEntry {
 
     fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
         self.weight += u64::from(member.weight());
-        self.escaped += u64::from(member.needs_escaping());
+        self.escaped += u32::from(member.needs_escaping());
+        self.kinds = self.kinds.with(member.kind());
         if let Some(old) = self.members.insert(member, hint) {
             self.subtract(&old);
         }
@@ -211,7 +226,8 @@ impl FamilyEntry {
 
     fn subtract(&mut self, member: &FamilyMember) {
         self.weight -= u64::from(member.weight());
-        self.escaped -= u64::from(member.needs_escaping());
+        self.escaped -= u32::from(member.needs_escaping());
+        self.kinds = self.kinds.without(member.kind());
     }
 }
 
@@ -240,10 +256,39 @@ pub(crate) struct Families {
     member_hint: Hint,
     /// The families of a group are put and removed in the order of their names.
     name_hint: Hint,
-    /// The memory of the entries, without their members.
+    pub(crate) sums: Sums,
+}
+
+/// Sums over all entries.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Sums {
+    /// Their memory, without that of their members.
     pub(super) memory: u64,
-    /// The number of entries whose members are a list.
+    /// Those whose members are a list.
     pub(super) lists: u64,
+    /// Those that have several types, or collide.
+    pub(crate) mixed: u64,
+}
+
+impl Sums {
+    fn count(&mut self, entry: &FamilyEntry, operator: impl Fn(u64, u64) -> u64) {
+        self.memory = operator(self.memory, entry.memory());
+        self.lists = operator(self.lists, entry.lists());
+        self.mixed = operator(self.mixed, (entry.collides || entry.has_several_kinds()).into());
+    }
+
+    /// Changes an entry. Returns its widest type before and after.
+    fn change(
+        &mut self,
+        entry: &mut Arc<FamilyEntry>,
+        change: impl FnOnce(&mut FamilyEntry),
+    ) -> [Option<MetricType>; 2] {
+        let before = entry.kinds.widest();
+        self.count(entry, u64::sub);
+        change(Arc::make_mut(entry));
+        self.count(entry, u64::add);
+        [before, entry.kinds.widest()]
+    }
 }
 
 impl Families {
@@ -292,54 +337,72 @@ impl Families {
         let shape = &family.shape;
         let member = || FamilyMember::new(family, slot, mark);
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
-            let entry = Arc::make_mut(entry);
-            self.memory -= entry.memory();
-            self.lists -= entry.lists();
-            entry.put(member(), &mut self.member_hint);
-            self.memory += entry.memory();
-            self.lists += entry.lists();
-            entry.kind = shape.kind;
-            if let Some(help) =
-                shape.shareable_help().filter(|it| !Arc::ptr_eq(&entry.some_help, it))
-            {
-                entry.some_help = Arc::clone(help);
-            }
+            self.sums.change(entry, |entry| {
+                entry.put(member(), &mut self.member_hint);
+                if let Some(help) =
+                    shape.shareable_help().filter(|it| !Arc::ptr_eq(&entry.some_help, it))
+                {
+                    entry.some_help = Arc::clone(help);
+                }
+            })
         });
         if found.is_none() {
+            let blank = FamilyMember { bits: 0, ..member() };
             let mut entry = FamilyEntry {
                 name: Arc::clone(&shape.name),
                 some_help: shape.shareable_help().cloned().unwrap_or_default(),
-                kind: shape.kind,
-                members: Members::One(FamilyMember { bits: 0, ..member() }),
+                kinds: Kinds::default().with(blank.kind()),
+                collides: false,
+                members: Members::One(blank),
                 weight: 0,
                 escaped: 0,
                 mark: name_mark(),
             };
             entry.put(member(), &mut self.member_hint);
-            self.memory += entry.memory();
-            self.lists += entry.lists();
+            self.sums.count(&entry, u64::add);
             self.list.insert(Arc::new(entry));
         }
+        self.update_collisions(&shape.name, found.unwrap_or([None, Some(shape.kind)]));
     }
 
     /// Removes one group from the members of a name.
     pub(crate) fn remove(&mut self, name: &str, key: &GroupingKey) {
-        let emptied = self.list.modify_after(name, &mut self.name_hint, |entry| {
-            if entry.members.len() == 1 {
-                return entry.members.iter().all(|it| *it.key == *key);
+        let kinds = self.list.modify_after(name, &mut self.name_hint, |entry| {
+            if entry.members.len() == 1 && entry.members.iter().all(|it| *it.key == *key) {
+                return [entry.kinds.widest(), None];
             }
-            let entry = Arc::make_mut(entry);
-            if let Some(old) = entry.members.remove(key) {
-                entry.subtract(&old);
-            }
-            false
+            self.sums.change(entry, |entry| {
+                if let Some(old) = entry.members.remove(key) {
+                    entry.subtract(&old);
+                }
+            })
         });
-        if emptied == Some(true)
+        if let Some([_, None]) = kinds
             && let Some(entry) = self.list.remove(name)
         {
-            self.memory -= entry.memory();
-            self.lists -= entry.lists();
+            self.sums.count(&entry, u64::sub);
         }
+        self.update_collisions(name, kinds.unwrap_or_default());
+    }
+
+    /// Updates a name whose widest type may have changed, and the names that can collide with it.
+    fn update_collisions(&mut self, name: &str, kinds @ [before, after]: [Option<MetricType>; 2]) {
+        let has_suffixes = |kind| matches!(kind, Some(MetricType::Summary | MetricType::Histogram));
+        for suffix in SUFFIXES.into_iter().filter(|_| before != after) {
+            let longer = kinds.into_iter().any(has_suffixes).then(|| [name, suffix].concat());
+            for other in name.strip_suffix(suffix).into_iter().chain(longer.as_deref()) {
+                if self.get(other).is_some() {
+                    self.update_collision(other);
+                    self.update_collision(name);
+                }
+            }
+        }
+    }
+
+    fn update_collision(&mut self, name: &str) {
+        let kind_of = |name: &str| self.get(name)?.kinds.widest();
+        let collides = kind_of(name).and_then(|it| suffix_collision(name, it, kind_of)).is_some();
+        self.list.modify(name, |entry| self.sums.change(entry, |it| it.collides = collides));
     }
 
     /// Keeps only the groups in these slots. Unchanged entries keep their render caches.
@@ -356,7 +419,10 @@ impl Families {
             Some(Arc::new(rest))
         };
         self.list = Chunked::from_sorted(self.list.iter().filter_map(retained));
-        self.memory = self.list.iter().map(|entry| entry.memory()).sum();
-        self.lists = self.list.iter().map(|entry| entry.lists()).sum();
+        self.sums = Sums::default();
+        self.list.iter().for_each(|entry| self.sums.count(entry, u64::add));
+        for entry in self.list.clone().iter().filter(|it| it.collides) {
+            self.update_collision(&entry.name);
+        }
     }
 }

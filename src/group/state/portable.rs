@@ -3,7 +3,8 @@
 //! `ctl snapshot save` verifies a backup by loading it. So a portable snapshot has the groups as items
 //! of format 3, with a digest of their own. Each of these carries some of the state's real items in a
 //! field that old versions ignore. A version that knows their format loads only those, and loses nothing.
-//! An older version restores totals without their baselines or their protection from ordinary pushes.
+//! An older version restores totals without their baselines or their protection from ordinary pushes, and
+//! only one type of each metric.
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,7 +12,7 @@ use prost::Message;
 use super::group_items::group_items;
 use super::items::{meta_item, recent_key, recent_value};
 use super::{Item, RecentEntry, Totals, View};
-use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes};
+use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes, StoredFamily};
 use crate::pb::internal::v1;
 
 /// An item is encoded and decoded in memory, so no item should carry all writers or all requests.
@@ -59,7 +60,12 @@ impl View {
         let digest = empty.iter().map(|it| it.digest).fold(Digest::default(), Digest::plus);
         let meta =
             std::iter::once_with(move || meta_item(&self.format_3_totals(&hashes, count, digest)));
-        let groups = self.groups().flat_map(|group| group_items(group, false));
+        let groups = self.groups().flat_map(|group| {
+            // The group's own item comes first.
+            let mut kept =
+                [true].into_iter().chain(group.pushed_families().map(|it| self.is_portable(it)));
+            group_items(group, false).filter(move |_| kept.next() == Some(true))
+        });
         let carriers = groups.map(|(key, value)| (Item::new(key, value), 1)).chain(
             empty
                 .into_iter()
@@ -74,12 +80,20 @@ impl View {
         })
     }
 
+    fn is_portable(&self, family: &StoredFamily) -> bool {
+        self.families.sums.mixed == 0
+            || self.families.get(family.name()).and_then(|it| it.kinds.widest())
+                == Some(family.kind())
+    }
+
     /// The totals of a state in format 3 with these groups, given the size and digest of its window.
     fn format_3_totals(&self, hashes: &Hashes, recent_indexes: u64, recent: Digest) -> Totals {
-        let groups = self.groups().map(|group| format_3_digest(group, hashes));
+        let groups = self.groups().map(|group| format_3_digest(self, group, hashes));
         let base = hashes.base(self.applied_index(), self.last_at()).plus(recent);
         let digest = groups.fold(base, Digest::plus);
+        let families = self.groups().flat_map(Group::pushed_families);
         Totals {
+            family_items: families.filter(|it| self.is_portable(it)).count() as u64,
             format: BatchFormat::V3,
             recent_indexes,
             writer_retention_ms: 0,
@@ -90,11 +104,12 @@ impl View {
 }
 
 /// A group's digest contribution in format 3, which has no additions and no series times.
-fn format_3_digest(group: &Group, hashes: &Hashes) -> Digest {
+fn format_3_digest(view: &View, group: &Group, hashes: &Hashes) -> Digest {
     let keyed = hashes.group(&group.key);
     let mut scratch = Vec::new();
     group
         .pushed_families()
+        .filter(|it| view.is_portable(it))
         .map(|it| keyed.family(&group.key, it.packed(), it.pushed_at(), &mut scratch).0)
         .fold(keyed.group(group.times, group.deadlines.as_deref(), false), Digest::plus)
 }

@@ -94,10 +94,10 @@ impl GroupStore {
                 + jobs
                 + self.group_memory.bytes
                 + self.shapes.memory
-                + self.families.memory,
+                + self.families.sums.memory,
             largest_write: self.group_memory.largest_write().max(self.writer_queue.largest_work()),
             largest_copy: self.group_memory.largest_copy(),
-            deletion: jobs + footprint::deletion(groups, family_items, self.families.lists),
+            deletion: jobs + footprint::deletion(groups, family_items, self.families.sums.lists),
             listing: groups * 24,
             ..self.recent.footprint()
         }

@@ -9,6 +9,7 @@ use super::{Families, Groups, Item, JobUsage, Mask, RecentEntry, Totals};
 use crate::group::chunked::Chunked;
 use crate::group::model::{BatchFormat, Group, GroupingKey};
 use crate::instrument::fault_injection::{self, Bug};
+use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
 /// The state after some log entry. Cheap to clone; readers and the writer never block each other.
@@ -26,6 +27,15 @@ pub struct View {
 }
 
 impl View {
+    /// The groups that have this metric, with its type there.
+    pub(crate) fn groups_with(
+        &self,
+        name: &str,
+    ) -> impl Iterator<Item = (&GroupingKey, MetricType)> + use<'_> {
+        let members = self.families.get(name).into_iter().flat_map(|it| it.members.iter());
+        members.filter_map(|it| Some((self.groups.at(it.slot)?.key(), it.kind())))
+    }
+
     /// Whether the store has another view, which may keep an older state in memory.
     pub(crate) fn has_other_readers(&self) -> bool {
         Arc::strong_count(&self.users) > 2

@@ -22,6 +22,7 @@ pub(super) fn addition_of(push: &Change, mode: AddMode, rules: &[Rule]) -> Addit
     let rules = rules.iter().copied().cycle().take(series).collect();
     let (limits, schedule) = Default::default();
     Addition {
+        mixed_types: crate::group::MixedTypes::default(),
         age_ms: 0,
         key: push.key().unwrap().clone(),
         mode,

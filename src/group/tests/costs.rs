@@ -98,7 +98,8 @@ fn format_3_deletion(expressions: &[String]) -> Change {
     };
     let any = expressions.iter().map(selector).collect();
     let change = v1::mutation::Change::DeleteSelected(v1::Selection { any, before_nanos: None });
-    let mutation = v1::Mutation { request_id: vec![0; 16].into(), change: Some(change) };
+    let mutation =
+        v1::Mutation { mixed_types: None, request_id: vec![0; 16].into(), change: Some(change) };
     crate::group::decode_mutations(vec![mutation]).unwrap().remove(0).change
 }
 

@@ -31,6 +31,7 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
 use crate::group::change::{Batch, Change, Mutation, Push, PushKind};
+use crate::group::model::{Kinds, suffix_collision};
 use crate::group::sanitize::prepare_push;
 use crate::group::state::{DeadlineQueue, WriterQueue, weight};
 use crate::group::{
@@ -197,7 +198,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
             assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));
             assert_eq!(member.weight(), weight(&family.content.values));
             assert_eq!(
-                (member.needs_escaping(), entry.kind),
+                (member.needs_escaping(), member.kind()),
                 (family.needs_escaping(), family.kind())
             );
             for it in store.hashes.series(&group.key, family.packed().shape, &mut Vec::new()) {
@@ -245,6 +246,11 @@ pub(crate) fn assert_index(store: &GroupStore) {
                     .unwrap()
                     .key())
         );
+        let kinds = entry.members.iter().map(super::state::FamilyMember::kind);
+        assert_eq!(entry.kinds, kinds.fold(Kinds::default(), Kinds::with));
+        let kind_of = |name: &str| store.families.get(name)?.kinds.widest();
+        let collision = suffix_collision(&entry.name, entry.kinds.widest().unwrap(), kind_of);
+        assert_eq!(entry.collides, collision.is_some());
         assert!(!entry.is_large() || entry.members.chunks().next().is_some());
         assert_eq!(entry.weight, entry.members.iter().map(|m| u64::from(m.weight())).sum::<u64>());
         assert_eq!(

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::group::matches_pieces;
 use crate::group::{GroupingKey, JOB};
-use crate::http::jobs::pattern::matches_pieces;
 
 /// The literal texts before, between and after the wildcards of a pattern.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::parse_body::{Leased, parse_body};
 use super::push_body::{Notes, PendingPush};
 use crate::group::change::Change;
-use crate::group::{Addition, Outcome, Remark, RemarkKind};
+use crate::group::{Addition, GroupingKey, Outcome, Remark, RemarkKind};
 use crate::http::access::Verb;
 use crate::http::request::import::IMPORT;
 use crate::http::request::path::PathLabels;
@@ -40,7 +40,7 @@ pub(crate) async fn push(
     let ((change, notes), _lease) = prepare(&state, &route, &mut ctx, key, &request).await?;
     let applied = propose(&state, &ctx, &request, change).await?;
     let position = LogPosition::from_write(&applied);
-    let mut reply = respond(&state, &ctx, request, applied, notes);
+    let mut reply = respond(&state, &route, &ctx, request, applied, notes);
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(state.with_position(reply, position))
 }
@@ -71,7 +71,8 @@ async fn propose(
     request: &PushRequest,
     change: Change,
 ) -> ApiResult<Applied> {
-    let (change, mut deadline) = (request.complete(change)?, ctx.write_deadline());
+    let (mut change, mut deadline) = (request.complete(change)?, ctx.write_deadline());
+    change.set_mixed_types(state.options.mixed_types.clone());
     if let Action::Add { writer, .. } = request.action {
         deadline = deadline.min(Instant::now() + ADDITION_RETRY_MAX);
         // Every log format can record a failure, so proposing this one would not get 409.
@@ -85,12 +86,15 @@ async fn propose(
     Ok(state.replica.propose(id, change, deadline).await?)
 }
 
+/// Parses the key again, for an error.
+fn key_of(state: &AppState, route: &GroupPath) -> Option<GroupingKey> {
+    PathLabels::parse(route, state.settings().utf8_names).ok()?.into_key().ok()
+}
+
 /// If the state leaves no memory even to parse a push, that is final unless its group is about as large.
 fn reject_growth(state: &AppState, route: &GroupPath, error: ApiError) -> ApiError {
     let ApiError::Memory(Shortage::Full(needed)) = error else { return error };
-    let labels = PathLabels::parse(route, state.settings().utf8_names).ok();
-    let stored =
-        labels.and_then(|it| Some(state.replica.view().group(&it.into_key().ok()?)?.bytes()));
+    let stored = key_of(state, route).and_then(|it| Some(state.replica.view().group(&it)?.bytes()));
     if stored > Some(needed / 32) {
         error
     } else {
@@ -101,6 +105,7 @@ fn reject_growth(state: &AppState, route: &GroupPath, error: ApiError) -> ApiErr
 /// The response to a push that is committed.
 fn respond(
     state: &AppState,
+    route: &GroupPath,
     ctx: &RequestContext,
     PushRequest { action, kind, warning, .. }: PushRequest,
     applied: Applied,
@@ -115,6 +120,16 @@ fn respond(
     if is_repeated {
         state.metrics.observe_repeated_addition();
     }
+    let explain = |reason| {
+        let scope = ctx.caller.read_scope();
+        let may_read = |key: &GroupingKey| scope.as_ref().is_none_or(|it| it.contains(key));
+        warnings::explain_types(
+            reason,
+            &state.replica.view(),
+            key_of(state, route).as_ref(),
+            may_read,
+        )
+    };
     match applied.outcome {
         Outcome::Applied => {
             if is_repeated {
@@ -134,11 +149,11 @@ fn respond(
         Outcome::Rejected(reason)
             if is_checked || kind.is_import() || !matches!(action, Action::Push(_)) =>
         {
-            ApiError::Rejected(warnings::explain_untyped_counter(reason)).into_response()
+            ApiError::Rejected(explain(reason)).into_response()
         }
         // The client gets a success status, as from the Pushgateway, but the layers log the error.
         Outcome::Rejected(reason) => {
-            let error = ApiError::Rejected(warnings::explain_untyped_counter(reason));
+            let error = ApiError::Rejected(explain(reason));
             let reply = reply::accepted(success, &[not_stored(&error)]);
             (Extension(error), reply).into_response()
         }

@@ -1,6 +1,7 @@
 //! Patterns for job names, label values and claims in configuration files and flags.
 
 use crate::exposition::confusable_name;
+use crate::group::matches_pieces;
 
 /// Why a pattern probably does not match the jobs that it is meant for.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -56,19 +57,6 @@ impl JobPattern {
     pub(crate) fn matches(&self, job: &str) -> bool {
         matches_pieces(self.0.split('*'), job)
     }
-}
-
-/// Whether `text` consists of the pieces, with any text between them. Runs in linear time.
-pub(crate) fn matches_pieces<'a>(
-    mut pieces: impl DoubleEndedIterator<Item = &'a str>,
-    text: &str,
-) -> bool {
-    let first = pieces.next().unwrap_or_default();
-    let Some(last) = pieces.next_back() else { return first == text };
-    text.strip_prefix(first)
-        .and_then(|rest| rest.strip_suffix(last))
-        .and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1)))
-        .is_some()
 }
 
 impl From<&str> for JobPattern {

@@ -30,7 +30,7 @@ pub(super) fn report(
     let metrics = &route.state.metrics;
     match error {
         ApiError::NoRoute(..) => {
-            metrics.observe_loss(Loss::Rejected, uri.path().contains("/metrics"))
+            metrics.observe_loss(Loss::Rejected, uri.path().contains("/metrics"));
         }
         _ if route.spec.handler_label != Some(Handler::Push) || error.reject_reason().is_some() => {
         }

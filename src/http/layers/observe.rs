@@ -101,7 +101,7 @@ pub(super) fn report(
     let job = base64_job(path);
     match error {
         ApiError::Internal(_) => {
-            tracing::error!(%method, %logged_source, err, path, job, "request failed")
+            tracing::error!(%method, %logged_source, err, path, job, "request failed");
         }
         ApiError::Rejected(_) => {
             warn_about_client!(logged_source, path, "push rejected", %method, %logged_source, err, path, job);

@@ -1,7 +1,8 @@
 //! Warnings about requests that are handled as the Pushgateway would, but probably not as intended.
 
 use crate::exposition::flat::Family;
-use crate::group::PushRules;
+use crate::exposition::text::render::kind_word;
+use crate::group::{GroupingKey, PushRules, View, shorten};
 use crate::http::routing::url;
 use crate::telemetry;
 
@@ -44,21 +45,32 @@ fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
     format!("{}@base64/...", name.trim_end_matches("@base64"))
 }
 
-/// Adds the remedy to a rejection of a counter that other groups store as untyped, which they do
-/// if they were pushed as `OpenMetrics` without `--push.openmetrics`.
-pub(crate) fn explain_untyped_counter(mut reason: String) -> String {
-    let is_conflict = |line: &str| {
-        line.ends_with(" is not a UNTYPED")
-            && line.contains("_total\" {")
-            && line.contains("counter:{")
-    };
-    if reason.lines().any(is_conflict) {
-        reason.push_str(
-            "\ncause: other groups store this counter as untyped, as OpenMetrics pushes do without \
-             --push.openmetrics; delete all groups that have the metric, then push again",
-        );
-    }
-    reason
+/// Adds the cause to the rejection of a type that contradicts another group than `own`.
+pub(crate) fn explain_types(
+    reason: String,
+    view: &View,
+    own: Option<&GroupingKey>,
+    may_read: impl Fn(&GroupingKey) -> bool,
+) -> String {
+    /// How many groups are searched for one that the client may read.
+    const GROUPS_MAX: usize = 10_000;
+    let cause = reason.lines().find_map(|line| {
+        let stored = line.rsplit_once("} is not a ").map(|(_, kind)| kind);
+        let named = if stored.is_some() { line } else { line.split_once("\" collides with")?.1 };
+        let name = named.split('"').nth(1)?;
+        let others = view.groups_with(name).take(GROUPS_MAX);
+        let mut others = others.filter(|(key, kind)| Some(*key) != own && stored.is_none_or(|it| it == kind.as_str_name())).peekable();
+        let kind = kind_word(others.peek()?.1);
+        let group = others.find(|(key, _)| may_read(key)).map_or_else(|| "another group".to_owned(), |(key, _)| format!("the group {key:?}"));
+        let is_counter = stored == Some("UNTYPED") && name.ends_with("_total") && line.contains("counter:{");
+        let why = if is_counter { " (it has no TYPE line, or needs --push.openmetrics)" } else { "" };
+        Some(format!(
+            "\ncause: {} stores {name} as {kind}{why}; add the name to --push.mixed-types, or delete all \
+             groups that have the metric, then push again",
+            shorten(&group, 4 * NAME_BYTES_MAX)
+        ))
+    });
+    reason + cause.as_deref().unwrap_or_default()
 }
 
 /// The warning for a push that hides a self-metric from scrapes, if it does.

@@ -85,14 +85,15 @@ impl Replica {
             .collect())
     }
 
-    /// The log format in use, never an older one than that of a committed entry. Fails below `needed`.
+    /// The log format in use, never an older one than that of a committed entry, except that requests
+    /// need not distinguish formats 5 and 6. Fails below `needed`.
     pub(crate) async fn format_at_least(
         &self,
         needed: BatchFormat,
         deadline: Instant,
     ) -> Result<BatchFormat, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
-        if running.machine.newest_format() != Some(BatchFormat::NEWEST) {
+        if running.machine.newest_format() < Some(needed.max(BatchFormat::V5)) {
             // This replica may not have applied the end of the upgrade yet.
             self.read(Consistency::Linearizable, deadline).await?;
         }

@@ -60,7 +60,13 @@ fn mutations() -> Vec<v1::Mutation> {
         Change::Wipe(v1::Wipe {}),
     ];
     let id = Bytes::from_static(&[7; 16]);
-    changes.map(|change| v1::Mutation { request_id: id.clone(), change: Some(change) }).into()
+    changes
+        .map(|change| v1::Mutation {
+            mixed_types: None,
+            request_id: id.clone(),
+            change: Some(change),
+        })
+        .into()
 }
 
 fn batch() -> v1::Batch {

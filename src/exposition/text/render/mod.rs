@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::exposition::float::{write_float, write_signed_integer};
 use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
-use crate::exposition::wire::{HistogramRef, MetricRef, MetricsIter, SummaryRef, ValueRef};
+use crate::exposition::wire::{MetricRef, MetricsIter};
 use crate::pb::client::MetricType;
 
 /// Writes the `# HELP` line, if there is help, and the `# TYPE` line.
@@ -18,6 +18,15 @@ pub fn write_header(
     kind: MetricType,
     escaping: Escaping,
 ) {
+    write_help(out, name, help, escaping);
+    out.extend_from_slice(b"# TYPE ");
+    write_family_name(out, name, escaping);
+    out.push(b' ');
+    out.extend_from_slice(kind_word(kind).as_bytes());
+    out.push(b'\n');
+}
+
+pub(crate) fn write_help(out: &mut Vec<u8>, name: &str, help: &str, escaping: Escaping) {
     if !help.is_empty() {
         out.extend_from_slice(b"# HELP ");
         write_family_name(out, name, escaping);
@@ -25,11 +34,6 @@ pub fn write_header(
         write_escaped_help(out, help);
         out.push(b'\n');
     }
-    out.extend_from_slice(b"# TYPE ");
-    write_family_name(out, name, escaping);
-    out.push(b' ');
-    out.extend_from_slice(kind_word(kind).as_bytes());
-    out.push(b'\n');
 }
 
 /// The type name for a `# TYPE` line. The format has no gauge histograms; they become histograms.
@@ -84,7 +88,7 @@ pub(crate) struct SampleWriter<'a> {
     name: Cow<'a, str>,
     /// Whether the name must be quoted inside the braces.
     quoted: bool,
-    kind: MetricType,
+    pub(crate) kind: MetricType,
     escaping: Escaping,
 }
 
@@ -105,11 +109,7 @@ impl<'a> SampleWriter<'a> {
         let (Some(value), timestamp_ms) = metric.value_and_timestamp(self.kind) else { return };
         let mut lines =
             Lines { out, family: self, write_labels: labels, timestamp_ms, labels: None };
-        match value {
-            ValueRef::Number(number) => lines.write("", None, number),
-            ValueRef::Summary(summary) => lines.write_summary(summary),
-            ValueRef::Histogram(histogram) => lines.write_histogram(histogram),
-        }
+        value.for_each_sample(|suffix, bound, value| lines.write(suffix, bound, value));
     }
 }
 
@@ -150,29 +150,6 @@ struct Lines<'a, O, L> {
 }
 
 impl<O: Output, L: Fn(&mut LabelWriter<'_>)> Lines<'_, O, L> {
-    fn write_summary(&mut self, summary: SummaryRef<'_>) {
-        for (quantile, value) in summary.quantiles() {
-            self.write("", Some(("quantile", quantile)), value);
-        }
-        self.write("_sum", None, summary.sum());
-        #[expect(clippy::cast_precision_loss, reason = "the text format has only doubles")]
-        self.write("_count", None, summary.count() as f64);
-    }
-
-    fn write_histogram(&mut self, histogram: HistogramRef<'_>) {
-        let count = histogram.count().as_f64();
-        let mut infinity_seen = false;
-        for (bound, cumulative) in histogram.buckets() {
-            self.write("_bucket", Some(("le", bound)), cumulative.as_f64());
-            infinity_seen |= bound == f64::INFINITY;
-        }
-        if !infinity_seen {
-            self.write("_bucket", Some(("le", f64::INFINITY)), count);
-        }
-        self.write("_sum", None, histogram.sum());
-        self.write("_count", None, count);
-    }
-
     /// Writes one sample line; `bound` is its `quantile` or `le` label.
     fn write(&mut self, suffix: &str, bound: Option<(&str, f64)>, value: f64) {
         let out = self.out.buffer();

@@ -15,8 +15,8 @@ use crate::exposition::wire::{MetricRef, MetricsIter, put_delimited};
 use crate::group::change::{AddLimits, AddMode, Addition, Change, Source, Sources, WriterLimits};
 use crate::group::combine;
 use crate::group::model::{
-    BatchFormat, FamilyRef, GroupingKey, PackedFamilies, Packer, Reasons, Rule, Schedule, ShapeRef,
-    WriterId, encoded_metric_reason, stable_hash,
+    BatchFormat, FamilyRef, GroupingKey, PackedFamilies, Packer, Reasons, Rule, ShapeRef, WriterId,
+    encoded_metric_reason, stable_hash,
 };
 
 /// The label with which a client chooses the rule of a series. It is never stored.
@@ -157,8 +157,9 @@ fn addition(
     let families =
         if rules.contains(&None) { without_skipped(&families, &list, &rules) } else { families };
     let rules = rules.into_iter().flatten().collect();
-    let schedule = Schedule::default();
-    let addition = Addition { key, mode, families, rules, limits, schedule, sources, age_ms: 0 };
+    let (schedule, mixed_types, age_ms) = Default::default();
+    let addition =
+        Addition { key, mode, families, rules, limits, schedule, sources, age_ms, mixed_types };
     Change::Addition(Box::new(addition))
 }
 

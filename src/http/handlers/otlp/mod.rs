@@ -112,7 +112,10 @@ impl Commit<'_> {
         let mut mutations = Vec::new();
         let mut has_addition = Vec::new();
         for Resource { position, key, change, .. } in &mut resources {
-            let addition = change.take().filter(|change| matches!(change, Change::Addition(_)));
+            let mut addition = change.take().filter(|change| matches!(change, Change::Addition(_)));
+            if let Some(addition) = &mut addition {
+                addition.set_mixed_types(self.state.options.mixed_types.clone());
+            }
             let mutation = addition.zip(key.as_ref()).map(|(change, key)| Mutation {
                 id: self.ids.addition(*position),
                 change: change.scheduled(self.schedule(key)),

@@ -21,6 +21,7 @@ fn options() -> Options {
     Options {
         guard: None,
         add: crate::http::AddRules::new(&settings),
+        mixed_types: Options::mixed_types(&settings),
         origins: None,
         otlp: None,
         ttl: crate::http::TtlRules::default(),
