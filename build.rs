@@ -59,7 +59,9 @@ fn message_config() -> prost_build::Config {
         .boxed(".io.prometheus.client.Metric.histogram")
         .boxed(".io.prometheus.client.Metric.summary")
         .boxed(".io.prometheus.client.Counter.exemplar")
-        .boxed(".io.prometheus.client.Bucket.exemplar");
+        .boxed(".io.prometheus.client.Bucket.exemplar")
+        // Every encoded mutation would otherwise have room for it.
+        .boxed(".quorumgate.v1.Addition.sources");
     // `IdentifyRequest` had these traits in 0.2.0, and now contains the other two messages.
     for name in ["IdentifyRequest", "IdentifyResponse", "Membership"] {
         messages.message_attribute(format!(".quorumgate.v1.{name}"), "#[derive(Eq, Hash)]");

@@ -54,6 +54,9 @@ pub enum Change {
     Addition(Box<Addition>),
     #[doc(hidden)]
     #[non_exhaustive]
+    EvictWriters(UnixNanos, u32),
+    #[doc(hidden)]
+    #[non_exhaustive]
     SharedPush {
         key: GroupingKey,
         mode: PushMode,
@@ -105,6 +108,7 @@ impl Change {
                 return Inner::FailedPush { key, reason, schedule };
             }
             Change::Delete { key } => return Inner::Delete { key },
+            Change::EvictWriters(until, most) => return Inner::EvictWriters { until, most },
             Change::Wipe => return Inner::Wipe,
             Change::DeleteSelected(it) => return Inner::DeleteSelected(it),
             Change::Expire { until, most } => return Inner::Expire { until, most },
@@ -124,6 +128,7 @@ impl Change {
                 return Change::FailedPush { key, reason, schedule };
             }
             Inner::Delete { key } => return Change::Delete { key },
+            Inner::EvictWriters { until, most } => return Change::EvictWriters(until, most),
             Inner::Wipe => return Change::Wipe,
             Inner::DeleteSelected(it) => return Change::DeleteSelected(it),
             Inner::Expire { until, most } => return Change::Expire { until, most },

@@ -10,8 +10,8 @@ use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
     AddMode, Addition, BatchFormat, FamilyRef, GroupingKey, MixedTypes, PUSH_FAILURE_TIME,
-    PUSH_OVERDUE, PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Source, Sources,
-    compare_series, suffix_collision,
+    PUSH_OVERDUE, PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Sources, compare_series,
+    suffix_collision,
 };
 use crate::pb::client::MetricType;
 
@@ -112,14 +112,12 @@ impl<'a> Families<'a> {
                 put_delimited(&mut labels, own(kept));
                 put_delimited(&mut values, &merger.value);
                 rules.push(kept.rule);
-                let mut source = Source { writer: 0, stream: kept.stream, points };
-                if kept.rule == Rule::Cumulative {
-                    let id = kept.origin.writer(kept.point.header().start);
-                    source.writer = *writers.entry(id).or_insert_with(|| {
+                let source = kept.source(points, |id| {
+                    *writers.entry(id).or_insert_with(|| {
                         sources.writers.push(id);
                         u32::try_from(sources.writers.len() - 1).unwrap_or(u32::MAX)
-                    });
-                }
+                    })
+                });
                 sources.series.push(source);
             }
             let (name, help) = (name.as_bytes(), help.as_bytes());

@@ -8,14 +8,39 @@ use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::{Metric, ScopeMetrics};
 use smallvec::SmallVec;
 
-use crate::group::{WriterId, stable_hash};
+use crate::group::{GaugeOrigin, WriterId, stable_hash};
 use crate::time::clock::UnixNanos;
+
+/// The prefixes of the resource attributes that collectors add, and omit while their source is unavailable.
+const ENRICHED: &[&str] =
+    &["aws.", "azure.", "cloud.", "container.", "gcp.", "host.", "k8s.", "os."];
+/// Those of the attributes that differ between the runs of a job in one place.
+const PER_RUN: &[&str] = &[
+    INSTANCE_ID,
+    "service.version",
+    "process.",
+    "telemetry.",
+    "container.",
+    "k8s.pod.",
+    "k8s.job.",
+    "faas.",
+];
+const INSTANCE_ID: &str = "service.instance.id";
 
 /// Where the points of a metric come from.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Origin {
     /// The order of the resource among those of its addition.
     pub(super) resource: usize,
+    /// With an instance id, this omits the [`ENRICHED`] attributes.
+    pub(super) stable: Identity,
+    /// With all attributes, as in log format 5, if that makes a difference.
+    pub(super) exact: Option<Identity>,
+    pub(super) of_gauges: GaugeOrigin,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Identity {
     /// The hash of the resource and the scope.
     writer: u64,
     /// The hash of these and the metric.
@@ -24,20 +49,45 @@ pub(super) struct Origin {
 
 impl Origin {
     pub(super) fn of_resource(resource: usize, attributes: &[KeyValue]) -> Origin {
-        Origin { resource, writer: hash_attributes(0, attributes), metric: 0 }
+        let without = |prefixes: &[&str]| {
+            let kept = attributes
+                .iter()
+                .filter(|it| !prefixes.iter().any(|start| it.key.starts_with(start)));
+            Identity { writer: hash_attributes(0, kept), metric: 0 }
+        };
+        let id = attributes
+            .iter()
+            .find(|it| it.key == INSTANCE_ID)
+            .and_then(|it| it.value.as_ref()?.value.as_ref());
+        let has_id = id.is_some_and(|it| *it != Value::StringValue(String::new()));
+        let exact = without(&[]);
+        let stable = if has_id { without(ENRICHED) } else { exact };
+        let of_gauges = GaugeOrigin::new(without(PER_RUN).writer, stable.writer);
+        Origin {
+            resource,
+            stable,
+            exact: Some(exact).filter(|it| it.writer != stable.writer),
+            of_gauges,
+        }
     }
 
-    pub(super) fn with_scope(self, metrics: &ScopeMetrics) -> Origin {
+    pub(super) fn map(self, with: impl Fn(Identity) -> Identity) -> Origin {
+        Origin { stable: with(self.stable), exact: self.exact.map(with), ..self }
+    }
+}
+
+impl Identity {
+    pub(super) fn with_scope(self, metrics: &ScopeMetrics) -> Identity {
         let empty = InstrumentationScope::default();
         let scope = metrics.scope.as_ref().unwrap_or(&empty);
         let texts = [&scope.name, &scope.version, &metrics.schema_url].map(String::as_bytes);
         let named = texts.into_iter().fold(self.writer, stable_hash);
-        Origin { writer: hash_attributes(named, &scope.attributes), ..self }
+        Identity { writer: hash_attributes(named, &scope.attributes), ..self }
     }
 
-    pub(super) fn with_metric(self, metric: &Metric) -> Origin {
+    pub(super) fn with_metric(self, metric: &Metric) -> Identity {
         let parts = [&[type_tag(metric)], metric.name.as_bytes(), metric.unit.as_bytes()];
-        Origin { metric: parts.into_iter().fold(self.writer, stable_hash), ..self }
+        Identity { metric: parts.into_iter().fold(self.writer, stable_hash), ..self }
     }
 
     pub(super) fn writer(self, start: u64) -> WriterId {
@@ -60,8 +110,8 @@ fn type_tag(metric: &Metric) -> u8 {
     }
 }
 
-fn hash_attributes(before: u64, attributes: &[KeyValue]) -> u64 {
-    let mut sorted: SmallVec<[&KeyValue; 16]> = attributes.iter().collect();
+fn hash_attributes<'a>(before: u64, attributes: impl IntoIterator<Item = &'a KeyValue>) -> u64 {
+    let mut sorted: SmallVec<[&KeyValue; 16]> = attributes.into_iter().collect();
     sorted.sort_by_key(|it| &it.key);
     let add =
         |hash, it: &KeyValue| hash_value(stable_hash(hash, it.key.as_bytes()), it.value.as_ref());

@@ -52,9 +52,9 @@ pub(super) fn translate(
     for (order, resource) in resources.iter().enumerate() {
         let origin = Origin::of_resource(order, attributes(resource));
         for scope in &resource.scope_metrics {
-            let origin = origin.with_scope(scope);
+            let origin = origin.map(|it| it.with_scope(scope));
             for metric in &scope.metrics {
-                translator.add_metric(metric, origin.with_metric(metric), budget)?;
+                translator.add_metric(metric, origin.map(|it| it.with_metric(metric)), budget)?;
             }
         }
     }
@@ -185,8 +185,11 @@ impl<'a> Translator<'a> {
                     budget
                         .count_exposed(name.len() + label_bytes + self.key.text_bytes(), lines)?;
                     budget.reserve(COPIES * (bytes.len() - start) + 2 * implied_bytes)?;
-                    let stream =
-                        if is_total { origin.stream(header.start, header.attributes) } else { 0 };
+                    let stream = if is_total {
+                        origin.stable.stream(header.start, header.attributes)
+                    } else {
+                        0
+                    };
                     let labels = value.end..bytes.len();
                     rows.push(Row { labels, value, rule, stream, origin, point });
                 }

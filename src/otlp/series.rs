@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use super::Options;
 use super::budget::Budget;
-use super::origin::Origin;
+use super::origin::{Identity, Origin};
 use super::rejection::Rejections;
 use super::values::Point;
 use crate::exposition::ParseError;
-use crate::group::{AddMode, CombineContext, Rule, combine};
+use crate::group::{AddMode, CombineContext, Rule, Source, WriterId, combine};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -18,7 +18,7 @@ const DECODED_PER_BYTE: usize = 4;
 const NOT_ADDABLE: &str = "a delta cannot be added to an earlier one of its series: the result is too \
                            large, or only one of them is an exponential histogram";
 const COLLAPSED: &str = "different points became one series, and only one was kept; give them different \
-                         attributes other than grouping labels";
+                         attributes other than grouping labels, or different groups with --otlp.group-by";
 const TOTALS_COLLAPSED: &str = "different totals became one series, and only one was kept; to add them, \
                                 set --otlp.cumulative=sum";
 const SAME_STREAM: &str = "a total is below an earlier one of its stream, or has the same time, so only \
@@ -37,6 +37,31 @@ pub(super) struct Row<'a> {
 }
 
 impl Row<'_> {
+    /// `index_of` gives the position of a writer in the addition.
+    pub(super) fn source(&self, points: u32, mut index_of: impl FnMut(WriterId) -> u32) -> Source {
+        let plain = Source { points, ..Source::default() };
+        if self.stream == 0 {
+            return Source {
+                stream: if self.rule == Rule::Latest { self.origin.of_gauges.0 } else { 0 },
+                ..plain
+            };
+        }
+        let header = self.point.header();
+        let mut writer = |it: Identity| {
+            if self.rule == Rule::Cumulative { index_of(it.writer(header.start)) } else { 0 }
+        };
+        let stable = (writer(self.origin.stable), self.stream);
+        match self.origin.exact {
+            Some(it) => Source {
+                writer: writer(it),
+                stream: it.stream(header.start, header.attributes),
+                stable,
+                ..plain
+            },
+            None => Source { writer: stable.0, stream: stable.1, ..plain },
+        }
+    }
+
     /// Whether this row replaces one that precedes it in the request.
     fn replaces(&self, earlier: &Self) -> bool {
         let (old, new) = (earlier.point.header(), self.point.header());
@@ -58,7 +83,8 @@ impl Row<'_> {
         }
         let is_history = (self.origin.resource, new.time) != (before.origin.resource, old.time)
             && (self.rule, self.stream) == (before.rule, before.stream)
-            && self.origin.stream(0, new.attributes) == before.origin.stream(0, old.attributes);
+            && self.origin.stable.stream(0, new.attributes)
+                == before.origin.stable.stream(0, old.attributes);
         (!is_history).then_some(if self.stream == 0 { COLLAPSED } else { TOTALS_COLLAPSED })
     }
 }

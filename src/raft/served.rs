@@ -7,6 +7,8 @@ pub(crate) const BACKUP_JOB: &str = "quorumgate_backup";
 
 /// A backup's report does not count: a schedule sends it even to a cluster that no client uses.
 pub(super) fn is_client_change(change: &Change) -> bool {
-    !matches!(change, AnnounceHashKey(_) | Expire { .. } | JobLimits(_) | Upgrade)
-        && change.key().is_none_or(|key| key.job() != BACKUP_JOB)
+    !matches!(
+        change,
+        AnnounceHashKey(_) | Change::EvictWriters { .. } | Expire { .. } | JobLimits(_) | Upgrade
+    ) && change.key().is_none_or(|key| key.job() != BACKUP_JOB)
 }

@@ -162,9 +162,9 @@ settings! {
     "add.default-job" => Optional(add_default_job: Option<String> = None);
     /// What an addition does with a gauge that has no `clearmode` label. One of: [replace, sum]
     "add.gauges" => Either(sum_gauges: bool = false, ["replace", "sum"]);
-    /// How long a cumulative writer is remembered after its last push; 0 means forever. Forgetting
-    /// it changes no total.
-    "add.writer-retention" => Period(writer_retention: Duration = Duration::from_hours(24));
+    /// How long a cumulative writer is remembered after its last push; 0 means forever. The next
+    /// push of a forgotten writer is not counted.
+    "add.writer-retention" => Period(writer_retention: Duration = Duration::from_hours(40 * 24));
     /// Accept OpenTelemetry metrics at `POST /v1/metrics`, and add up their deltas.
     "otlp.enable" => Bool(otlp_enable: bool = false);
     /// What happens to cumulative points, which SDKs send by default: `sum` adds up the totals of

@@ -29,7 +29,7 @@ impl GroupStore {
             return malformed();
         }
         if addition.is_export() && addition.rules.contains(&Rule::Cumulative) {
-            self.forget_replacing_writers(addition);
+            self.forget_replacing_writers(header.format, addition);
         }
         let now = header.agreed_at.unwrap_or(header.at);
         let group = self.groups.get(key);

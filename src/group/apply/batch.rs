@@ -93,7 +93,7 @@ impl GroupStore {
         let mut remarks = Remarks::default();
         let outcome = self.apply_change(header, mutation, &mut remarks);
         self.charge_push(&mutation.change, &outcome, &before);
-        self.limit_baselines(&mutation.change);
+        self.limit_baselines(header.format, &mutation.change);
         if outcome != Outcome::Applied {
             remarks.0.clear();
         }

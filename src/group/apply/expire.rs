@@ -53,7 +53,10 @@ impl GroupStore {
         }
         self.remove_and_report(id, RemovalCause::Expiry, expired);
         self.forget_writers_while(most as usize, |store| {
-            store.next_writer_deadline().is_some_and(|at| at <= until)
+            store
+                .next_writer_deadline()
+                .filter(|at| *at <= until)
+                .and_then(|_| store.writer_queue.first())
         });
         Outcome::Applied
     }

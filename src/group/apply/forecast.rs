@@ -1,6 +1,6 @@
 //! Predicts how much memory a change would take, without applying it.
 
-use super::push::AGGREGATED;
+use super::push::aggregated;
 use super::{import, overdue, shared};
 use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushKind};
 use crate::group::check::{Delta, MergeError, Moves, Plan};
@@ -135,8 +135,10 @@ impl GroupStore {
                 .plan_import(header, push, import::overdue_gauge(push).as_ref())
                 .map(|it| self.measure(&it)),
             Change::Push(push) => {
-                if push.kind == PushKind::Plain && group.is_some_and(Group::is_aggregated) {
-                    return Some(Err(Outcome::Rejected(AGGREGATED.to_owned())));
+                if push.kind == PushKind::Plain
+                    && let Some(group) = group.filter(|it| it.is_aggregated())
+                {
+                    return Some(Err(Outcome::Rejected(aggregated(group))));
                 }
                 let families = overdue::add_to_push(push.families.list()?, gauge.as_ref());
                 let mut plan = self.plan(push, families, header.at)?;

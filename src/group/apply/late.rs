@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::group::apply::overdue;
-use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added};
+use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added, warn_of_erased};
 use crate::group::change::{BatchHeader, Push, PushKind};
 use crate::group::model::{
     Deadlines, Group, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Schedule, StoredFamily,
@@ -57,6 +57,7 @@ impl GroupStore {
         let mut plan = self.plan(push, overdue::add_to_push(families, gauge.as_ref()), ended)?;
         plan.removed.retain(|at| !group.and_then(|it| it.families.get(*at)).is_some_and(is_newer));
         keep_added(&mut plan, remarks);
+        warn_of_erased(header.format, &plan, remarks);
         if let Err(outcome) = self.check_plan(header, &mut plan, deadlines) {
             return Some(outcome);
         }

@@ -2,7 +2,7 @@
 
 use crate::group::apply::usage::truncate_reason;
 use crate::group::apply::{late, overdue, shared};
-use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, PushMode};
+use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind};
 use crate::group::check::{Checker, Growth, Plan};
 use crate::group::model::{
     BatchFormat, Deadlines, FamilyRef, Group, GroupingKey, Outcome, PUSH_OVERDUE, Remarks, Schedule,
@@ -14,8 +14,15 @@ use crate::time::clock::UnixNanos;
 /// resolution of the `f64` timestamps, so that an alert can see which came last.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;
 const MALFORMED: &str = "malformed push";
-pub(super) const AGGREGATED: &str = "this group has been added to, and an ordinary push would overwrite its totals: \
-                          push below /add or /set, or DELETE the group first";
+
+/// Why a group that has been added to rejects an ordinary push.
+pub(super) fn aggregated(group: &Group) -> String {
+    let route = if group.writers.is_some() { "/sum/START-ID" } else { "/add" };
+    format!(
+        "this group has been added to, and an ordinary push would overwrite its totals: push below \
+         {route} or /set, or DELETE the group first"
+    )
+}
 
 /// The outcome of a push that is not the output of [`crate::group::sanitize`].
 pub(super) fn malformed() -> Outcome {
@@ -50,6 +57,7 @@ impl GroupStore {
             Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
             Change::DeleteGroups(deletion) => self.delete_groups(*id, header.at, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) | Change::JobLimits(_) => Outcome::Applied,
+            Change::EvictWriters { until, most } => self.evict_writers(*until, *most),
             Change::Expire { until, most } => self.expire(*id, header.at, *until, *most),
         }
     }
@@ -58,8 +66,8 @@ impl GroupStore {
     pub(crate) fn check_push(&self, at: UnixNanos, change: &Change) -> Option<String> {
         let Change::Push(push) = change else { return None };
         let Push { key, mode, families, kind: PushKind::Plain, .. } = &**push else { return None };
-        if self.groups.get(key).is_some_and(|group| group.is_aggregated()) {
-            return Some(AGGREGATED.to_owned());
+        if let Some(group) = self.groups.get(key).filter(|it| it.is_aggregated()) {
+            return Some(aggregated(group));
         }
         let checked = families.list().and_then(|families| {
             let families = families.into_iter().map(|family| (family, at));
@@ -73,7 +81,7 @@ impl GroupStore {
 
     /// Applies a push; `None` if it is malformed.
     fn push(&mut self, header: BatchHeader, push: &Push, remarks: &mut Remarks) -> Option<Outcome> {
-        let Push { key, mode, families, schedule, .. } = push;
+        let Push { key, families, schedule, .. } = push;
         let (is_shared, age_ms) = match push.kind {
             PushKind::Run { delay: Some(_), .. } => return self.push_late(header, push, remarks),
             PushKind::Run { age_ms, .. } if header.format >= BatchFormat::V5 => (true, age_ms),
@@ -83,15 +91,17 @@ impl GroupStore {
         let last_run =
             group.filter(|_| is_shared).and_then(|it| it.family(shared::RUN_SUCCESS.as_bytes()));
         let is_overtaken = last_run.is_some_and(|it| late::has_overtaken(it, header.at, age_ms));
-        let at = match (is_overtaken, mode) {
-            (false, _) => late::end_by_age(header.at, age_ms),
-            (true, PushMode::Replace) => return self.push_late(header, push, remarks),
+        let at = match is_overtaken {
+            false => late::end_by_age(header.at, age_ms),
+            true if shared::is_success(header.format, push) => {
+                return self.push_late(header, push, remarks);
+            }
             // A failure is always stored: an age omits the time in transit, so the order is uncertain.
-            (true, PushMode::Merge) => header.at,
+            true => header.at,
         };
         let before = match group {
             Some(group) if group.is_aggregated() && !is_shared => {
-                return Some(self.record_failure(header, key, schedule, AGGREGATED.to_owned()));
+                return Some(self.record_failure(header, key, schedule, aggregated(group)));
             }
             group => group.map(|group| group.deadlines()).unwrap_or_default(),
         };
@@ -101,6 +111,7 @@ impl GroupStore {
         let mut plan = self.plan(push, families, at)?;
         if is_shared {
             shared::keep_added(&mut plan, remarks);
+            shared::warn_of_erased(header.format, &plan, remarks);
         }
         let is_aggregated = plan.is_aggregated();
         Some(self.check_and_store(header, plan, schedule, deadlines, is_aggregated))

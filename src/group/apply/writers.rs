@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::group::change::{Addition, Change, Sources};
+use crate::group::change::{Addition, Change, Source, Sources};
 use crate::group::check::Moves;
 use crate::group::model::{
-    GroupHasher, GroupingKey, Note, Outcome, StoredFamily, Writer, Writers, clamp_future, millis,
+    BatchFormat, GroupHasher, GroupingKey, Note, Outcome, Rule, StoredFamily, Writer, Writers,
+    clamp_future, millis,
 };
-use crate::group::state::GroupStore;
+use crate::group::state::{GroupStore, WriterQueue};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -33,14 +34,16 @@ impl GroupStore {
             self.writer_queue.last().map_or(now, |it| it.pushed_at.plus(Duration::from_nanos(1)));
         let pushed_at = now.max(clamp_future(last, now));
         self.change_writers(key, |store, writers, hasher, key| {
-            for (id, Moves { mut baselines, has_gap }) in sources.writers.iter().zip(moves) {
+            for (id, Moves { mut baselines, has_gap, dropped, may_be_forgotten }) in
+                sources.writers.iter().zip(moves)
+            {
                 let mut writer = match writers.take(hasher, *id) {
                     Some(known) => {
                         store.writer_queue.remove(&known);
                         Arc::unwrap_or_clone(known)
                     }
                     None if baselines.is_empty() => continue,
-                    None => Writer::new(Arc::clone(key), *id, writers.may_have_forgotten(*id)),
+                    None => Writer::new(Arc::clone(key), *id, may_be_forgotten),
                 };
                 writer.pushed_at = pushed_at;
                 if !baselines.is_empty() {
@@ -50,18 +53,36 @@ impl GroupStore {
                 baselines.sort_by_key(|it| it.stream);
                 baselines.dedup_by_key(|it| it.stream);
                 store.dirty.mark_writer(&writer);
-                store.writer_queue.insert(writers.put(hasher, writer, baselines));
+                if !dropped.is_empty() {
+                    writers.drop_baselines(hasher, &mut writer, &dropped);
+                }
+                if !(baselines.is_empty() && writer.baselines().is_empty()) {
+                    store.writer_queue.insert(writers.put(hasher, writer, baselines));
+                }
             }
         });
     }
 
     /// Before a writer's first cumulative export: without `--otlp.cumulative=sum`, running writers may have
     /// stored their totals as the values. They count as forgotten, so that they do not add them again.
-    pub(super) fn forget_replacing_writers(&mut self, export: &Addition) {
+    pub(super) fn forget_replacing_writers(&mut self, format: BatchFormat, export: &Addition) {
         let Addition { key, families, sources, .. } = export;
         let Some(group) = self.groups.get(key) else { return };
         let is_known = |id| group.writers.as_ref().is_some_and(|all| all.list.get(id).is_some());
-        if sources.iter().flat_map(|it| &it.writers).all(is_known) {
+        let Some(Sources { writers, series, .. }) = sources else { return };
+        let is_continued = |source: &Source| {
+            let (own, former) = source.identities(format);
+            [own]
+                .into_iter()
+                .chain(former)
+                .filter_map(|(at, _)| writers.get(at as usize))
+                .any(is_known)
+        };
+        let mut cumulative =
+            series.iter().zip(&export.rules).filter(|it| *it.1 == Rule::Cumulative);
+        if writers.iter().all(is_known)
+            || format >= BatchFormat::V6 && cumulative.all(|it| is_continued(it.0))
+        {
             return;
         }
         let pushed = families.list().into_iter().flatten();
@@ -113,20 +134,44 @@ impl GroupStore {
     }
 
     /// Enforces the limit on baselines that a cumulative push carries.
-    pub(super) fn limit_baselines(&mut self, change: &Change) {
+    pub(super) fn limit_baselines(&mut self, format: BatchFormat, change: &Change) {
         if let Change::Addition(addition) = change
             && let Some(Sources { series, limits, .. }) = &addition.sources
             && limits.baselines > 0
         {
             let most = series.len() + EXTRA_EVICTIONS;
-            self.forget_writers_while(most, |store| store.totals.baselines > limits.baselines);
+            let next = if format >= BatchFormat::V6 {
+                WriterQueue::first_of_largest
+            } else {
+                WriterQueue::first
+            };
+            self.forget_writers_while(most, |store| {
+                next(&store.writer_queue).filter(|_| store.totals.baselines > limits.baselines)
+            });
         }
     }
 
-    /// Forgets up to `most` writers, the longest idle first.
-    pub(super) fn forget_writers_while(&mut self, most: usize, is_due: impl Fn(&Self) -> bool) {
+    /// The next writer to forget for lack of memory, unless it has pushed after `until`.
+    pub(crate) fn evictable_writer(&self, until: UnixNanos) -> Option<&Arc<Writer>> {
+        self.writer_queue.first_of_largest().filter(|it| it.pushed_at <= until)
+    }
+
+    pub(super) fn evict_writers(&mut self, until: UnixNanos, most: u32) -> Outcome {
+        let left = self.totals.baselines.saturating_sub(most.into());
+        self.forget_writers_while(most as usize, |store| {
+            store.evictable_writer(until).filter(|_| store.totals.baselines > left)
+        });
+        Outcome::Applied
+    }
+
+    /// Forgets up to `most` writers, as long as `next` returns one.
+    pub(super) fn forget_writers_while(
+        &mut self,
+        most: usize,
+        next: impl Fn(&Self) -> Option<&Arc<Writer>>,
+    ) {
         for _ in 0..most {
-            let Some(writer) = self.writer_queue.first().filter(|_| is_due(self)).cloned() else {
+            let Some(writer) = next(self).cloned() else {
                 return;
             };
             let before = self.totals;
@@ -165,12 +210,14 @@ impl GroupStore {
         group.families.share();
         self.dirty.mark_group(group);
         let hasher = self.hashes.group(key);
+        self.writer_queue.unrank(group);
         let writers = group.writers.get_or_insert_default();
         self.totals.subtract_writers(writers);
         change(self, writers, &hasher, &group.key);
         self.totals.add_writers(writers);
         // An empty list is not persisted, and a restored group must be equal.
         group.writers.take_if(|it| it.list.is_empty() && it.forgotten_until.is_none());
+        self.writer_queue.rank(group);
         self.groups.put(shared);
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::group::model::{
-    GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, WriterId, millis,
+    BatchFormat, GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, WriterId, millis,
 };
 use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
@@ -70,15 +70,32 @@ pub(crate) struct Source {
     /// For [`Rule::Cumulative`]: a position in [`Sources::writers`].
     pub(crate) writer: u32,
     /// For that rule and [`Rule::Latest`]: a stable hash of the writer, and of the type, name and labels
-    /// that the series has there. 0 for a value that is not a writer's total.
+    /// that the series has there. 0 for a value that is not a writer's total, except that an OTLP
+    /// gauge has its [`GaugeOrigin`](crate::group::GaugeOrigin).
     pub(crate) stream: u64,
     /// The number of OTLP points that the value stands for.
     pub(crate) points: u32,
+    /// The bits of the client's created time in seconds, which sort like the time; 0 without one.
+    pub(crate) created: u64,
+    /// The writer and the stream without the attributes that collectors add; the stream is 0 without those.
+    pub(crate) stable: (u32, u64),
+}
+
+impl Source {
+    /// Its writer and stream in this format, and those of format 5 if they differ.
+    pub(crate) fn identities(self, format: BatchFormat) -> ((u32, u64), Option<(u32, u64)>) {
+        let exact = (self.writer, self.stream);
+        if format >= BatchFormat::V6 && self.stable.1 != 0 {
+            (self.stable, Some(exact))
+        } else {
+            (exact, None)
+        }
+    }
 }
 
 impl Default for Source {
     fn default() -> Source {
-        Source { writer: 0, stream: 0, points: 1 }
+        Source { writer: 0, stream: 0, points: 1, created: 0, stable: (0, 0) }
     }
 }
 
@@ -94,11 +111,23 @@ pub(crate) struct WriterLimits {
 impl Sources {
     /// Estimates the bytes in a log entry.
     pub(super) fn encoded_len(&self) -> usize {
-        size_of_val(&*self.writers) + size_of_val(&*self.series) + size_of::<WriterLimits>()
+        let [created, stable] = self.with_optional_fields();
+        16 * (1 + self.writers.len() + self.series.len()) + 8 * created.len() + 12 * stable.len()
+    }
+
+    /// The series up to the last with a created time, and up to the last with a stable identity.
+    fn with_optional_fields(&self) -> [impl ExactSizeIterator<Item = &Source> + Clone; 2] {
+        let all = || self.series.iter();
+        [all().rposition(|it| it.created != 0), all().rposition(|it| it.stable.1 != 0)]
+            .map(|last| all().take(last.map_or(0, |it| it + 1)))
     }
 
     pub(super) fn to_pb(&self) -> v1::Sources {
+        let [created, stable] = self.with_optional_fields();
         v1::Sources {
+            created: created.map(|it| it.created).collect(),
+            stable_writers: stable.clone().map(|it| it.stable.0).collect(),
+            stable_streams: stable.map(|it| it.stable.1).collect(),
             writer_starts: self.writers.iter().map(|it| it.started.0).collect(),
             writer_hashes: self.writers.iter().map(|it| it.hash).collect(),
             writers: self.series.iter().map(|it| it.writer).collect(),
@@ -113,11 +142,19 @@ impl Sources {
     pub(super) fn from_pb(pb: v1::Sources) -> Sources {
         let writers = pb.writer_starts.into_iter().map(UnixNanos).zip(pb.writer_hashes);
         let series = pb.writers.into_iter().zip(pb.streams).zip(pb.points);
+        let mut created = pb.created.into_iter();
+        let mut stable = pb.stable_writers.into_iter().zip(pb.stable_streams);
         let retention = Duration::from_millis(pb.retention_ms);
         Sources {
             writers: writers.map(|(started, hash)| WriterId { started, hash }).collect(),
             series: series
-                .map(|((writer, stream), points)| Source { writer, stream, points })
+                .map(|((writer, stream), points)| Source {
+                    writer,
+                    stream,
+                    points,
+                    created: created.next().unwrap_or_default(),
+                    stable: stable.next().unwrap_or_default(),
+                })
                 .collect(),
             is_export: pb.is_export,
             limits: WriterLimits { retention, baselines: pb.baselines_max },

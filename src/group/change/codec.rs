@@ -159,8 +159,9 @@ pub(crate) fn encode_mutation(format: BatchFormat, mutation: &Mutation) -> v1::M
         Change::Delete { key } => Encoded::Delete(v1::Delete { key: Some(encode_key(key)) }),
         Change::Wipe => Encoded::Wipe(v1::Wipe {}),
         Change::DeleteSelected(selection) => Encoded::DeleteSelected(selection.to_pb()),
-        Change::Expire { until, most } => {
-            Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most })
+        Change::Expire { until, most } | Change::EvictWriters { until, most } => {
+            let evicts_writers = matches!(mutation.change, Change::EvictWriters { .. });
+            Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most, evicts_writers })
         }
         Change::DeleteGroups(deletion) => Encoded::DeleteGroups(deletion.to_pb()),
         Change::JobLimits(limits) => Encoded::JobLimits(limits.to_pb()),
@@ -254,7 +255,7 @@ fn encode_addition(addition: &Addition) -> v1::Addition {
         rules: rules.iter().map(|rule| rule.number()).collect(),
         family_series_max: limits.family_series,
         buckets_max: limits.buckets,
-        sources: sources.as_ref().map(Sources::to_pb),
+        sources: sources.as_ref().map(|it| it.to_pb().into()),
     }
 }
 
@@ -273,7 +274,7 @@ fn decode_addition(addition: v1::Addition) -> Result<Addition, DecodeError> {
     }
     let limits =
         AddLimits { family_series: addition.family_series_max, buckets: addition.buckets_max };
-    let sources = addition.sources.map(Sources::from_pb);
+    let sources = addition.sources.map(|it| Sources::from_pb(*it));
     let mixed_types = MixedTypes::default();
     Ok(Addition { key, mode, families, rules, limits, schedule, sources, age_ms, mixed_types })
 }
@@ -349,7 +350,10 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
             let v1::Scheduled { ttl_ms, ttl_by_rule_ms, expect_every_ms, .. } = scheduled;
             decode_change(push)?.scheduled(decode_schedule(ttl_ms, ttl_by_rule_ms, expect_every_ms))
         }
-        Encoded::Expire(v1::Expire { until_nanos, most }) => {
+        Encoded::Expire(v1::Expire { until_nanos, most, evicts_writers: true }) => {
+            Change::EvictWriters { until: UnixNanos(until_nanos), most }
+        }
+        Encoded::Expire(v1::Expire { until_nanos, most, .. }) => {
             Change::Expire { until: UnixNanos(until_nanos), most }
         }
         Encoded::DeleteSelected(selection) => Change::DeleteSelected(

@@ -1,7 +1,7 @@
 //! Decides which log format a change needs, and what it can do without in an older one.
 
 use super::{Addition, Change, PushKind};
-use crate::group::model::BatchFormat::{self, V1, V3, V4, V5};
+use crate::group::model::BatchFormat::{self, V1, V3, V4, V5, V6};
 use crate::group::model::{Rule, Schedule};
 
 impl Addition {
@@ -24,6 +24,7 @@ impl Change {
             Change::Push(push) if push.kind.is_import() => V4,
             Change::Addition(addition) => addition.format(),
             Change::DeleteGroups(_) | Change::JobLimits(_) | Change::AnnounceHashKey(_) => V4,
+            Change::EvictWriters { .. } => V6,
             Change::Upgrade => BatchFormat::NEWEST,
             _ if self.is_bulk() || self.schedule().is_some() => V3,
             _ => V1,

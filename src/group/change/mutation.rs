@@ -37,6 +37,11 @@ pub(crate) enum Change {
         until: UnixNanos,
         most: u32,
     },
+    /// Frees memory: forgets about `most` baselines, but stops at a writer that has pushed after `until`.
+    EvictWriters {
+        until: UnixNanos,
+        most: u32,
+    },
     /// As the last mutation of a batch, limits the jobs of the others. It is no request, and has no outcome.
     JobLimits(Arc<JobLimits>),
     /// Changes no group but requires the newest format, which ends the time in which a rollback
@@ -138,7 +143,7 @@ impl Change {
 
     /// Whether the change is an expiry or a deletion by selector, which can affect many groups.
     pub(crate) fn is_bulk(&self) -> bool {
-        self.has_selectors() || matches!(self, Change::Expire { .. })
+        self.has_selectors() || matches!(self, Change::Expire { .. } | Change::EvictWriters { .. })
     }
 
     /// Like [`Mutation::encoded_len`], without the request id.
@@ -161,7 +166,9 @@ impl Change {
             Change::JobLimits(limits) => limits.to_pb().encoded_len(),
             Change::DeleteSelected(selection) => selection.to_pb().encoded_len(),
             Change::DeleteGroups(deletion) => deletion.to_pb().encoded_len(),
-            Change::Expire { .. } | Change::AnnounceHashKey(_) => FIELD,
+            Change::Expire { .. } | Change::EvictWriters { .. } | Change::AnnounceHashKey(_) => {
+                FIELD
+            }
         }
     }
 }

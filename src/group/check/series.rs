@@ -1,12 +1,16 @@
 //! Applies the rule of one pushed series: computes its new value and note, and its writer's baseline.
 
+use std::cmp::Ordering::{Equal, Less};
+use std::collections::BTreeSet;
+
 use super::plan::Delta;
 use super::pushed::Row;
 use super::{MergeSettings, Room};
 use crate::group::change::{AddMode, Addition, Source};
 use crate::group::combine::{self, CombineError, Progress, Upkeep};
 use crate::group::model::{
-    Baseline, BatchFormat, Group, Note, RemarkKind, Remarks, Rule, ShapeRef, TimedSeries, Writer,
+    Baseline, BatchFormat, GaugeOrigin, Group, Note, RemarkKind, Remarks, Rule, ShapeRef,
+    TimedSeries, Writer,
 };
 use crate::pb::client::MetricType;
 
@@ -16,8 +20,10 @@ const EXPORT_NATIVE_BUCKETS: usize = 320;
 
 const LATE: &str = "is below what its writer pushed before, so nothing was added; unless the request is \
                     just late, give each process its own writer id, and do not reset its metrics";
+const OLDER: &str = "has an older created time than its writer pushed before, so nothing was added; \
+                     unless the request is just late, keep one registry, or push to /add";
 const FORGOTTEN: &str = "was not counted, and only sets its baseline: its writer may have been counted \
-                         and forgotten (--add.writer-retention, --limits.writer-series), or before an \
+                         and forgotten (--add.writer-retention, --limits.writer-series, lack of memory), or before an \
                          import or a switch to --otlp.cumulative=sum; later increases count";
 const UNRELATED: &str = "was not counted, and only sets its baseline: its buckets do not continue those \
                          that its writer pushed before; later increases count";
@@ -29,6 +35,9 @@ const RESTARTED: &str =
     "restarts from zero, because the pushed value cannot be added to the stored one";
 const IS_TOTAL: &str = "would overwrite an added total; push increments (delta temporality), have a \
                         cumulative counter summed (/sum, --otlp.cumulative=sum), or delete the metric";
+const OTHER_HOST: &str = "is a gauge, and has replaced the value of another host or process; to keep \
+                          both, add an attribute that tells them apart to --otlp.group-by";
+const HAS_MOVES: &str = "each writer has its moves";
 
 /// What an addition does beside storing families.
 #[derive(Debug, Default)]
@@ -45,6 +54,10 @@ pub(crate) struct Moves {
     pub(crate) baselines: Vec<Baseline>,
     /// Whether any of their values was not counted.
     pub(crate) has_gap: bool,
+    /// The streams whose baselines have moved to the writer's stable identity.
+    pub(crate) dropped: BTreeSet<u64>,
+    /// For a new writer: [`Writer::may_be_forgotten`].
+    pub(crate) may_be_forgotten: bool,
 }
 
 /// A writer of the addition, as its group knows it.
@@ -145,11 +158,18 @@ impl<'s> Combiner<'s> {
         stored: Option<TimedSeries<'_>>,
         out: &mut Vec<u8>,
     ) -> Result<(), CombineError> {
-        let Source { writer, stream, points } = row.source;
-        let known = *self.writers.get(writer as usize).ok_or_else(CombineError::malformed)?;
-        let old = known.stored.and_then(|it| it.baseline(stream));
+        let Source { points, created, .. } = row.source;
+        let ((writer, stream), former) = row.source.identities(self.settings.format);
+        let mut known = *self.writers.get(writer as usize).ok_or_else(CombineError::malformed)?;
+        let own = known.stored.and_then(|it| it.baseline(stream));
+        let inherited = former.and_then(|former| self.inherit(&mut known, former));
+        let old = own.into_iter().chain(inherited).map(Baseline::parts);
+        let old = old.reduce(|a, b| if combine::is_behind(a.1, b.1) { b } else { a });
+        let (old_created, before) = (old.map_or(0, |it| it.0), old.map(|it| it.1));
+        let created = if self.settings.format >= BatchFormat::V6 { created } else { 0 };
+        // Only two known created times tell counters apart.
+        let age = if created.min(old_created) == 0 { Equal } else { created.cmp(&old_created) };
         let new = combine::baseline(shape.kind, row.value)?;
-        let before = old.map(|it| &*it.value);
         // A known writer may have stored this value itself, without `--otlp.cumulative=sum`.
         let may_have_replaced = known.stored.is_some()
             && stored.is_some_and(|it| matches!(Note::split(it.value).0, Note::Replaced(Some(_))));
@@ -165,13 +185,15 @@ impl<'s> Combiner<'s> {
 
         let mut increase = std::mem::take(&mut self.increase);
         increase.clear();
-        let since = if is_doubtful { Some(new) } else { before };
+        let since =
+            if is_doubtful || age == Less { Some(new) } else { before.filter(|_| age == Equal) };
         let progress = combine::increase(shape.kind, since, row.value, &mut increase)?;
         self.write(shape, Row { value: &increase, rule: Rule::Sum, ..row }, stored, out)?;
         self.increase = increase;
 
         let (is_moved, remark) = match progress {
             _ if is_doubtful => (true, Some((RemarkKind::Uncounted, FORGOTTEN))),
+            _ if age == Less => (false, Some((RemarkKind::Late, OLDER))),
             Progress::Unrelated => (true, Some((RemarkKind::Uncounted, UNRELATED))),
             Progress::Ahead => (true, None),
             Progress::Equal => (false, None),
@@ -180,20 +202,34 @@ impl<'s> Combiner<'s> {
         if let Some((kind, what)) = remark {
             self.effects.remarks.add(kind, points, shape.name, what);
         }
-        let known = self.writers.get_mut(writer as usize).expect("it was found above");
-        if is_moved {
-            known.baselines += u64::from(old.is_none());
-            let new = Baseline { stream, value: new.into() };
-            let Effects { moves, writer_bytes, .. } = &mut self.effects;
+        let Effects { moves, writer_bytes, .. } = &mut self.effects;
+        if let Some(((at, _), inherited)) = former.zip(inherited) {
+            moves.get_mut(at as usize).expect(HAS_MOVES).dropped.insert(inherited.stream);
+        }
+        let current = self.writers.get_mut(writer as usize).expect("it was found above");
+        if is_moved || inherited.is_some() || created > old_created {
+            current.baselines += u64::from(own.is_none());
+            let value = before.filter(|_| !is_moved).unwrap_or(new);
+            let new = Baseline::new(stream, created.max(old_created), value);
             writer_bytes.added += new.state_bytes();
-            writer_bytes.removed += old.map_or(0, Baseline::state_bytes);
-            let moves = moves.get_mut(writer as usize).expect("each writer has its moves");
+            writer_bytes.removed +=
+                own.into_iter().chain(inherited).map(Baseline::state_bytes).sum::<u64>();
+            let moves = moves.get_mut(writer as usize).expect(HAS_MOVES);
             moves.has_gap |= matches!(remark, Some((RemarkKind::Uncounted, _)));
+            moves.may_be_forgotten |= known.may_be_forgotten;
             moves.baselines.push(new);
         } else {
-            known.repeated = known.stored.filter(|it| it.has_gap).map(|_| shape.name);
+            current.repeated = known.stored.filter(|it| it.has_gap).map(|_| shape.name);
         }
         Ok(())
+    }
+
+    /// Lets a writer continue what it has stored under its identity of format 5. Returns that baseline.
+    fn inherit(&self, known: &mut Known<'s>, (writer, stream): (u32, u64)) -> Option<&'s Baseline> {
+        let former = self.writers.get(writer as usize)?.stored?;
+        known.may_be_forgotten =
+            known.stored.get_or_insert(former).may_be_forgotten || former.may_be_forgotten;
+        former.baseline(stream)
     }
 
     /// Writes the note and the value that result from any rule but [`Rule::Cumulative`].
@@ -204,7 +240,7 @@ impl<'s> Combiner<'s> {
         stored: Option<TimedSeries<'_>>,
         out: &mut Vec<u8>,
     ) -> Result<(), CombineError> {
-        let MergeSettings { context, renewed_at, expired_before, .. } = self.settings;
+        let MergeSettings { format, context, renewed_at, expired_before, .. } = self.settings;
         let (note, value) = stored.map(|it| Note::split(it.value)).unzip();
         if rule == Rule::Latest && stored.is_some_and(|it| self.loses_total(kind, it.value, pushed))
         {
@@ -227,16 +263,30 @@ impl<'s> Combiner<'s> {
             &mut self.value,
         )?;
         self.require_room(value, &self.value)?;
+        let ((_, stream), _) = source.identities(*format);
+        let old_stream = if let Some(Note::Replaced(old)) = note { old } else { None };
         let new_note = match rule {
             Rule::Sum | Rule::Min | Rule::Max => Note::Added(&upkeep.idle),
-            _ if kind == MetricType::Gauge => Note::Unknown,
-            _ => Note::Replaced(Some(source.stream).filter(|stream| *stream != 0)),
+            _ if kind == MetricType::Gauge && (stream == 0 || *format < BatchFormat::V6) => {
+                Note::Unknown
+            }
+            _ if kind == MetricType::Gauge => {
+                Note::Replaced(Some(GaugeOrigin(stream).after(old_stream)))
+            }
+            _ => Note::Replaced(Some(stream).filter(|stream| *stream != 0)),
         };
         match (note, new_note) {
             (Some(_), _) if origin == combine::Origin::New => {
                 self.effects.remarks.add(RemarkKind::Other, 1, name, RESTARTED);
             }
-            (Some(Note::Replaced(Some(old))), Note::Replaced(Some(new))) if old != new => {
+            (Some(Note::Replaced(Some(old))), Note::Replaced(_))
+                if kind == MetricType::Gauge && GaugeOrigin(stream).competes_with(old) =>
+            {
+                self.effects.remarks.add(RemarkKind::Other, 1, name, OTHER_HOST);
+            }
+            (Some(Note::Replaced(Some(old))), Note::Replaced(Some(new)))
+                if kind != MetricType::Gauge && old != new && old != source.stream =>
+            {
                 self.effects.remarks.add(RemarkKind::Overwritten, source.points, name, OVERWRITTEN);
             }
             _ => {}
@@ -275,6 +325,8 @@ impl<'s> Combiner<'s> {
         for (known, moves) in self.writers.iter().zip(&self.effects.moves) {
             if !moves.baselines.is_empty() {
                 self.effects.writer_bytes.added += known.stored.map_or(self.writer_bytes, |_| 0);
+            } else if known.stored.is_some() && moves.dropped.len() as u64 == known.baselines {
+                self.effects.writer_bytes.removed += self.writer_bytes;
             } else if let Some(name) = known.repeated {
                 self.effects.remarks.add(RemarkKind::Uncounted, 0, name, RETRIED);
             }

@@ -64,8 +64,13 @@ pub(crate) fn increase(
 
 /// Whether the number or the count in the value `a` is below that in `b`.
 pub(crate) fn is_below(kind: MetricType, a: &[u8], b: &[u8]) -> bool {
-    let [a, b] = [a, b].map(|value| last_field(value, value_field(kind)).map(count));
-    a.zip(b).is_some_and(|(a, b)| is_less(a, b))
+    let [a, b] = [a, b].map(|value| last_field(value, value_field(kind)));
+    a.zip(b).is_some_and(|(a, b)| is_behind(a, b))
+}
+
+/// Whether the baseline `a` is below `b`.
+pub(crate) fn is_behind(a: &[u8], b: &[u8]) -> bool {
+    is_less(count(a), count(b))
 }
 
 /// The bits of the sum of a summary or histogram.

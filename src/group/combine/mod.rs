@@ -20,7 +20,7 @@ use crate::group::model::Rule;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-pub(crate) use cumulative::{Progress, baseline, increase, is_below};
+pub(crate) use cumulative::{Progress, baseline, increase, is_behind, is_below};
 pub(crate) use error::CombineError;
 pub(crate) use fields::Origin;
 use fields::{copy_except, last_field, put_bytes, put_message, put_time};
@@ -135,6 +135,16 @@ fn combine_messages(
              it, or use clearmode=\"replace\"",
         )),
     }
+}
+
+/// The created time of a value, in Unix seconds.
+pub(crate) fn created_time(kind: MetricType, value: &[u8]) -> Option<f64> {
+    let time = last_field(last_field(value, value_field(kind))?, created_field(kind)?)?;
+    let time: prost_types::Timestamp = prost::Message::decode(time).ok()?;
+    Some(
+        std::time::Duration::new(time.seconds.try_into().ok()?, time.nanos.try_into().ok()?)
+            .as_secs_f64(),
+    )
 }
 
 /// The number of the field `created_timestamp` in a message of this type.

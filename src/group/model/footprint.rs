@@ -26,8 +26,9 @@ pub(super) const ITEM_COPIES: u64 = 12;
 /// The memory of a state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Footprint {
-    /// The groups with their indexes.
+    /// The groups with their indexes, and the part of it that is cumulative writers.
     pub(crate) groups: u64,
+    pub(crate) writers: u64,
     /// The deduplication window, and the part of it that is the results of unusual requests.
     pub(crate) window: u64,
     pub(crate) window_results: u64,

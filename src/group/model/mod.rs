@@ -32,7 +32,7 @@ pub use key::GroupingKey;
 pub(crate) use key::{INSTANCE, JOB};
 pub(crate) use metric_type::{Kinds, SUFFIXES, decode_kind, kind_number, suffix_collision};
 pub(crate) use mixed_types::{MixedTypes, matches_pieces};
-pub(crate) use note::{IdleBound, Note};
+pub(crate) use note::{GaugeOrigin, IdleBound, Note};
 pub use packed::PackedFamilies;
 pub(crate) use packed::{Delimited, FamilyRef, Packer, ShapeRef, unpack_series};
 pub(crate) use rejection::{

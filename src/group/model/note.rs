@@ -15,11 +15,11 @@ pub(crate) type IdleBound = [[u8; 8]; 2];
 /// How a series got its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Note<'a> {
-    /// From an ordinary push, an import or an older format. Replaced gauges have no note either.
+    /// From an ordinary push, an import or an older format. Only OTLP gives replaced gauges a note.
     Unknown,
     /// It is a total. A histogram lists its idle bounds, ascending.
     Added(&'a [IdleBound]),
-    /// It was stored as pushed; by this stream, if it is a writer's own total.
+    /// It was stored as pushed; by this stream, if it is a writer's own total. A gauge has its origin.
     Replaced(Option<u64>),
 }
 
@@ -48,5 +48,34 @@ impl<'a> Note<'a> {
         };
         out.push(key);
         put_delimited(out, note);
+    }
+}
+
+/// Who has set an OTLP gauge: three hashes of 21 bits, for the place where it runs, for the process, and
+/// for the process before that. Successive runs in one place are meant to replace each other's value.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct GaugeOrigin(pub(crate) u64);
+
+impl GaugeOrigin {
+    const MASK: u64 = (1 << 21) - 1;
+
+    pub(crate) fn new(place: u64, process: u64) -> GaugeOrigin {
+        GaugeOrigin(place << 42 | (process & Self::MASK).max(1) << 21)
+    }
+
+    fn parts(bits: u64) -> [u64; 3] {
+        [42, 21, 0].map(|shift| bits >> shift & Self::MASK)
+    }
+
+    /// The note of the gauge, given its `stored` one.
+    pub(crate) fn after(self, stored: Option<u64>) -> u64 {
+        let [[_, own, _], [_, last, before]] = [self.0, stored.unwrap_or(0)].map(Self::parts);
+        self.0 | if own == last { before } else { last }
+    }
+
+    /// Whether the stored value is from another place, or from a process that runs at the same time.
+    pub(crate) fn competes_with(self, stored: u64) -> bool {
+        let [[here, own, _], [there, last, before]] = [self.0, stored].map(Self::parts);
+        own != last && (here != there || own == before)
     }
 }

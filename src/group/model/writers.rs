@@ -1,5 +1,6 @@
 //! The cumulative writers of one group, with their share of the state's size and digest.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Baseline, Digest, GroupHasher, Writer, WriterId};
@@ -37,9 +38,9 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    /// Their memory. A writer also has entries in two lists and in the state database.
+    /// Their memory. A writer also has entries in three lists and in the state database.
     pub(crate) fn memory(&self) -> u64 {
-        self.list.len() as u64 * 200 + self.baselines * 36 + self.value_bytes
+        self.list.len() as u64 * 216 + self.baselines * 36 + self.value_bytes
     }
 
     /// Whether an unknown writer may have been counted before.
@@ -86,6 +87,20 @@ impl Writers {
         let writer = Arc::new(writer);
         self.list.insert(Arc::clone(&writer));
         writer
+    }
+
+    /// Removes the baselines of these streams from a writer that was [taken](Self::take).
+    pub(crate) fn drop_baselines(
+        &mut self,
+        hasher: &GroupHasher,
+        writer: &mut Writer,
+        streams: &BTreeSet<u64>,
+    ) {
+        let (hasher, mut kept) = (hasher.writer(writer.id), writer.take_baselines());
+        for old in kept.extract_if(.., |it| streams.contains(&it.stream)) {
+            self.subtract(&old, hasher.baseline(&old));
+        }
+        writer.set_baselines(kept, |_| {});
     }
 
     /// Removes a writer with its baselines.

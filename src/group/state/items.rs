@@ -49,8 +49,9 @@ pub(crate) struct Totals {
     pub(crate) recent_indexes: u64,
     pub(crate) series: u64,
     pub(crate) state_bytes: u64,
-    /// The memory of the families and the writers.
+    /// The memory of the families, and that of the writers.
     pub(crate) memory: u64,
+    pub(crate) writer_memory: u64,
     pub(crate) digest: Digest,
 }
 
@@ -72,6 +73,7 @@ impl Totals {
             series: 0,
             state_bytes: 0,
             memory: 0,
+            writer_memory: 0,
             digest: Digest::default(),
         }
     }
@@ -85,7 +87,7 @@ impl Totals {
         self.writers += writers.list.len() as u64;
         self.baselines += writers.baselines;
         self.state_bytes += writers.state_bytes;
-        self.memory += writers.memory();
+        self.writer_memory += writers.memory();
         self.digest = self.digest.plus(writers.digest);
     }
 
@@ -93,7 +95,7 @@ impl Totals {
         self.writers -= writers.list.len() as u64;
         self.baselines -= writers.baselines;
         self.state_bytes -= writers.state_bytes;
-        self.memory -= writers.memory();
+        self.writer_memory -= writers.memory();
         self.digest = self.digest.minus(writers.digest);
     }
 

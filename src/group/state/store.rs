@@ -87,10 +87,12 @@ impl GroupStore {
 
     /// Estimates the memory of the state, without its caches.
     pub(crate) fn footprint(&self) -> Footprint {
-        let Totals { memory, groups, family_items, .. } = self.totals;
+        let Totals { memory, writer_memory, groups, family_items, .. } = self.totals;
         let jobs = (self.jobs.len() * size_of::<JobUsage>()) as u64;
         Footprint {
+            writers: writer_memory,
             groups: memory
+                + writer_memory
                 + jobs
                 + self.group_memory.bytes
                 + self.shapes.memory

@@ -1,6 +1,6 @@
 //! Orders the cumulative writers of all groups by their last push, and encodes them as items.
 
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use prost::encoding::{WireType, encode_key};
 use super::group_items::item_key;
 use super::groups::GroupMemory;
 use crate::exposition::wire::{Fields, put_delimited};
-use crate::group::model::{Baseline, GroupingKey, Writer, WriterId};
+use crate::group::model::{Baseline, Group, GroupingKey, Writer, WriterId};
 use crate::pb::internal::v1;
 use crate::time::clock::UnixNanos;
 
@@ -22,6 +22,9 @@ const VALUES: u32 = 5;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WriterQueue {
     all: BTreeSet<Idle>,
+    by_group: BTreeSet<Idle<true>>,
+    /// The longest idle writer of each group, by the number of that group's baselines.
+    largest: BTreeSet<(Reverse<u64>, Idle)>,
     /// By [`Writer::work`].
     large: BTreeSet<(u64, Idle)>,
 }
@@ -32,15 +35,41 @@ impl WriterQueue {
         if work >> 10 >= GroupMemory::LARGE_WRITE_KIB_MIN.into() {
             self.large.insert((work, Idle(Arc::clone(&writer))));
         }
+        self.by_group.insert(Idle(Arc::clone(&writer)));
         self.all.insert(Idle(writer));
     }
 
     pub(crate) fn remove(&mut self, writer: &Arc<Writer>) {
         let idle = Idle(Arc::clone(writer));
+        self.by_group.remove(&Idle(Arc::clone(writer)));
         self.all.remove(&idle);
         if !self.large.is_empty() {
             self.large.remove(&(writer.work(&[]), idle));
         }
+    }
+
+    /// Must follow each change to the writers of a group.
+    pub(crate) fn rank(&mut self, group: &Group) {
+        self.largest.extend(self.rank_of(group));
+    }
+
+    /// Must precede each such change.
+    pub(crate) fn unrank(&mut self, group: &Group) {
+        if let Some(rank) = self.rank_of(group) {
+            self.largest.remove(&rank);
+        }
+    }
+
+    fn rank_of(&self, group: &Group) -> Option<(Reverse<u64>, Idle)> {
+        let mut start = Writer::new(Arc::clone(&group.key), group.writers().next()?.id, false);
+        start.pushed_at = UnixNanos(i64::MIN);
+        let Idle(oldest) = self.by_group.range(Idle(start.into())..).next()?;
+        Some((Reverse(group.writers.as_ref()?.baselines), Idle(Arc::clone(oldest))))
+    }
+
+    /// The longest idle writer of the group with the most baselines.
+    pub(crate) fn first_of_largest(&self) -> Option<&Arc<Writer>> {
+        self.largest.first().map(|(_, it)| &it.0)
     }
 
     pub(crate) fn first(&self) -> Option<&Arc<Writer>> {
@@ -56,29 +85,32 @@ impl WriterQueue {
     }
 }
 
-/// A writer, ordered by the time of its last push.
+/// A writer, ordered by the time of its last push, but first by its group if `BY_GROUP`.
 #[derive(Debug, Clone)]
-struct Idle(Arc<Writer>);
+struct Idle<const BY_GROUP: bool = false>(Arc<Writer>);
 
-impl Ord for Idle {
-    fn cmp(&self, Idle(other): &Idle) -> Ordering {
+impl<const BY_GROUP: bool> Ord for Idle<BY_GROUP> {
+    fn cmp(&self, Idle(other): &Self) -> Ordering {
+        if BY_GROUP && !Arc::ptr_eq(&self.0.key, &other.key) && self.0.key != other.key {
+            return self.0.key.cmp(&other.key);
+        }
         (self.0.pushed_at, self.0.id, &self.0.key).cmp(&(other.pushed_at, other.id, &other.key))
     }
 }
 
-impl PartialOrd for Idle {
-    fn partial_cmp(&self, other: &Idle) -> Option<Ordering> {
+impl<const BY_GROUP: bool> PartialOrd for Idle<BY_GROUP> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Idle {
-    fn eq(&self, other: &Idle) -> bool {
+impl<const BY_GROUP: bool> PartialEq for Idle<BY_GROUP> {
+    fn eq(&self, other: &Self) -> bool {
         self.cmp(other).is_eq()
     }
 }
 
-impl Eq for Idle {}
+impl<const BY_GROUP: bool> Eq for Idle<BY_GROUP> {}
 
 pub(super) fn writer_key(key: &GroupingKey, id: WriterId) -> Vec<u8> {
     item_key(WRITER, key, id.to_bytes().as_flattened())

@@ -9,6 +9,7 @@ mod formats;
 mod generate;
 mod job_limits;
 mod large_families;
+mod mixed_types;
 mod model;
 mod model_merge;
 mod packed;
@@ -222,6 +223,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
     for writer in &writers {
         writer_queue.insert(Arc::clone(writer));
     }
+    view.groups().for_each(|group| writer_queue.rank(group));
     assert_eq!(store.writer_queue, writer_queue);
     assert_eq!(
         (view.totals.writers, view.totals.baselines),
@@ -237,6 +239,10 @@ pub(crate) fn assert_index(store: &GroupStore) {
     assert_eq!(view.state_bytes(), bytes);
     assert_eq!(view.group_count(), store.groups.len() as u64);
     assert_eq!(store.families.list().iter().map(|f| f.members.len()).sum::<usize>(), families);
+    assert_names(store);
+}
+
+fn assert_names(store: &GroupStore) {
     for entry in store.families.list().iter() {
         assert!(
             entry.members.len() > 0

@@ -59,7 +59,7 @@ pub(crate) struct Model {
 
 impl Model {
     pub(crate) fn apply(&mut self, batch: &Batch) -> Vec<Outcome> {
-        self.has_format_5 |= batch.terms.format == BatchFormat::V5;
+        self.has_format_5 |= batch.terms.format >= BatchFormat::V5;
         let batch = &mut batch.clone();
         if self.has_format_5 {
             batch.terms.format = BatchFormat::V5;
@@ -104,7 +104,10 @@ impl Model {
                 });
             }
             Change::Push(import) if import.kind.is_import() => return self.import(batch, import),
-            Change::Upgrade | Change::AnnounceHashKey(_) | Change::JobLimits(_) => {}
+            Change::Upgrade
+            | Change::EvictWriters { .. }
+            | Change::AnnounceHashKey(_)
+            | Change::JobLimits(_) => {}
             Change::Wipe => self.groups.clear(),
             Change::Delete { key } => drop(self.groups.remove(key)),
             Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),

@@ -92,6 +92,47 @@ fn a_counter_grows_by_the_increase_of_each_writer() {
 }
 
 #[test]
+fn only_a_newer_created_time_starts_a_new_baseline() {
+    use BatchFormat::{V5, V6};
+    let mut fixture = Fixture::new();
+    for (format, created, value, expected) in [
+        (V5, 1, 3, "c 3"),
+        (V5, 2, 3, "c 3"),
+        (V6, 5, 3, "c 3"),
+        (V6, 6, 1, "c 4"),
+        (V6, 6, 1, "c 4"),
+        (V6, 5, 9, "c 4 (Late 1)"),
+        (V6, 0, 2, "c 5"),
+        (V6, 7, 2, "c 7"),
+    ] {
+        let mut addition = from_writer(&post("j", &counter(value)), Rule::Cumulative, 1, false);
+        (fixture.format, addition.sources.as_mut().unwrap().series[0].created) = (format, created);
+        assert_eq!(fixture.step(Change::Addition(addition.into())), expected);
+    }
+}
+
+#[test]
+fn the_group_with_the_most_baselines_loses_them_first() {
+    let limits = WriterLimits { baselines: 4, ..WriterLimits::default() };
+    let push = |path, writer| sum_within(path, writer, &counter(1), limits);
+    let mut fixture =
+        Fixture::with([push("quiet", 0)].into_iter().chain((1..6).map(|it| push("busy", it))));
+    let mut left_after = |seconds: i64, most| {
+        fixture.step(Change::EvictWriters { until: UnixNanos(seconds * SECOND), most });
+        fixture
+            .store
+            .groups
+            .iter()
+            .flat_map(|it| it.writers())
+            .map(|it| it.id.started.0)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(left_after(3, 9), [3, 4, 5, 0]);
+    assert_eq!(left_after(9, 2), [5, 0]);
+    assert_eq!(left_after(9, 1), [5]);
+}
+
+#[test]
 fn a_rejected_push_moves_no_baseline() {
     let mut fixture = Fixture::with([sum("j", 1, &counter(1)), put("k", "d 1\n")]);
     fixture.assert_rejects(sum("j", 1, &(counter(5) + "# TYPE d counter\nd 1\n")), "is not a");

@@ -1,8 +1,8 @@
 //! Cumulative points: who their writer is, and how the resources of one group share an addition.
 
 use super::*;
-use crate::group::change::Change;
-use crate::group::{AddMode, Addition, Rule};
+use crate::group::change::{Change, Mutation, decode_mutations, encode_mutations};
+use crate::group::{AddMode, Addition, RequestId, Rule};
 
 fn summing() -> Options {
     Options { sum_cumulative: true, ..options() }
@@ -56,11 +56,60 @@ fn the_hashes_of_writers_and_streams_are_fixed() {
     let [summed, replaced] = [summed, replaced].map(|it| it.sources.unwrap());
     assert_eq!(summed.series, replaced.series);
     let writers = summed.writers.iter().map(|it| format!("{}-{:x}", it.started.0, it.hash));
-    let streams = summed.series.iter().map(|it| format!("{:x}", it.stream));
+    let streams = [0, 2, 3, 4].map(|at| format!("{:x}", summed.series[at].stream));
     assert_eq!(
         writers.chain(streams).collect::<Vec<_>>().join(" "),
-        "7-df85959041b2655a 5fb2ef276b7c2a9d 0 a4a0684103c9a18a ef910d4d937a4467 f6e025078d67395c 0"
+        "7-df85959041b2655a 5fb2ef276b7c2a9d a4a0684103c9a18a ef910d4d937a4467 f6e025078d67395c"
     );
+}
+
+/// Exports as this instance on this host, through the log's encoding. Returns the remarks.
+fn export_as(store: &mut Fixture, id: &str, host: &str, metric: Value) -> String {
+    let mut pairs = vec![("service.name", "j"), ("service.instance.id", id), ("host.name", host)];
+    pairs.retain(|(_, value)| !value.is_empty());
+    let change = translated(&[resource(&pairs, &[metric])], &summing()).remove(0).change.unwrap();
+    let encoded =
+        encode_mutations(store.format, [Mutation { id: RequestId([0; 16]), change }].iter());
+    store.apply(decode_mutations(encoded).unwrap().remove(0).change);
+    store.store.report.remarks.iter().flat_map(|it| &it.1).map(|it| &*it.text).collect()
+}
+
+#[test]
+fn a_writer_counts_once_across_the_upgrade_and_changes_by_a_collector() {
+    use BatchFormat::{V5, V6};
+    let mut store = Fixture::new();
+    for (format, id, host, value, expected) in [
+        (V5, "a", "", 1, 1),
+        (V5, "a", "h", 10, 11),
+        (V5, "b", "h", 10, 21),
+        (V6, "a", "h", 12, 23),
+        (V6, "a", "", 13, 24),
+        (V6, "b", "h", 10, 24),
+        (V6, "b", "other", 11, 25),
+        (V6, "", "h", 5, 30),
+        (V6, "", "other", 5, 35),
+    ] {
+        store.format = format;
+        assert_eq!(export_as(&mut store, id, host, total(&[], 7, value)), "");
+        assert!(scrape(&store).concat().ends_with(&format!(" {expected}")), "{expected}");
+    }
+    assert_eq!(store.store.totals.writers, 4);
+}
+
+#[test]
+fn a_gauge_warns_of_other_hosts_and_concurrent_processes_but_not_of_later_runs() {
+    let mut store = Fixture::new();
+    for (id, host, warns) in [
+        ("a", "h", false),
+        ("b", "h", false),
+        ("b", "h", false),
+        ("a", "h", true),
+        ("a", "", false),
+        ("c", "other", true),
+    ] {
+        let remarks = export_as(&mut store, id, host, gauge("g", &[point(&[], 1)]));
+        assert_eq!(remarks.contains("--otlp.group-by"), warns, "{id} {host}");
+    }
 }
 
 #[test]

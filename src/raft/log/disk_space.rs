@@ -130,6 +130,7 @@ impl DiskSpace {
             | Change::Upgrade
             | Change::AnnounceHashKey(_)
             | Change::JobLimits(_)
+            | Change::EvictWriters { .. }
             | Change::Expire { .. } => Ok(None),
         }
     }

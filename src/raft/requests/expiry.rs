@@ -1,4 +1,5 @@
-//! Expires groups through log entries of the leader, so that no replica acts on its own clock.
+//! Expires groups and evicts writers through log entries of the leader, so that no replica acts on its
+//! own clock or memory.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +15,18 @@ use crate::raft::runtime::blocking;
 use crate::time::clock::UnixNanos;
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// In baselines.
+const EVICTED_AT_ONCE: u32 = 4000;
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes the expiry of groups while this replica is the leader.
 pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
     let mut ticks = core.ticks.every(INTERVAL);
     loop {
+        while let Some(change) = eviction(&core)
+            && proposer.propose_internal(change, Instant::now() + PROPOSE_TIMEOUT).await.is_ok()
+            && due(&core).is_none()
+        {}
         let Some(until) = due(&core) else {
             ticks.tick().await;
             continue;
@@ -33,6 +40,23 @@ pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
             ticks.tick().await;
         }
     }
+}
+
+/// The change that frees baselines, if memory is short and they take more than an eighth of it. Writers
+/// that are probably gone go before the alert on memory fires, and the others before pushes are rejected.
+fn eviction(core: &Core) -> Option<Change> {
+    let capacity = matches!(core.current(), Leader::Local(_)).then(|| core.capacity())?;
+    let idle = match capacity.percent() {
+        _ if capacity.state.writers <= capacity.total() / 8 => return None,
+        ..75 => return None,
+        75..90 => Duration::from_hours(24),
+        90.. => Duration::ZERO,
+    };
+    let until = core.time_lower_bound()?.minus(idle);
+    let is_due = || core.machine.with_store(|it| it.evictable_writer(until).is_some());
+    let change = Change::EvictWriters { until, most: EVICTED_AT_ONCE };
+    (core.machine.newest_format()? >= change.format() && blocking::in_place(is_due)?)
+        .then_some(change)
 }
 
 /// Whether any group has expired by `now`.

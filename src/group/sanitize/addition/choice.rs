@@ -1,5 +1,7 @@
 //! Chooses the rule of a pushed series, from the route, its type, its name and its `clearmode`.
 
+use std::collections::BTreeMap;
+
 use super::AddOptions;
 use crate::exposition::alterations::{Alteration, Alterations};
 use crate::exposition::goquote::quote;
@@ -100,8 +102,7 @@ pub(super) fn has_created_times(family: &FamilyRef<'_>, all: &[FamilyRef<'_>]) -
     let ShapeRef { kind, name, help, labels, .. } = family.shape;
     let Some(stem) = name.strip_suffix(b"_created") else { return false };
     let is_owner = |name: &[u8], kinds: &[MetricType]| {
-        let at = all.binary_search_by(|other| other.shape.name.cmp(name)).ok();
-        let owner = at.and_then(|at| all.get(at)).map(|it| it.shape);
+        let owner = find(all, name).map(|it| it.shape);
         owner.filter(|it| kinds.contains(&it.kind)).is_some_and(|owner| match kind {
             // A library gives the gauge the series and the help text of its owner.
             Gauge => {
@@ -117,6 +118,25 @@ pub(super) fn has_created_times(family: &FamilyRef<'_>, all: &[FamilyRef<'_>]) -
     (is_owner(stem, &[Counter, Summary, Histogram])
         || is_owner(&[stem, b"_total"].concat(), &[Counter, Untyped]))
         && family.series().all(is_time)
+}
+
+/// The values of the family's `_created` samples, by their labels.
+pub(super) fn created_times<'a>(
+    owner: ShapeRef<'_>,
+    all: &[FamilyRef<'a>],
+) -> BTreeMap<&'a [u8], f64> {
+    let stem = owner.name.strip_suffix(b"_total").filter(|_| owner.kind == Counter);
+    let family = find(all, &[stem.unwrap_or(owner.name), b"_created"].concat());
+    let family = family.filter(|it| has_created_times(it, all)).into_iter();
+    family
+        .flat_map(|it| {
+            it.series().filter_map(move |(own, value)| Some((own, number(it.shape.kind, value)?)))
+        })
+        .collect()
+}
+
+fn find<'a>(all: &[FamilyRef<'a>], name: &[u8]) -> Option<FamilyRef<'a>> {
+    all.get(all.binary_search_by(|it| it.shape.name.cmp(name)).ok()?).copied()
 }
 
 fn number(kind: MetricType, value: &[u8]) -> Option<f64> {

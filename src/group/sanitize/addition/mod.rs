@@ -6,7 +6,7 @@
 mod choice;
 
 pub(crate) use self::choice::is_run_result;
-use self::choice::{Chooser, asked_rule, has_created_times};
+use self::choice::{Chooser, asked_rule, created_times, has_created_times};
 use super::rules::SeriesError;
 use super::{ParsedPush, PushRules};
 use crate::exposition::alterations::Alterations;
@@ -168,12 +168,18 @@ fn streams(writer: WriterId, list: &[FamilyRef<'_>], rules: &[Option<Rule>]) -> 
     let of_writer = stable_hash(0, writer.to_bytes().as_flattened());
     let mut sources = Vec::with_capacity(rules.len());
     let mut rules = rules.iter();
-    for FamilyRef { shape, .. } in list {
+    for family @ FamilyRef { shape, .. } in list {
+        let mut times = None;
         let of_family = stable_hash(of_writer ^ shape.kind as u64, shape.name);
-        sources.extend(shape.series().zip(&mut rules).filter_map(|(labels, rule)| {
-            let stream =
-                if (*rule)? == Rule::Cumulative { stable_hash(of_family, labels) } else { 0 };
-            Some(Source { stream, ..Source::default() })
+        sources.extend(family.series().zip(&mut rules).filter_map(|((labels, value), rule)| {
+            if (*rule)? != Rule::Cumulative {
+                return Some(Source::default());
+            }
+            let of_sample =
+                || times.get_or_insert_with(|| created_times(*shape, list)).get(labels).copied();
+            let created =
+                combine::created_time(shape.kind, value).or_else(of_sample).map_or(0, f64::to_bits);
+            Some(Source { stream: stable_hash(of_family, labels), created, ..Source::default() })
         }));
     }
     sources

@@ -1,0 +1,171 @@
+//! Groups that disagree on the type of a metric.
+
+use proptest::prelude::*;
+use prost::Message as _;
+
+use super::additions::addition_of;
+use super::persistence::{assert_same, restore};
+use super::writers::from_writer;
+use super::*;
+use crate::group::{AddMode, MixedTypes, Restore, Rule, Subset};
+
+const KINDS: &[&str] = &["untyped", "counter", "gauge", "summary", "histogram"];
+
+fn family(name: &str, kind: &str, series: usize) -> String {
+    let lines = (0..series).map(|n| {
+        let totals = format!("{name}_sum{{n=\"{n}\"}} 3\n{name}_count{{n=\"{n}\"}} 2\n");
+        match kind {
+            "summary" => format!("{name}{{n=\"{n}\",quantile=\"0.5\"}} 1\n{totals}"),
+            "histogram" => format!("{name}_bucket{{n=\"{n}\",le=\"1\"}} 1\n{totals}"),
+            _ => format!("{name}{{n=\"{n}\"}} 1\n"),
+        }
+    });
+    format!("# TYPE {name} {kind}\n{}", lines.collect::<String>())
+}
+
+fn mixing(mut change: Change) -> Change {
+    change.set_mixed_types(MixedTypes::new("*"));
+    change
+}
+
+/// The TYPE lines of a text scrape, and the families of a protobuf scrape with their numbers of metrics.
+fn types(view: &View) -> [String; 2] {
+    let text = text(view);
+    let lines = text.lines().filter_map(|it| it.strip_prefix("# TYPE go_"));
+    let body =
+        view.exposition(&[], Format { encoding: Encoding::ProtoDelimited, ..TEXT }, false).to_vec();
+    let mut rest = &*body;
+    let families = std::iter::from_fn(|| MetricFamily::decode_length_delimited(&mut rest).ok())
+        .filter_map(|it| {
+            let metrics = crate::exposition::wire::encode_metrics(&it.metric);
+            let valid = MetricsIter::new(&metrics).filter_map(|metric| metric.value(it.r#type()));
+            Some(format!("{} {:?} {}", it.name().strip_prefix("go_")?, it.r#type(), valid.count()))
+        });
+    [lines.collect::<Vec<_>>().join(", "), families.collect::<Vec<_>>().join(", ")]
+}
+
+#[test]
+fn a_scrape_declares_only_types_that_hold_for_all_samples() {
+    for (first, name, second, expected) in [
+        ("untyped", "go_x", "counter", ["x counter", "x Counter 2"]),
+        ("gauge", "go_x", "untyped", ["x gauge", "x Gauge 2"]),
+        ("gauge", "go_x", "counter", ["", "x Counter 1, x Gauge 1"]),
+        ("summary", "go_x", "untyped", ["", "x Summary 1, x Untyped 1"]),
+        ("histogram", "go_x_count", "gauge", ["", "x Histogram 1, x_count Gauge 1"]),
+    ] {
+        let mut fixture = Fixture::with([put("a", &family("go_x", first, 1))]);
+        let alone = types(&fixture.store.view());
+        fixture.step(put("b", &family(name, second, 1)));
+        assert_eq!(types(&fixture.store.view()), expected);
+        fixture.step(delete("b"));
+        assert_eq!(types(&fixture.store.view()), alone);
+    }
+}
+
+#[test]
+fn types_mix_only_between_groups_for_matching_names_in_format_6() {
+    for (format, name) in [(BatchFormat::V5, "go_x"), (BatchFormat::V6, "x")] {
+        let mut fixture = Fixture { format, ..Fixture::new() };
+        fixture.step(put("a", &family(name, "summary", 1)));
+        fixture.assert_rejects(put("b", &family(name, "gauge", 1)), "is not a SUMMARY");
+        fixture.assert_rejects(mixing(post("a", &format!("{name}_sum 1\n"))), "collides");
+    }
+}
+
+#[test]
+fn equal_samples_are_rejected_in_either_order() {
+    for (kind, sample) in [
+        ("gauge", "go_x{"),
+        ("summary", "go_x_sum{"),
+        ("summary", "go_x{quantile=\"0.5\","),
+        ("histogram", "go_x_count{"),
+        ("histogram", "go_x_bucket{le=\"+Inf\","),
+    ] {
+        let [a, b] = [
+            put("j/i=1", &family("go_x", kind, 1)),
+            put("j", &format!("{sample}i=\"1\",n=\"0\"}} 1\n")),
+        ];
+        Fixture::with([a.clone()]).assert_rejects(b.clone(), "was collected before");
+        Fixture::with([b]).assert_rejects(a, "was collected before");
+    }
+    let body = family("go_x", "histogram", 1);
+    let mut fixture =
+        Fixture::with([put("j", "go_x_bucket{i=\"1\",le=\"2\",n=\"0\"} 1\n"), put("j/i=1", &body)]);
+    fixture.assert_rejects(put("j/i=1", &body.replace("le=\"1", "le=\"2")), "was collected before");
+}
+
+#[test]
+fn protobuf_shows_a_histogram_that_contradicts_itself_as_samples() {
+    let sound = family("go_x", "histogram", 1);
+    for torn in [sound.replace("} 1", "} 5"), sound.replace("le=\"1", "le=\"+Inf")] {
+        let [_, families] = types(&Fixture::with([put("a", &sound), put("b", &torn)]).store.view());
+        assert!(
+            families.starts_with("x Histogram 1, x_count Untyped 1, x_sum Untyped 1, x_bucket U"),
+            "{families}"
+        );
+    }
+}
+
+fn change() -> impl Strategy<Value = Change> {
+    use prop::sample::select;
+    let paths = select(&["a", "a/i=1", "a/n=0", "b", "b/i=1", "c"][..]);
+    let names = select(&["x", "x", "x_count", "x_bucket", "x_count_sum", "x_d"][..]);
+    (paths, names, select(KINDS), select(&[1, 2, 60][..]), 0..6).prop_map(
+        |(path, name, kind, series, route)| {
+            let body = family(name, kind, if path == "a/n=0" { 1 } else { series });
+            mixing(match route {
+                0 => delete(path),
+                1 => Change::Addition(
+                    addition_of(&post(path, &body), AddMode::Set, &[Rule::Replace]).into(),
+                ),
+                2 => {
+                    Change::Addition(from_writer(&post(path, &body), Rule::Latest, 1, true).into())
+                }
+                3 => put(path, &body),
+                _ => post(path, &body),
+            })
+        },
+    )
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn a_job_does_not_depend_on_what_others_push(changes in prop::collection::vec(change(), 5..25)) {
+        let (mut shared, mut alone, mut subset) = (Fixture::new(), Fixture::new(), Subset::default());
+        let is_own = |group: &&crate::group::Group| group.key().job() == "a";
+        for change in changes {
+            let outcome = shared.apply(change.clone());
+            if change.key().unwrap().job() == "a" {
+                prop_assert_eq!(alone.apply(change), outcome);
+                prop_assert_eq!(&alone.store.report.remarks, &shared.store.report.remarks);
+            } else {
+                alone.apply(Change::Upgrade);
+            }
+            let view = shared.store.view();
+            let indexed = subset.update(&view, |new| Ok::<_, ()>(new.iter().copied().filter(is_own).collect()), |_| true);
+            let masked = view.only(&view.groups().filter(is_own).collect::<Vec<_>>());
+            for filtered in [indexed.unwrap().unwrap(), masked] {
+                for encoding in [Encoding::Text, Encoding::ProtoDelimited] {
+                    let body = |view: &View| view.exposition(&[], Format { encoding, ..TEXT }, false).to_vec();
+                    prop_assert_eq!(body(&filtered), body(&alone.store.view()));
+                }
+            }
+            let lines = samples(&view);
+            let series: std::collections::BTreeSet<_> = lines.iter().map(|it| it.split(' ').next()).collect();
+            prop_assert_eq!(series.len(), lines.len());
+        }
+        parse(&shared.text());
+        assert_same(&shared.store, &restore(shared.store.view().items()).unwrap());
+        let mut older_tool = Restore::new(HASH_KEY);
+        for item in shared.store.view().portable_items(HASH_KEY) {
+            let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
+            older_tool.push(&item.key, &item.value).unwrap();
+        }
+        older_tool.finish().unwrap();
+        let others = shared.store.groups.iter().filter(|it| it.key().job() != "a").cloned().collect();
+        shared.store.remove_in_one_pass(others);
+        prop_assert_eq!(shared.text(), alone.text());
+    }
+}
