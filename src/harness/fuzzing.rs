@@ -12,6 +12,7 @@ use crate::exposition::flat::{Copies, FlatBody};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
+use crate::exposition::protobuf::histograms::is_contradictory;
 use crate::exposition::wire::take_delimited;
 use crate::exposition::{
     ParseOptions, ParseRules, parse_body, parse_lenient, parse_protobuf, parse_push, parse_text,
@@ -234,9 +235,14 @@ fn check_view(view: &View) {
     let families = parse_scrape(&view.exposition(&[], delimited, false).to_vec());
     let series = series_of(&families);
     let metrics: usize = families.iter().map(|family| family.metric.len()).sum();
+    // Protobuf shows a contradictory histogram as several series.
+    let stored =
+        view.groups().flat_map(crate::group::Group::families).flat_map(|it| it.decode().metric);
+    let is_sound = !stored.filter_map(|it| it.histogram).any(|it| is_contradictory(&it));
     assert_eq!(metrics, series.len(), "duplicate series");
-    assert_eq!(metrics as u64, view.series_count(), "missing series");
-    if !has_name_collision(&families) {
+    assert!(metrics as u64 >= view.series_count(), "missing series");
+    assert!(!is_sound || metrics as u64 == view.series_count(), "surplus series");
+    if is_sound && !has_name_collision(&families) {
         match parse_text(&text, &ParseRules::UNLIMITED) {
             Ok(families) => assert_eq!(series_of(&families), series, "text and protobuf differ"),
             // Protobuf allows negative counts, which our text parser rejects, as the Pushgateway's does.

@@ -44,7 +44,7 @@ fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_p
     cluster.push("g1", "job/first", "m 1\n");
     let pushed = cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]);
     assert_eq!(pushed.status, 200, "{}", pushed.text());
-    assert_eq!(upgrade(cluster.server("g1"))["log_format"], 5);
+    assert_eq!(upgrade(cluster.server("g1"))["log_format"], 6);
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn members_agree_on_the_window_and_an_unreachable_member_disables_no_feature() {
     ctl_ok(&["upgrade", "finish", &endpoint]);
     for name in THREE {
         eventually(WAIT_TIMEOUT, "the new format", || {
-            (upgrade(cluster.server(name))["log_format"] == 5).then_some(())
+            (upgrade(cluster.server(name))["log_format"] == 6).then_some(())
         });
     }
     cluster.assert_converged(THREE);

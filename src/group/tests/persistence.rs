@@ -190,13 +190,13 @@ fn a_newer_format_is_rejected_with_its_number() {
     for item in store.view().items() {
         let mut value = item.value.to_vec();
         if &item.key[..] == b"m" {
-            assert_eq!(value[..2], [8, 5]);
-            value[1] = 6;
+            assert_eq!(value[..2], [8, 6]);
+            value[1] = 7;
         }
         restore.push(&item.key, &value).unwrap();
     }
     let error = restore.finish().unwrap_err();
-    assert_eq!(error.to_string(), "the state has format 6, this version reads formats up to 5");
+    assert_eq!(error.to_string(), "the state has format 7, this version reads formats up to 6");
 }
 
 #[test]

@@ -201,7 +201,7 @@ fn a_forgotten_writer_only_sets_the_baseline_of_each_series() {
 }
 
 #[test]
-fn the_limit_forgets_the_longest_idle_writer_of_any_group() {
+fn format_5_forgets_the_longest_idle_writer_of_any_group() {
     let limits = WriterLimits { baselines: 2, ..WriterLimits::default() };
     let pushes = [("j", 3), ("k", 9), ("j", 3), ("j", 1)].into_iter().zip(1..);
     let mutations = pushes.map(|((job, writer), n)| Mutation {
@@ -209,10 +209,9 @@ fn the_limit_forgets_the_longest_idle_writer_of_any_group() {
         change: sum_within(job, writer, &counter(1), limits),
     });
     let mut store = GroupStore::new(HASH_KEY);
-    store.apply_entry(
-        1,
-        &Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations.collect()),
-    );
+    let mut batch = Batch::new(UnixNanos(SECOND), StateLimits::default(), mutations.collect());
+    batch.terms.format = BatchFormat::V5;
+    store.apply_entry(1, &batch);
     assert_eq!(store.view().jobs().map(|job| job.baselines).collect::<Vec<_>>(), [2, 0]);
 }
 

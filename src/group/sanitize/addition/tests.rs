@@ -242,7 +242,9 @@ proptest! {
     ) {
         let body = families.concat().replace('$', value);
         let general = prepare(&body, &options);
-        if let Some(packed) = packed_addition(&key("j"), pack_text(&body).unwrap(), &options) {
+// A histogram that contradicts itself deserves a warning.
+let Some(packed) = pack_text(&body) else { prop_assert!(body.contains("h_bucket")); return Ok(()) };
+        if let Some(packed) = packed_addition(&key("j"), packed, &options) {
             prop_assert_eq!(effect(&packed, options.mode), effect(&general, options.mode));
         } else {
             let is_invalid = matches!(general, Change::FailedPush { .. });
