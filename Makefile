@@ -111,6 +111,7 @@ rust-api-test: test-deps ## check that the public Rust items of each release sti
 .PHONY: clients-test
 clients-test: test-deps ## push from real clients through HAProxy and nginx for MINUTES (60), with idle periods
 	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
+	$(PYTHON) tests/clients/mixed_types.py $(SEED)
 	$(PYTHON) tests/clients $(or $(MINUTES),60)
 
 .PHONY: otlp-test

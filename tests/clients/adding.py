@@ -18,9 +18,9 @@ AMOUNTS = [2**n for n in range(24)]
 
 
 class Prometheus:
-    def __init__(self, site: Site, name: str, version: str, target: str, *flags: str) -> None:
+    def __init__(self, site: Site, name: str, version: str, target: str, *flags: str, **options: object) -> None:
         self.name, self.address = name, site.address()
-        scrape = {"job_name": "gateway", "honor_labels": True, "static_configs": [{"targets": [target]}]}
+        scrape = {"job_name": "gateway", "honor_labels": True, "static_configs": [{"targets": [target]}]} | options
         config = site.write(f"{name}.json", json.dumps({"scrape_configs": [scrape | {"scrape_interval": "1s"}]}))
         settings = f"--config.file={config}", f"--storage.tsdb.path={name}", f"--web.listen-address={self.address}"
         site.start(name, DEPS / f"prometheus-{version}/usr/bin/prometheus", *settings, *flags)
