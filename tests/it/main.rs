@@ -40,6 +40,7 @@ mod flags;
 mod harness;
 mod http_server;
 mod import;
+mod isolation;
 mod job;
 mod job_limits;
 mod lifecycle;
