@@ -73,8 +73,8 @@ impl Settings {
     fn check_faults(&self) -> Result<(), String> {
         for fault in &self.faults {
             let is_requested = matches!(fault, Fault::Kill | Fault::Stop);
-            // A forgotten --local must not crash the gateway on localhost.
-            if is_requested && self.local.is_none() && self.endpoints.is_empty() {
+            // A forgotten --local must not crash the gateway at the default endpoint.
+            if is_requested && self.local.is_none() && self.endpoint.is_empty() {
                 return Err(format!("--fault {fault} needs --local or --endpoint"));
             }
             if fault.has_target() && !is_requested && self.local.is_none() {
