@@ -16,7 +16,7 @@ use crate::pb::client::MetricType::{Counter, Histogram, Summary};
 pub(super) const RUN_SUCCESS: &str = "batch_job_success";
 pub(super) const RUN_LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
 
-const ERASED: &str = "was pushed while the command ran, and this result has removed it; pass \
+const ERASED: &str = "was pushed during or just before the run, and this result has removed it; pass \
                       --keep-metrics to `quorumgate run`, or push it to another group";
 /// The start of a run seems later by the time for which its result was in transit.
 const TRANSIT_SECONDS: f64 = 2.0;

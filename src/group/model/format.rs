@@ -22,7 +22,7 @@ pub enum BatchFormat {
     /// series that is shown continues, unused bucket bounds expire, and a push over a limit is a failure.
     V5 = 5,
     /// Groups may disagree on a metric's type. Baselines have created times, writers keep their identity
-    /// when a collector changes their attributes, and the group with the most baselines loses them first.
+    /// when a collector changes their attributes, and the job with the most baselines loses them first.
     V6 = 6,
 }
 

@@ -1,7 +1,7 @@
 //! Orders the cumulative writers of all groups by their last push, and encodes them as items.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use prost::Message as _;
@@ -18,13 +18,18 @@ pub(super) const WRITER: u8 = b'w';
 /// The field `StoredWriter.values`. The generated code would make an allocation for each value.
 const VALUES: u32 = 5;
 
+/// The number of baselines of a group or a job, and the writer that it forgets first.
+type Rank = (Reverse<u64>, Idle);
+
 /// All writers, the longest idle first. Derived from the groups and not persisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WriterQueue {
     all: BTreeSet<Idle>,
     by_group: BTreeSet<Idle<true>>,
-    /// The longest idle writer of each group, by the number of that group's baselines.
-    largest: BTreeSet<(Reverse<u64>, Idle)>,
+    /// For each job: the number of its baselines, and the ranks of its groups.
+    jobs: BTreeMap<Box<str>, (u64, BTreeSet<Rank>)>,
+    /// The ranks of the jobs.
+    largest: BTreeSet<Rank>,
     /// By [`Writer::work`].
     large: BTreeSet<(u64, Idle)>,
 }
@@ -48,28 +53,41 @@ impl WriterQueue {
         }
     }
 
-    /// Must follow each change to the writers of a group.
-    pub(crate) fn rank(&mut self, group: &Group) {
-        self.largest.extend(self.rank_of(group));
-    }
-
-    /// Must precede each such change.
-    pub(crate) fn unrank(&mut self, group: &Group) {
-        if let Some(rank) = self.rank_of(group) {
-            self.largest.remove(&rank);
+    /// A group must be unranked while its writers change.
+    pub(crate) fn set_ranked(&mut self, group: &Group, is_ranked: bool) {
+        let Some(rank @ (Reverse(count), _)) = self.rank_of(group) else { return };
+        let job = group.key.job();
+        let (job, (mut total, mut groups)) =
+            self.jobs.remove_entry(job).unwrap_or_else(|| (job.into(), Default::default()));
+        if let Some((_, first)) = groups.first() {
+            self.largest.remove(&(Reverse(total), first.clone()));
+        }
+        if is_ranked {
+            total += count;
+            groups.insert(rank);
+        } else {
+            total -= count;
+            groups.remove(&rank);
+        }
+        if let Some((_, first)) = groups.first() {
+            self.largest.insert((Reverse(total), first.clone()));
+            self.jobs.insert(job, (total, groups));
         }
     }
 
-    fn rank_of(&self, group: &Group) -> Option<(Reverse<u64>, Idle)> {
+    fn rank_of(&self, group: &Group) -> Option<Rank> {
         let mut start = Writer::new(Arc::clone(&group.key), group.writers().next()?.id, false);
         start.pushed_at = UnixNanos(i64::MIN);
         let Idle(oldest) = self.by_group.range(Idle(start.into())..).next()?;
         Some((Reverse(group.writers.as_ref()?.baselines), Idle(Arc::clone(oldest))))
     }
 
-    /// The longest idle writer of the group with the most baselines.
+    /// The longest idle writer of the largest group of the largest job, by their baselines. If that writer
+    /// has made the last push, another group of the job goes first: its writers may be gone.
     pub(crate) fn first_of_largest(&self) -> Option<&Arc<Writer>> {
-        self.largest.first().map(|(_, it)| &it.0)
+        let ((_, Idle(first)), last) = (self.largest.first()?, self.last()?.pushed_at);
+        let mut of_job = self.jobs.get(first.key.job())?.1.iter().take(2).map(|(_, it)| &it.0);
+        of_job.find(|it| it.pushed_at < last).or(Some(first))
     }
 
     pub(crate) fn first(&self) -> Option<&Arc<Writer>> {

@@ -223,7 +223,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
     for writer in &writers {
         writer_queue.insert(Arc::clone(writer));
     }
-    view.groups().for_each(|group| writer_queue.rank(group));
+    view.groups().for_each(|group| writer_queue.set_ranked(group, true));
     assert_eq!(store.writer_queue, writer_queue);
     assert_eq!(
         (view.totals.writers, view.totals.baselines),

@@ -133,6 +133,17 @@ fn the_group_with_the_most_baselines_loses_them_first() {
 }
 
 #[test]
+fn many_small_groups_cost_only_their_own_job_its_baselines() {
+    let limits = WriterLimits { baselines: 7, ..WriterLimits::default() };
+    let push = |path: &str, series, value| sum_within(path, 1, &counters(0..series, value), limits);
+    let busy = (0..9).map(|it| push(&format!("busy/i={it}"), 1, 1));
+    let mut fixture = Fixture::with([push("quiet", 3, 1)].into_iter().chain(busy));
+    for change in [push("busy", 2, 1), push("busy", 2, 2), push("quiet", 3, 2)] {
+        assert!(!fixture.step(change).contains("Uncounted"));
+    }
+}
+
+#[test]
 fn a_rejected_push_moves_no_baseline() {
     let mut fixture = Fixture::with([sum("j", 1, &counter(1)), put("k", "d 1\n")]);
     fixture.assert_rejects(sum("j", 1, &(counter(5) + "# TYPE d counter\nd 1\n")), "is not a");
@@ -286,7 +297,10 @@ proptest! {
             let baseline = baseline.map_or(if writer > forgotten[group] { 0 } else { value }, |it| it.2);
             *totals[group].get_or_insert(0) += value.saturating_sub(baseline);
             known.push((group, writer, value.max(baseline)));
-            for (group, writer, _) in known.drain(..known.len().saturating_sub(limit)) {
+            if known.len() > limit {
+                let is_largest = |group| 2 * known.iter().filter(|it| it.0 == group).count() >= known.len();
+                let first = known.iter().position(|it| is_largest(it.0)).unwrap();
+                let (group, writer, _) = known.remove(first);
                 forgotten[group] = forgotten[group].max(writer);
             }
             let view = fixture.store.view();

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::proposer::Proposer;
 use crate::group::change::Change;
@@ -28,7 +28,15 @@ pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
             && due(&core).is_none()
         {}
         let Some(until) = due(&core) else {
-            ticks.tick().await;
+            let mut applied = core.machine.applied();
+            let last = core.machine.last_applied().index_and_term().0;
+            let next_entry = async { applied.wait_for(|it| *it > Some(last)).await.is_ok() };
+            tokio::select! {
+                biased;
+                _tick = ticks.tick() => {}
+                // New writers can fill a small memory between two ticks.
+                true = next_entry, if percent_full(&core).is_some() => sleep(INTERVAL / 25).await,
+            }
             continue;
         };
         let room = core.capacity().for_entries();
@@ -42,12 +50,16 @@ pub(in crate::raft) async fn run(core: Arc<Core>, proposer: Proposer) {
     }
 }
 
-/// The change that frees baselines, if memory is short and they take more than an eighth of it. Writers
-/// that are probably gone go before the alert on memory fires, and the others before pushes are rejected.
-fn eviction(core: &Core) -> Option<Change> {
+/// How full the memory is, if this replica leads, and baselines take more than an eighth of it.
+fn percent_full(core: &Core) -> Option<u64> {
     let capacity = matches!(core.current(), Leader::Local(_)).then(|| core.capacity())?;
-    let idle = match capacity.percent() {
-        _ if capacity.state.writers <= capacity.total() / 8 => return None,
+    (capacity.state.writers > capacity.total() / 8).then(|| capacity.percent())
+}
+
+/// The change that frees baselines, if memory is short. Writers that are probably gone go before the alert
+/// on memory fires, and the others before pushes are rejected.
+fn eviction(core: &Core) -> Option<Change> {
+    let idle = match percent_full(core)? {
         ..75 => return None,
         75..90 => Duration::from_hours(24),
         90.. => Duration::ZERO,
