@@ -62,7 +62,10 @@ impl Origin {
         let has_id = id.is_some_and(|it| *it != Value::StringValue(String::new()));
         let exact = without(&[]);
         let stable = if has_id { without(ENRICHED) } else { exact };
-        let of_gauges = GaugeOrigin::new(without(PER_RUN).writer, stable.writer);
+        // Hosts may share an instance id, and gauges have no start time that tells them apart.
+        let process =
+            hash_attributes(stable.writer, attributes.iter().filter(|it| it.key == "host.name"));
+        let of_gauges = GaugeOrigin::new(without(PER_RUN).writer, process);
         Origin {
             resource,
             stable,

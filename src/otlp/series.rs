@@ -82,6 +82,7 @@ impl Row<'_> {
             return (is_second || last.total < first.total).then_some(SAME_STREAM);
         }
         let is_history = (self.origin.resource, new.time) != (before.origin.resource, old.time)
+            && self.origin.of_gauges.0 == before.origin.of_gauges.0
             && (self.rule, self.stream) == (before.rule, before.stream)
             && self.origin.stable.stream(0, new.attributes)
                 == before.origin.stable.stream(0, old.attributes);

@@ -104,7 +104,7 @@ fn a_gauge_warns_of_other_hosts_and_concurrent_processes_but_not_of_later_runs()
         ("b", "h", false),
         ("b", "h", false),
         ("a", "h", true),
-        ("a", "", false),
+        ("a", "second", true),
         ("c", "other", true),
     ] {
         let remarks = export_as(&mut store, id, host, gauge("g", &[point(&[], 1)]));
