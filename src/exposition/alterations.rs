@@ -87,6 +87,11 @@ pub(crate) fn reports_skipped(warning: &str) -> bool {
     warning.contains(IS_TOTAL) || skips.iter().any(|it| warning.ends_with(&it.to_string()))
 }
 
+/// Whether a warning reports such samples, or a total that has replaced those of other writers.
+pub(crate) fn reports_loss(warning: &str) -> bool {
+    reports_skipped(warning) || warning.ends_with(&Alteration::UntypedTotal.to_string())
+}
+
 /// The altered metrics of one push.
 #[derive(Debug, Default)]
 pub(crate) struct Alterations {
@@ -103,6 +108,12 @@ pub(crate) struct Alterations {
 impl Alterations {
     /// Records an alteration of the family `name`.
     pub(crate) fn add(&mut self, alteration: Alteration, name: &str) {
+        // A missing count contradicts the buckets too.
+        let is_incomplete =
+            || self.names.get(&Alteration::MissingPart).is_some_and(|it| it.contains(name));
+        if alteration == Alteration::Contradictory && is_incomplete() {
+            return;
+        }
         let names = self.names.entry(alteration).or_default();
         let (name, _) = name.split_at(name.floor_char_boundary(NAME_BYTES_MAX));
         if names.len() <= NAMES_MAX && !names.contains(name) {

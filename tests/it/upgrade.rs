@@ -58,7 +58,7 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     let endpoint = format!("--endpoint=http://{}", server.addr());
     let status = ctl_ok(&["status", &endpoint]);
     assert!(
-        status.contains("1 (this version: 5)") && status.contains("ctl upgrade finish"),
+        status.contains("1 (this version: 6)") && status.contains("ctl upgrade finish"),
         "{status}"
     );
     assert_eq!(server.metric("quorumgate_log_format"), Some(1.0));
@@ -66,11 +66,11 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     assert!((86_000.0..=86_401.0).contains(&left), "{left}");
 
     let plan = ctl_ok(&["upgrade", "finish", "--dry-run", &endpoint]);
-    assert!(plan.contains("from 1 to 5") && plan.contains("roll back"), "{plan}");
+    assert!(plan.contains("from 1 to 6") && plan.contains("roll back"), "{plan}");
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 409);
     ctl_ok(&["upgrade", "finish", &endpoint]);
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
-    assert_eq!(server.metric("quorumgate_log_format"), Some(5.0));
+    assert_eq!(server.metric("quorumgate_log_format"), Some(6.0));
     assert_eq!(server.metric("quorumgate_downgrade_window_remaining_seconds"), Some(0.0));
     assert!(ctl_ok(&["upgrade", "finish", &endpoint]).contains("already"));
 }
@@ -79,7 +79,7 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
 fn a_window_that_has_passed_stays_closed_without_any_push() {
     let (home, mut server) = in_window("format-1", &["--storage.downgrade-window=200ms"]);
     eventually(WAIT_TIMEOUT, "the window to end", || {
-        (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(5.0))
+        (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(6.0))
             .then_some(())
     });
     // The log entry that closes the window follows shortly.

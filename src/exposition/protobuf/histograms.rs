@@ -67,7 +67,7 @@ fn read_bucket(bucket: &[u8]) -> (f64, f64) {
     (bound.unwrap_or_default(), Count::new(integer, float).as_f64())
 }
 
-/// Whether the counts of the classic buckets fall, or do not end at the histogram's.
+/// Whether the counts of the classic buckets fall, or do not end at the histogram's, or a bound is NaN.
 pub(crate) fn is_contradictory(histogram: &Histogram) -> bool {
     let buckets = histogram.bucket.iter().map(|it| {
         (it.upper_bound(), Count::new(it.cumulative_count, it.cumulative_count_float).as_f64())
@@ -80,7 +80,8 @@ fn contradict(count: Count, buckets: &mut Buckets) -> bool {
     buckets.sort_unstable_by(|a, b| compare_bounds(a.0, b.0));
     let counts = buckets.iter().map(|(_, count)| *count);
     let last = buckets.last().filter(|(bound, _)| *bound == f64::INFINITY).map(|it| it.1);
-    ![0.0].into_iter().chain(counts).chain([count.as_f64()]).chain(last).is_sorted()
+    buckets.iter().any(|(bound, _)| bound.is_nan())
+        || ![0.0].into_iter().chain(counts).chain([count.as_f64()]).chain(last).is_sorted()
 }
 
 /// The families into which the histograms of one name are split.

@@ -11,6 +11,7 @@ pub(super) mod otlp;
 mod parse_body;
 pub(super) mod push;
 mod push_body;
+mod push_request;
 pub(super) mod scrape;
 pub(super) mod unmatched;
 pub(super) mod usage;

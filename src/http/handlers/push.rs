@@ -8,12 +8,13 @@ use tokio::time::Instant;
 
 use super::parse_body::{Leased, parse_body};
 use super::push_body::{Notes, PendingPush};
+use super::push_request::{Action, PushKey, PushRequest};
+use crate::exposition::alterations::reports_loss;
 use crate::group::change::Change;
 use crate::group::{Addition, GroupingKey, Outcome, Remark, RemarkKind};
 use crate::http::access::Verb;
 use crate::http::request::import::IMPORT;
 use crate::http::request::path::PathLabels;
-use crate::http::request::push::{Action, PushKey, PushRequest};
 use crate::http::request::{protocol, request_id, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::response::reply::{self, Reply};
@@ -23,6 +24,7 @@ use crate::http::state::{AppState, LogPosition, RequestContext, SharedState};
 use crate::limits::ADDITION_RETRY_MAX;
 use crate::memory::{self, Shortage};
 use crate::raft::Applied;
+use crate::telemetry::Loss;
 use crate::telemetry::trace::Span;
 
 const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body is ignored and this \
@@ -60,7 +62,11 @@ async fn prepare(
     ctx.waited = body.waited;
     let pushed = PendingPush::new(&state.options, &ctx.head.headers, key, request);
     let start = Instant::now();
-    let parsed = Box::pin(parse_body(state, pushed, encoded, ctx.write_deadline())).await;
+    let deadline = ctx.write_deadline();
+    if let Action::Add { writer: Some(_), .. } = request.action {
+        Box::pin(state.replica.format_at_least(Addition::first_format(true), deadline)).await?;
+    }
+    let parsed = Box::pin(parse_body(state, pushed, encoded, deadline)).await;
     ctx.waited += start.elapsed();
     parsed.map_err(|error| protocol::explain(full(error), &ctx.head))
 }
@@ -140,6 +146,7 @@ fn respond(
             warnings.extend(warning);
             warnings.extend(applied.remarks.into_iter().map(|remark| report(state, remark)));
             warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
+            state.metrics.observe_loss(Loss::Rejected, warnings.iter().any(|it| reports_loss(it)));
             ctx.accept(success, &warnings)
         }
         outcome if outcome.is_group_exists() => ApiError::GroupExists.into_response(),

@@ -5,6 +5,7 @@ use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 
 use super::parse_body::BodyParser;
+use super::push_request::{Action, PushKey, PushRequest};
 use crate::exposition::alterations::{Alteration, Alterations};
 use crate::exposition::flat::Copies;
 use crate::exposition::goquote::quote;
@@ -16,7 +17,6 @@ use crate::group::{
     is_run_result, is_valid_key, shorten,
 };
 use crate::http::options::Options;
-use crate::http::request::push::{Action, PushKey, PushRequest};
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;

@@ -5,12 +5,12 @@ use std::ops::Range;
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, Method};
 
-use super::import::{self, IMPORT};
-use super::path::{NotUtf8, PathLabels};
-use super::{adding, request_id, schedule, writer};
 use crate::group::change::{Change, PushKind};
 use crate::group::{AddOptions, GroupingKey, PushMode, Schedule, WriterId, WriterLimits};
 use crate::http::options::Options;
+use crate::http::request::import::{self, IMPORT};
+use crate::http::request::path::{NotUtf8, PathLabels};
+use crate::http::request::{adding, request_id, schedule, writer};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::routing::{GroupPath, PathKind};
 use crate::telemetry::trace::Span;
@@ -23,7 +23,7 @@ const INVALID_DELAY: &str = "a late result cannot be an import, and needs the he
 
 /// What a push does with its group.
 #[derive(Clone, Copy)]
-pub(crate) enum Action {
+pub(super) enum Action {
     Push(PushMode),
     /// A late result of a job that adds. An earlier attempt may have added its other metrics.
     ResultOnly,
@@ -36,22 +36,22 @@ pub(crate) enum Action {
 }
 
 /// A push, without its body.
-pub(crate) struct PushRequest {
-    pub(crate) action: Action,
-    pub(crate) kind: PushKind,
+pub(super) struct PushRequest {
+    pub(super) action: Action,
+    pub(super) kind: PushKind,
     /// `add`, `set` or `sum`, unless the push replaces whole families.
-    pub(crate) mode_name: Option<&'static str>,
+    pub(super) mode_name: Option<&'static str>,
     /// A warning about the path.
-    pub(crate) warning: Option<String>,
+    pub(super) warning: Option<String>,
     schedule: Schedule,
 }
 
 /// An error in the body takes precedence over one in the key.
-pub(crate) type PushKey = Result<GroupingKey, NotUtf8>;
+pub(super) type PushKey = Result<GroupingKey, NotUtf8>;
 
 impl PushRequest {
     /// Calls `authorize` once the key is known, because a denial takes precedence over an invalid header.
-    pub(crate) fn parse(
+    pub(super) fn parse(
         options: &Options,
         route: &GroupPath,
         head: &mut Parts,
@@ -88,7 +88,7 @@ impl PushRequest {
     }
 
     /// Adds what the headers say to the change that the body gave.
-    pub(crate) fn complete(&self, mut change: Change) -> ApiResult<Change> {
+    pub(super) fn complete(&self, mut change: Change) -> ApiResult<Change> {
         match (&mut change, &self.kind) {
             (Change::Push(push), kind) => push.kind = kind.clone(),
             (Change::Addition(addition), PushKind::Run { age_ms, .. }) => addition.age_ms = *age_ms,

@@ -11,7 +11,6 @@ pub(super) mod otlp;
 pub(super) mod parameters;
 pub(super) mod path;
 pub(super) mod protocol;
-pub(super) mod push;
 pub(super) mod request_id;
 pub(super) mod schedule;
 pub(super) mod scrape_filter;

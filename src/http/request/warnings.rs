@@ -2,7 +2,7 @@
 
 use crate::exposition::flat::Family;
 use crate::exposition::text::render::kind_word;
-use crate::group::{GroupingKey, PushRules, View, shorten};
+use crate::group::{BatchFormat, GroupingKey, PushRules, View, shorten};
 use crate::http::routing::url;
 use crate::telemetry;
 
@@ -64,9 +64,10 @@ pub(crate) fn explain_types(
         let group = others.find(|(key, _)| may_read(key)).map_or_else(|| "another group".to_owned(), |(key, _)| format!("the group {key:?}"));
         let is_counter = stored == Some("UNTYPED") && name.ends_with("_total") && line.contains("counter:{");
         let why = if is_counter { " (it has no TYPE line, or needs --push.openmetrics)" } else { "" };
+let upgrade = if view.newest_format() < Some(BatchFormat::V6) { " and finish the upgrade" } else { "" };
         Some(format!(
-            "\ncause: {} stores {name} as {kind}{why}; add the name to --push.mixed-types, or delete all \
-             groups that have the metric, then push again",
+            "\ncause: {} stores {name} as {kind}{why}; allow that with --push.mixed-types{upgrade}, or \
+             delete all groups that have the metric, then push again",
             shorten(&group, 4 * NAME_BYTES_MAX)
         ))
     });

@@ -86,7 +86,10 @@ fn the_bugs_of_trials_that_lose_pushes_or_serve_stale_scrapes_fail_a_drill() {
         [("ack-before-fsync", &THREE[..1], "are missing"), ("local-read", THREE, "were stale")]
     {
         // A slow disk makes both bugs likely.
-        let env = [("QUORUMGATE_BUG", bug), ("FAILPOINTS", "log-append-before=sleep(20);apply-before=sleep(5)")];
+        let env = [
+            ("QUORUMGATE_BUG", bug),
+            ("FAILPOINTS", "log-append-before=sleep(20);apply-before=sleep(5)"),
+        ];
         let mut cluster = Cluster::new(names, RELAXED_TIMEOUTS).with_env(&env).bootstrap();
         let at: Vec<_> = names.iter().map(|it| cluster.web_address(it)).collect();
         let drill = RunningDrill::new(&[

@@ -106,13 +106,13 @@ fn tls_and_credentials_work_as_in_ctl() {
         for (words, password, code, error) in [
             ("push", "password", 0, ""),
             ("push --timeout 1h", "wrong", 1, "password or token is not accepted"),
-            ("run", "password", 0, ""),
+            ("run --keep-metrics", "password", 0, ""),
         ] {
             let mut command =
                 tool(&server.addr().to_string(), &format!("{words} --job j --user ci"));
             command.args(["--password-file", &site.path(password)]);
             command.env("QUORUMGATE_TLS_CA_FILE", site.path("ca.crt"));
-            command.arg(if words == "run" { "true" } else { "-" });
+            command.arg(if words.starts_with("run") { "true" } else { "-" });
             finish(&mut command, "m 1\n").assert(code, error);
         }
     }

@@ -28,7 +28,11 @@ const TEXTS: &[(&str, &str, &str)] = &[
     ("histogram", r#"@_bucket{le="+Inf"} 2|@_count 2"#, INCOMPLETE),
     ("histogram", r#"@_bucket{le="+Inf"} 2|@_sum 1"#, INCOMPLETE),
     ("summary", r#"@_sum{a="1"} 1|@_sum{a="2"} 2|@_count{a="1"} 3|@_count{a="2"} 4"#, ""),
-    ("histogram", r#"@_bucket{le="1.0"} 0.5|@_bucket{le="+Inf"} 2|@_sum NaN|@_count 2.5"#, ""),
+    (
+        "histogram",
+        r#"@_bucket{le="1.0"} 0.5|@_bucket{le="+Inf"} 2|@_sum NaN|@_count 2.5"#,
+        "cumulative",
+    ),
 ];
 
 /// Buckets that are sorted as strings.
