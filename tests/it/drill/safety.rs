@@ -86,10 +86,7 @@ fn the_bugs_of_trials_that_lose_pushes_or_serve_stale_scrapes_fail_a_drill() {
         [("ack-before-fsync", &THREE[..1], "are missing"), ("local-read", THREE, "were stale")]
     {
         // A slow disk makes both bugs likely.
-        let env = [
-            ("QUORUMGATE_BUG", bug),
-            ("FAILPOINTS", "log-append-before=sleep(20);apply-before=sleep(5)"),
-        ];
+        let env = [("QUORUMGATE_BUG", bug), ("FAILPOINTS", "log-fsync-before=sleep(400)")];
         let mut cluster = Cluster::new(names, RELAXED_TIMEOUTS).with_env(&env).bootstrap();
         let at: Vec<_> = names.iter().map(|it| cluster.web_address(it)).collect();
         let drill = RunningDrill::new(&[
@@ -101,7 +98,7 @@ fn the_bugs_of_trials_that_lose_pushes_or_serve_stale_scrapes_fail_a_drill() {
         drill.wait_for_log("a replica now");
         // The drill's pushes of this batch are acknowledged by then, but not yet written.
         cluster.push("g1", "job/a", "a 1\n");
-        std::thread::sleep(std::time::Duration::from_millis(30));
+        std::thread::sleep(std::time::Duration::from_millis(100));
         cluster.kill("g1");
         cluster.start("g1");
         let text = all_output(&drill.wait());
