@@ -238,15 +238,16 @@ fn read_newer_fields(
     })?;
     metadata.moves = read_list(fields, FieldReader::u64)?;
     metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
-    // Version 0.3.0 keeps the upgrade record, but drops this copy of its format. That shows a rollback.
-    let format = fields.u32();
-    metadata.upgraded = metadata.upgraded.filter(|it| format == Some(it.format));
+    let _format_for_0_4_0 = fields.u32();
     metadata.memory_limits = read_list(fields, |it| it.u64().zip(it.u64())).unwrap_or_default();
     [metadata.is_old_copy, metadata.lineage.is_compared] =
         fields.array().unwrap_or_default().map(|it: u8| it == 1);
     let entry = |it: &mut FieldReader<'_>| Some([it.u64()?, it.u64()?, it.u64()?]);
     metadata.lineage.recovered_at = read_list(fields, entry).unwrap_or_default();
     metadata.leader_marks.add(read_list(fields, entry).unwrap_or_default());
+    // Older versions keep the upgrade record, but drop this copy of its format. That shows a rollback, so
+    // each new log format needs a copy after the fields of the last release.
+    metadata.upgraded = metadata.upgraded.filter(|it| fields.u32() == Some(it.format));
     Some(metadata)
 }
 
@@ -305,6 +306,7 @@ fn encode(identity: &Identity, metadata: &NodeMetadata) -> Vec<u8> {
     let entry = |id: &EntryId| id.map(u64::to_le_bytes).concat();
     put_list(&mut out, &lineage.recovered_at, entry);
     put_list(&mut out, &metadata.leader_marks.0.iter().copied().collect::<Vec<_>>(), entry);
+    out.extend_from_slice(&upgraded.format.to_le_bytes());
     out
 }
 
@@ -394,15 +396,15 @@ mod tests {
         (older.lineage.recovered_at, older.lineage.is_compared) = (Vec::new(), false);
         older.leader_marks = LeaderMarks::default();
         let mut rewritten = encode(&identity(), &older);
-        // Three empty lists and two flags.
-        rewritten.truncate(rewritten.len() - 3 * size_of::<u16>() - 2);
+        older.upgraded = None;
+        // Three empty lists, two flags and the format.
+        rewritten.truncate(rewritten.len() - 3 * size_of::<u16>() - 2 - size_of::<u32>());
         let mut of_0_4_0 = rewritten.clone();
         codec::append_checksum(&mut of_0_4_0);
         assert_eq!(parse(&of_0_4_0, &identity()), Some(older.clone()));
         rewritten.truncate(rewritten.len() - size_of::<u32>());
         codec::append_checksum(&mut rewritten);
-        let expected = NodeMetadata { upgraded: None, ..older };
-        assert_eq!(parse(&rewritten, &identity()), Some(expected));
+        assert_eq!(parse(&rewritten, &identity()), Some(older));
     }
 
     #[test]
