@@ -37,7 +37,11 @@ pub(crate) async fn snapshot(
 ) -> ApiResult<Reply> {
     ctx.caller.check_export().map_err(ApiError::Denied)?;
     // The `ctl` of 0.2.0 and 0.3.0 sends no `User-Agent`; later ones send their version.
-    let max_format = if ctx.head.headers.contains_key(USER_AGENT) { u32::MAX } else { 3 };
+    let max_format = match ctx.head.headers.get(USER_AGENT) {
+        None => 3,
+        Some(agent) if agent.as_bytes().starts_with(b"quorumgate/0.4.") => 5,
+        Some(_) => u32::MAX,
+    };
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
         Some("stale") => state.replica.export_stale(max_format)?,
