@@ -14,7 +14,6 @@
 use std::cmp::Ordering;
 
 use prost::Message as _;
-use smallvec::SmallVec;
 
 use crate::exposition::float::write_float;
 use crate::exposition::wire::{Count, Fields, MetricRef, Wire, write_metric};
@@ -50,11 +49,39 @@ pub(crate) fn has_overflowing_spans(histogram: &Histogram) -> bool {
     spans.map(reach).sum::<u64>() > SPAN_REACH_MAX
 }
 
-/// Upper bounds, with their cumulative counts.
-type Buckets = SmallVec<[(f64, f64); 32]>;
+/// What a pass over classic buckets finds. `falls` is meaningful only if they are sorted.
+#[derive(Default)]
+struct Buckets {
+    /// The last upper bound and cumulative count.
+    last: Option<(f64, f64)>,
+    is_unsorted: bool,
+    falls: bool,
+}
+
+impl Buckets {
+    #[inline]
+    fn add(&mut self, (bound, count): (f64, f64)) {
+        let (below, before) = self.last.replace((bound, count)).unwrap_or((f64::NEG_INFINITY, 0.0));
+        self.is_unsorted |= compare_bounds(below, bound).is_gt();
+        self.falls |= bound.is_nan() || count.is_nan() || count < before;
+    }
+
+    fn contradict(&self, count: Count) -> bool {
+        let ((bound, last), count) = (self.last.unwrap_or_default(), count.as_f64());
+        self.falls || count.is_nan() || count < last || count > last && bound == f64::INFINITY
+    }
+}
 
 #[inline]
 fn read_bucket(bucket: &[u8]) -> (f64, f64) {
+    // Nearly every bucket is an integer count and a bound, in this order.
+    if let [0x08, rest @ ..] = bucket
+        && let mut fields = Fields::new(rest)
+        && let Some(count) = fields.varint()
+        && let Ok([0x11, bound @ ..]) = <[u8; 9]>::try_from(fields.rest())
+    {
+        return (f64::from_le_bytes(bound), Count::Integer(count).as_f64());
+    }
     let (mut bound, mut integer, mut float) = (None, None, None);
     for found in Fields::new(bucket) {
         match found {
@@ -69,19 +96,15 @@ fn read_bucket(bucket: &[u8]) -> (f64, f64) {
 
 /// Whether the counts of the classic buckets fall, or do not end at the histogram's, or a bound is NaN.
 pub(crate) fn is_contradictory(histogram: &Histogram) -> bool {
-    let buckets = histogram.bucket.iter().map(|it| {
-        (it.upper_bound(), Count::new(it.cumulative_count, it.cumulative_count_float).as_f64())
-    });
-    let count = Count::new(histogram.sample_count, histogram.sample_count_float);
-    contradict(count, &mut buckets.collect())
-}
-
-fn contradict(count: Count, buckets: &mut Buckets) -> bool {
-    buckets.sort_unstable_by(|a, b| compare_bounds(a.0, b.0));
-    let counts = buckets.iter().map(|(_, count)| *count);
-    let last = buckets.last().filter(|(bound, _)| *bound == f64::INFINITY).map(|it| it.1);
-    buckets.iter().any(|(bound, _)| bound.is_nan())
-        || ![0.0].into_iter().chain(counts).chain([count.as_f64()]).chain(last).is_sorted()
+    let (mut sorted, mut buckets) = (Vec::from_iter(&histogram.bucket), Buckets::default());
+    sorted.sort_by(|a, b| compare_bounds(a.upper_bound(), b.upper_bound()));
+    for it in sorted {
+        buckets.add((
+            it.upper_bound(),
+            Count::new(it.cumulative_count, it.cumulative_count_float).as_f64(),
+        ));
+    }
+    buckets.contradict(Count::new(histogram.sample_count, histogram.sample_count_float))
 }
 
 /// The families into which the histograms of one name are split.
@@ -162,10 +185,10 @@ struct Traits {
 impl Traits {
     fn of(metric: MetricRef<'_>) -> Traits {
         let mut traits = Traits::default();
-        let (mut integer, mut float, mut buckets) = (None, None, Buckets::new());
+        let (mut integer, mut float, mut buckets) = (None, None, Buckets::default());
         for found in Fields::new(field(metric.body(), METRIC_HISTOGRAM, Wire::bytes)) {
             match found {
-                (BUCKET, Wire::Bytes(bucket)) => buckets.push(read_bucket(bucket)),
+                (BUCKET, Wire::Bytes(bucket)) => buckets.add(read_bucket(bucket)),
                 (COUNT, Wire::Varint(count)) => integer = Some(count),
                 (FLOAT_COUNT, count) => float = count.double(),
                 (ZERO_THRESHOLD, Wire::Fixed64(bits)) => {
@@ -179,8 +202,12 @@ impl Traits {
                 _ => {}
             }
         }
-        traits.is_unsorted = !buckets.is_sorted_by(|a, b| compare_bounds(a.0, b.0).is_le());
-        traits.is_contradictory = contradict(Count::new(integer, float), &mut buckets);
+        traits.is_unsorted = buckets.is_unsorted;
+        traits.is_contradictory = if buckets.is_unsorted {
+            metric.decode().and_then(|it| it.histogram).is_some_and(|it| is_contradictory(&it))
+        } else {
+            buckets.contradict(Count::new(integer, float))
+        };
         traits
     }
 
