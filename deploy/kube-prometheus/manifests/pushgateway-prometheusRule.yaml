@@ -194,8 +194,10 @@ spec:
         summary: Requests are rejected.
       expr: |-
         sum by (namespace, job, reason) (
-          increase(quorumgate_refused_requests_total{job="monitoring/pushgateway",reason!="shutting_down"}[15m])
-        ) > 0
+          increase(quorumgate_refused_requests_total{job="monitoring/pushgateway",reason!="shutting_down"}[15m]) > 0
+          or quorumgate_refused_requests_total{job="monitoring/pushgateway",reason=~"body_too_large|disk_full|full|labels|series"} > 0
+            and on (job, instance) time() - process_start_time_seconds{job="monitoring/pushgateway"} < 900
+        )
       labels:
         severity: warning
     - alert: QuorumgatePushesInvalid
@@ -210,6 +212,8 @@ spec:
             pushgateway_http_requests_total{job="monitoring/pushgateway",handler="push",code="400"}
             unless pushgateway_http_requests_total{job="monitoring/pushgateway",handler="push",code="400"} offset 15m
           ) and on (job, instance) up{job="monitoring/pushgateway"} offset 15m == 1
+          or pushgateway_http_requests_total{job="monitoring/pushgateway",handler="push",code="400"}
+            and on (job, instance) time() - process_start_time_seconds{job="monitoring/pushgateway"} < 900
         )
       labels:
         severity: warning
@@ -219,6 +223,19 @@ spec:
         runbook_url: docs/runbooks.md#quorumgatepushesredirected
         summary: Pushes are rejected for their path.
       expr: sum by (namespace, job) (increase(quorumgate_redirected_pushes_total{job="monitoring/pushgateway"}[15m])) > 0
+      labels:
+        severity: warning
+    - alert: QuorumgateValuesLost
+      annotations:
+        description: '{{ $labels.job }} has lost pushed values in the last 15 minutes: {{ $labels.reason }}.'
+        runbook_url: docs/runbooks.md#quorumgatevalueslost
+        summary: Pushed values were not stored or not counted.
+      expr: |-
+        sum by (namespace, job, reason) (
+          increase(quorumgate_push_losses_total{job="monitoring/pushgateway"}[15m]) > 0
+          or quorumgate_push_losses_total{job="monitoring/pushgateway"} > 0
+            and on (job, instance) time() - process_start_time_seconds{job="monitoring/pushgateway"} < 900
+        )
       labels:
         severity: warning
     - alert: QuorumgateLastPushFailed
