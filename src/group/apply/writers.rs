@@ -151,9 +151,11 @@ impl GroupStore {
         }
     }
 
-    /// The next writer to forget for lack of memory, unless it has pushed after `until`.
+    /// The next writer to forget for lack of memory, unless it has pushed after `until`. A group keeps
+    /// its last writer, which could not push again in a full store.
     pub(crate) fn evictable_writer(&self, until: UnixNanos) -> Option<&Arc<Writer>> {
-        self.writer_queue.first_of_largest().filter(|it| it.pushed_at <= until)
+        let writer = self.writer_queue.first_of_largest().filter(|it| it.pushed_at <= until)?;
+        (self.groups.get(&writer.key)?.writer_count() > 1).then_some(writer)
     }
 
     pub(super) fn evict_writers(&mut self, until: UnixNanos, most: u32) -> Outcome {

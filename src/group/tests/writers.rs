@@ -128,8 +128,8 @@ fn the_group_with_the_most_baselines_loses_them_first() {
             .collect::<Vec<_>>()
     };
     assert_eq!(left_after(3, 9), [3, 4, 5, 0]);
-    assert_eq!(left_after(9, 2), [5, 0]);
-    assert_eq!(left_after(9, 1), [5]);
+    assert_eq!(left_after(9, 1), [4, 5, 0]);
+    assert_eq!(left_after(9, 9), [5, 0]);
 }
 
 #[test]
