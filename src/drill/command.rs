@@ -70,7 +70,7 @@ impl FaultCommands {
                     let mut cat = Command::new("cat");
                     cat.stdin(output.try_clone()?).stdout(Stdio::null()).stderr(Stdio::null());
                     drop(cat.process_group(0).spawn());
-                    return Err(Error::CommandHangs(limit, "the healing goes on"));
+                    return Err(Error::CommandHangs(limit, "healing continues"));
                 }
                 kill_all(Pid::from_child(child));
                 self.running = None;

@@ -77,7 +77,7 @@ impl Runner {
         requested.map_err(|err| Error::Rejected(plan.fault, err.into()))
     }
 
-    /// How long the fault lasts at least. A silent replica cannot be told to wait for an election.
+    /// The minimum duration. A live silence has a fixed length, which must cover an election.
     fn length(&self, plan: &Plan) -> Duration {
         let half = self.settings.duration / 2;
         match (plan.fault, &self.local) {

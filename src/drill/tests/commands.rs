@@ -44,5 +44,5 @@ async fn a_hung_command_times_out_and_the_fault_is_still_healed() {
 
     commands.inject(shell("true"), Some(hang())).await.unwrap();
     let why = Error::Aborted(commands.heal_after_abort(ms(100)).await).to_string();
-    assert_eq!(why, "a command is still running after 100ms: the healing goes on");
+    assert_eq!(why, "a command is still running after 100ms: healing continues");
 }
