@@ -23,16 +23,17 @@ async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
     cluster.assert_converged(&[old, next]).await;
     cluster.net.cut_replication(&address(next), &address(lags));
     cluster.net.isolate(&address(old));
-    cluster.leader_among(&[next]).await;
+    // Such a leader need not report that it is healthy.
+    let running = cluster.replica(next).running().unwrap();
+    eventually("a quorum to acknowledge it", || running.has_quorum().then_some(())).await;
     let fresh = Consistency::Stale(Duration::from_millis(500));
     eventually("its state to grow old", || {
-        let age = cluster.replica(next).running().unwrap().staleness();
-        age.is_none_or(|age| age > Duration::from_millis(500)).then_some(())
+        running.staleness().is_none_or(|age| age > Duration::from_millis(500)).then_some(())
     })
     .await;
     let result = cluster.replica(next).read(fresh, soon()).await.map(|reading| reading.age);
     assert!(matches!(result, Err(Unavailable::TooStale { .. })), "{result:?}");
-    assert!(cluster.replica(next).running().unwrap().has_quorum());
+    assert!(running.has_quorum());
     cluster.net.heal();
     cluster.assert_converged(THREE).await;
     assert!(cluster.replica(next).read(fresh, soon()).await.is_ok());
