@@ -9,12 +9,14 @@ use crate::group::model::{
     BatchFormat, GroupHasher, GroupingKey, Note, Outcome, Rule, StoredFamily, Writer, Writers,
     clamp_future, millis,
 };
-use crate::group::state::{GroupStore, WriterQueue};
+use crate::group::state::{Activity, GroupStore, WriterQueue};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
 /// How many writers one push forgets beyond the number of its series, after the limit was lowered.
 const EXTRA_EVICTIONS: usize = 64;
+/// Bounds the search for a writer to evict. Changing it requires a new log format.
+const GROUPS_SEARCHED: usize = 64;
 
 impl GroupStore {
     /// Records that the writers of an applied addition have pushed at `now`. Each has its `moves`.
@@ -141,7 +143,7 @@ impl GroupStore {
         {
             let most = series.len() + EXTRA_EVICTIONS;
             let next = if format >= BatchFormat::V6 {
-                WriterQueue::first_of_largest
+                WriterQueue::next_to_evict
             } else {
                 WriterQueue::first
             };
@@ -151,11 +153,20 @@ impl GroupStore {
         }
     }
 
-    /// The next writer to forget for lack of memory, unless it has pushed after `until`. A group keeps
-    /// its last writer, which could not push again in a full store.
+    /// The next writer to forget for lack of memory, among those that have not pushed after `until`. A group
+    /// keeps its last writer for a day, because that could not push again in a full store.
     pub(crate) fn evictable_writer(&self, until: UnixNanos) -> Option<&Arc<Writer>> {
-        let writer = self.writer_queue.first_of_largest().filter(|it| it.pushed_at <= until)?;
-        (self.groups.get(&writer.key)?.writer_count() > 1).then_some(writer)
+        let queue = &self.writer_queue;
+        let can_go = |it: &Writer| {
+            queue.activity(it) == Activity::IdleForADay
+                || self.groups.get(&it.key).is_some_and(|group| group.writer_count() > 1)
+        };
+        let others = queue.of_largest_job().take(GROUPS_SEARCHED);
+        queue
+            .next_to_evict()
+            .into_iter()
+            .chain(others)
+            .find(|it| it.pushed_at <= until && can_go(it))
     }
 
     pub(super) fn evict_writers(&mut self, until: UnixNanos, most: u32) -> Outcome {

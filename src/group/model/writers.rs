@@ -40,7 +40,7 @@ pub(crate) struct Writers {
 impl Writers {
     /// Their memory. A writer also has entries in three lists and in the state database.
     pub(crate) fn memory(&self) -> u64 {
-        self.list.len() as u64 * 216 + self.baselines * 36 + self.value_bytes
+        self.list.len() as u64 * 232 + self.baselines * 36 + self.value_bytes
     }
 
     /// Whether an unknown writer may have been counted before.

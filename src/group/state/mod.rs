@@ -39,4 +39,4 @@ pub use store::GroupStore;
 pub(crate) use subset::Subset;
 pub use usage::JobUsage;
 pub use view::View;
-pub(crate) use writers::WriterQueue;
+pub(crate) use writers::{Activity, WriterQueue};

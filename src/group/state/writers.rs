@@ -3,6 +3,7 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use prost::Message as _;
 use prost::encoding::{WireType, encode_key};
@@ -21,13 +22,36 @@ const VALUES: u32 = 5;
 /// The number of baselines of a group or a job, and the writer that it forgets first.
 type Rank = (Reverse<u64>, Idle);
 
+/// The groups of one job that have writers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Job {
+    baselines: u64,
+    largest: BTreeSet<Rank>,
+    /// The longest idle writer of each group.
+    idle: BTreeSet<Idle>,
+}
+
+impl Job {
+    fn rank(&self) -> Option<Rank> {
+        Some((Reverse(self.baselines), self.largest.first()?.1.clone()))
+    }
+}
+
+/// How likely a writer has exited, judged by the last push of any writer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Activity {
+    IdleForADay,
+    Recent,
+    LastPush,
+}
+
 /// All writers, the longest idle first. Derived from the groups and not persisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WriterQueue {
     all: BTreeSet<Idle>,
     by_group: BTreeSet<Idle<true>>,
-    /// For each job: the number of its baselines, and the ranks of its groups.
-    jobs: BTreeMap<Box<str>, (u64, BTreeSet<Rank>)>,
+    jobs: BTreeMap<Box<str>, Job>,
+    baselines: u64,
     /// The ranks of the jobs.
     largest: BTreeSet<Rank>,
     /// By [`Writer::work`].
@@ -56,22 +80,26 @@ impl WriterQueue {
     /// A group must be unranked while its writers change.
     pub(crate) fn set_ranked(&mut self, group: &Group, is_ranked: bool) {
         let Some(rank @ (Reverse(count), _)) = self.rank_of(group) else { return };
-        let job = group.key.job();
-        let (job, (mut total, mut groups)) =
-            self.jobs.remove_entry(job).unwrap_or_else(|| (job.into(), Default::default()));
-        if let Some((_, first)) = groups.first() {
-            self.largest.remove(&(Reverse(total), first.clone()));
+        let name = group.key.job();
+        let (name, mut job) =
+            self.jobs.remove_entry(name).unwrap_or_else(|| (name.into(), Job::default()));
+        if let Some(before) = job.rank() {
+            self.largest.remove(&before);
         }
+        self.baselines -= job.baselines;
         if is_ranked {
-            total += count;
-            groups.insert(rank);
+            job.baselines += count;
+            job.idle.insert(rank.1.clone());
+            job.largest.insert(rank);
         } else {
-            total -= count;
-            groups.remove(&rank);
+            job.baselines -= count;
+            job.idle.remove(&rank.1);
+            job.largest.remove(&rank);
         }
-        if let Some((_, first)) = groups.first() {
-            self.largest.insert((Reverse(total), first.clone()));
-            self.jobs.insert(job, (total, groups));
+        self.baselines += job.baselines;
+        if let Some(after) = job.rank() {
+            self.largest.insert(after);
+            self.jobs.insert(name, job);
         }
     }
 
@@ -82,12 +110,31 @@ impl WriterQueue {
         Some((Reverse(group.writers.as_ref()?.baselines), Idle(Arc::clone(oldest))))
     }
 
-    /// The longest idle writer of the largest group of the largest job, by their baselines. If that writer
-    /// has made the last push, another group of the job goes first: its writers may be gone.
-    pub(crate) fn first_of_largest(&self) -> Option<&Arc<Writer>> {
-        let ((_, Idle(first)), last) = (self.largest.first()?, self.last()?.pushed_at);
-        let mut of_job = self.jobs.get(first.key.job())?.1.iter().take(2).map(|(_, it)| &it.0);
-        of_job.find(|it| it.pushed_at < last).or(Some(first))
+    fn largest_job(&self) -> Option<&Job> {
+        self.jobs.get(self.largest.first()?.1.0.key.job())
+    }
+
+    /// The longest idle writer of each group of the job with the most baselines, the largest group first.
+    pub(crate) fn of_largest_job(&self) -> impl Iterator<Item = &Arc<Writer>> {
+        self.largest_job().into_iter().flat_map(|job| &job.largest).map(|(_, it)| &it.0)
+    }
+
+    /// The writer to forget next: the first [of the largest job](Self::of_largest_job). So that exited
+    /// writers cannot displace a live group, the longest idle one of that job takes precedence if it is less
+    /// [active](Activity). So does the longest idle of all, unless that job has over a quarter of all baselines.
+    pub(crate) fn next_to_evict(&self) -> Option<&Arc<Writer>> {
+        let job = self.largest_job()?;
+        let of_job = job.idle.first().map(|it| &it.0);
+        let of_all = self.first().filter(|_| job.baselines <= self.baselines / 4);
+        self.of_largest_job().take(1).chain(of_job).chain(of_all).min_by_key(|it| self.activity(it))
+    }
+
+    pub(crate) fn activity(&self, writer: &Writer) -> Activity {
+        match self.last().map_or(writer.pushed_at, |it| it.pushed_at) {
+            last if writer.pushed_at >= last => Activity::LastPush,
+            last if writer.pushed_at > last.minus(Duration::from_hours(24)) => Activity::Recent,
+            _ => Activity::IdleForADay,
+        }
     }
 
     pub(crate) fn first(&self) -> Option<&Arc<Writer>> {

@@ -144,6 +144,47 @@ fn many_small_groups_cost_only_their_own_job_its_baselines() {
 }
 
 #[test]
+fn exited_writers_do_not_displace_a_live_group() {
+    let limits = WriterLimits { baselines: 16, ..WriterLimits::default() };
+    let push = |path: &str, writer, value| sum_within(path, writer, &counters(0..2, value), limits);
+    for (exited, live_writers, pause) in [("job", 1, 0), ("job", 2, 86_400), ("live/i=", 2, 86_400)]
+    {
+        let once = |n| sum_within(&format!("{exited}{n}"), 0, &counter(1), limits);
+        let mut fixture = Fixture::with((0..16).map(once));
+        fixture.next += pause;
+        for (value, writer) in
+            (1..4).flat_map(|value| (1..=live_writers).map(move |it| (value, it)))
+        {
+            let shown = fixture.step(push("live", writer, value));
+            assert!(!shown.contains("Uncounted"), "{exited}: {shown}");
+        }
+    }
+}
+
+#[test]
+fn a_busy_job_spares_a_monthly_writer() {
+    let limits = WriterLimits { baselines: 4, ..WriterLimits::default() };
+    let push = |path, writer, value| sum_within(path, writer, &counter(value), limits);
+    let mut fixture = Fixture::with([push("monthly", 0, 1)]);
+    fixture.next += 30 * 86_400;
+    (1..9).for_each(|writer| drop(fixture.step(push("busy", writer, 1))));
+    let shown = fixture.step(push("monthly", 0, 3));
+    assert!(shown.ends_with("job=monthly} 3"), "{shown}");
+}
+
+#[test]
+fn lack_of_memory_spares_the_last_writer_of_a_group_for_a_day() {
+    let small = (1..4).map(|writer| sum("j/i=small", writer, &counter(1)));
+    let mut fixture = Fixture::with([sum("j", 0, &counters(0..9, 1))].into_iter().chain(small));
+    for (pause, left) in [(0, 10), (86_400, 1)] {
+        fixture.next += pause;
+        fixture.step(sum("j/i=small", 3, &counter(1)));
+        fixture.step(Change::EvictWriters { until: UnixNanos(i64::MAX), most: 99 });
+        assert_eq!(fixture.store.totals.baselines, left);
+    }
+}
+
+#[test]
 fn a_rejected_push_moves_no_baseline() {
     let mut fixture = Fixture::with([sum("j", 1, &counter(1)), put("k", "d 1\n")]);
     fixture.assert_rejects(sum("j", 1, &(counter(5) + "# TYPE d counter\nd 1\n")), "is not a");
