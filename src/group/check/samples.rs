@@ -56,10 +56,14 @@ impl Checker<'_> {
         value.for_each_sample(|suffix, bound, _| {
             let mut text = Vec::new();
             write_float(&mut text, bound.map_or(0.0, |(_, bound)| bound));
-            let bound = bound.map(|(label, _)| (label, str::from_utf8(&text).unwrap_or_default()));
-            let labels = bound.into_iter().chain(metric.labels().collect::<Vec<_>>());
-            let other = self.other_kind(plan, &[name, suffix].concat(), labels);
-            is_found |= other.is_some_and(|it| bound_label(it).is_none());
+            let text = String::from_utf8_lossy(&text);
+            // Prometheus 3 stores the bound 1 of a typed family as 1.0.
+            for text in [&*text, &format!("{text}.0")] {
+                let bound = bound.map(|(label, _)| (label, text));
+                let labels = bound.into_iter().chain(metric.labels().collect::<Vec<_>>());
+                let other = self.other_kind(plan, &[name, suffix].concat(), labels);
+                is_found |= other.is_some_and(|it| bound_label(it).is_none());
+            }
         });
         is_found
     }

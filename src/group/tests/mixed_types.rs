@@ -79,6 +79,7 @@ fn equal_samples_are_rejected_in_either_order() {
         ("summary", "go_x_sum{"),
         ("summary", "go_x{quantile=\"0.5\","),
         ("histogram", "go_x_count{"),
+        ("histogram", "go_x_bucket{le=\"1.0\","),
         ("histogram", "go_x_bucket{le=\"+Inf\","),
     ] {
         let [a, b] = [
