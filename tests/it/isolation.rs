@@ -47,6 +47,16 @@ fn a_type_conflict_names_the_flag_and_only_a_readable_group() {
 }
 
 #[test]
+fn a_group_that_contradicts_itself_gets_no_cause_in_another_job() {
+    let gate = Server::start(&["--push.mixed-types=*"]);
+    gate.send("PUT", "/metrics/job/a", "x_count 1\n").ok_text();
+    let summary = || gate.send("POST", "/metrics/job/a", "# TYPE x summary\nx_sum 1\nx_count 1\n");
+    let alone = summary();
+    gate.send("PUT", "/metrics/job/b", "x_count 1\n").ok_text();
+    assert_eq!((alone.status, alone.text()), (400, summary().text()));
+}
+
+#[test]
 fn an_ordinary_push_to_a_sum_group_advises_sum() {
     let gate = Server::start(&[]);
     gate.send("PUT", &writer(0, "a"), &counter(5)).ok_text();

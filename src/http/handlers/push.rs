@@ -129,12 +129,8 @@ fn respond(
     let explain = |reason| {
         let scope = ctx.caller.read_scope();
         let may_read = |key: &GroupingKey| scope.as_ref().is_none_or(|it| it.contains(key));
-        warnings::explain_types(
-            reason,
-            &state.replica.view(),
-            key_of(state, route).as_ref(),
-            may_read,
-        )
+        let (view, own) = (state.replica.view(), key_of(state, route));
+        warnings::explain_types(reason, &view, &state.options.mixed_types, own.as_ref(), may_read)
     };
     match applied.outcome {
         Outcome::Applied => {

@@ -2,7 +2,7 @@
 
 use crate::exposition::flat::Family;
 use crate::exposition::text::render::kind_word;
-use crate::group::{BatchFormat, GroupingKey, PushRules, View, shorten};
+use crate::group::{BatchFormat, GroupingKey, MixedTypes, PushRules, View, shorten};
 use crate::http::routing::url;
 use crate::telemetry;
 
@@ -49,29 +49,49 @@ fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
 pub(crate) fn explain_types(
     reason: String,
     view: &View,
+    mixed_types: &MixedTypes,
     own: Option<&GroupingKey>,
     may_read: impl Fn(&GroupingKey) -> bool,
 ) -> String {
     /// How many groups are searched for one that the client may read.
     const GROUPS_MAX: usize = 10_000;
+    let format = view.newest_format().unwrap_or(BatchFormat::NEWEST);
     let cause = reason.lines().find_map(|line| {
-        let stored = line.rsplit_once("} is not a ").map(|(_, kind)| kind);
-        let named = if stored.is_some() { line } else { line.split_once("\" collides with")?.1 };
-        let name = named.split('"').nth(1)?;
-        let others = view.groups_with(name).take(GROUPS_MAX);
-        let mut others = others.filter(|(key, kind)| Some(*key) != own && stored.is_none_or(|it| it == kind.as_str_name())).peekable();
+        let (pushed, name, stored) = type_conflict(line)?;
+        // Then the group contradicts itself.
+        if mixed_types.allow(format, pushed) || mixed_types.allow(format, name) {
+            return None;
+        }
+        let others = view.groups_with(name).take(GROUPS_MAX).filter(|(key, _)| Some(*key) != own);
+        let mut others =
+            others.filter(|(_, kind)| stored.is_none_or(|it| it == kind.as_str_name())).peekable();
         let kind = kind_word(others.peek()?.1);
-        let group = others.find(|(key, _)| may_read(key)).map_or_else(|| "another group".to_owned(), |(key, _)| format!("the group {key:?}"));
-        let is_counter = stored == Some("UNTYPED") && name.ends_with("_total") && line.contains("counter:{");
-        let why = if is_counter { " (it has no TYPE line, or needs --push.openmetrics)" } else { "" };
-let upgrade = if view.newest_format() < Some(BatchFormat::V6) { " and finish the upgrade" } else { "" };
+        let group = match others.find(|(key, _)| may_read(key)) {
+            Some((key, _)) => format!("the group {key:?}"),
+            None => "another group".to_owned(),
+        };
+        let group = shorten(&group, 4 * NAME_BYTES_MAX);
+        let is_counter =
+            stored == Some("UNTYPED") && name.ends_with("_total") && line.contains("counter:{");
+        let why =
+            if is_counter { " (it has no TYPE line, or needs --push.openmetrics)" } else { "" };
+        let upgrade = if format < BatchFormat::V6 { " and finish the upgrade" } else { "" };
         Some(format!(
-            "\ncause: {} stores {name} as {kind}{why}; allow that with --push.mixed-types{upgrade}, or \
-             delete all groups that have the metric, then push again",
-            shorten(&group, 4 * NAME_BYTES_MAX)
+            "\ncause: {group} stores {name} as {kind}{why}; allow that with \
+             --push.mixed-types{upgrade}, or delete all groups that have the metric, then push again"
         ))
     });
     reason + cause.as_deref().unwrap_or_default()
+}
+
+/// Reads the Pushgateway's text for a type conflict: the pushed name, the stored one, and for equal names
+/// the stored type.
+fn type_conflict(line: &str) -> Option<(&str, &str, Option<&str>)> {
+    let pushed = line.split('"').nth(1)?;
+    match line.rsplit_once("} is not a ") {
+        Some((_, kind)) => Some((pushed, pushed, Some(kind))),
+        None => Some((pushed, line.split_once("\" collides with")?.1.split('"').nth(1)?, None)),
+    }
 }
 
 /// The warning for a push that hides a self-metric from scrapes, if it does.
