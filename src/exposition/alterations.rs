@@ -87,9 +87,11 @@ pub(crate) fn reports_skipped(warning: &str) -> bool {
     warning.contains(IS_TOTAL) || skips.iter().any(|it| warning.ends_with(&it.to_string()))
 }
 
-/// Whether a warning reports such samples, or a total that has replaced those of other writers.
+/// Whether a warning reports such samples, or values that others have displaced.
 pub(crate) fn reports_loss(warning: &str) -> bool {
-    reports_skipped(warning) || warning.ends_with(&Alteration::UntypedTotal.to_string())
+    use Alteration::{RepeatedFamily, RepeatedPart, UntypedTotal, ValueOfOtherType};
+    let losses = [UntypedTotal, RepeatedPart, RepeatedFamily, ValueOfOtherType];
+    reports_skipped(warning) || losses.iter().any(|it| warning.ends_with(&it.to_string()))
 }
 
 /// The altered metrics of one push.

@@ -36,6 +36,7 @@ use crate::time::clock::UnixNanos;
 use budget::Budget;
 pub(crate) use grouping::GroupBy;
 pub(crate) use response::{status_body, success_body};
+pub(crate) use series::reports_lost_total;
 
 /// The encoding of a request and its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

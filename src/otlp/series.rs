@@ -24,6 +24,11 @@ const TOTALS_COLLAPSED: &str = "different totals became one series, and only one
 const SAME_STREAM: &str = "a total is below an earlier one of its stream, or has the same time, so only \
                            the highest counts; give each process its own service.instance.id";
 
+/// Whether a warning about a resource reports a total that another has displaced.
+pub(crate) fn reports_lost_total(warning: &str) -> bool {
+    warning.contains(TOTALS_COLLAPSED) || warning.contains(SAME_STREAM)
+}
+
 /// One accepted point.
 pub(super) struct Row<'a> {
     /// The own labels and the value, as ranges of the bytes that all rows share.

@@ -6,11 +6,10 @@ use super::{MergeSettings, Planner};
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::put_delimited;
 use crate::group::combine::CombineError;
-use crate::group::model::{Group, ShapeRef, Slot, shorten, suffix_collision};
+use crate::group::model::{Group, OTHER_TYPE, ShapeRef, Slot, shorten, suffix_collision};
 
 /// Longer job names are truncated in a reason.
 const JOB_BYTES_SHOWN: usize = 64;
-const OTHER_TYPE: &str = "; with --push.mixed-types, groups may disagree on a type";
 
 impl Planner<'_> {
     /// Fails if the group cannot get a family of this name and type.

@@ -36,7 +36,7 @@ pub(crate) use note::{GaugeOrigin, IdleBound, Note};
 pub use packed::PackedFamilies;
 pub(crate) use packed::{Delimited, FamilyRef, Packer, ShapeRef, unpack_series};
 pub(crate) use rejection::{
-    Reasons, encoded_metric_reason, metric_reason, shorten, without_other_job,
+    OTHER_TYPE, Reasons, encoded_metric_reason, metric_reason, shorten, without_other_job,
 };
 pub(crate) use remarks::{Remark, RemarkKind, Remarks};
 pub(crate) use request::decode_request_id;

@@ -68,11 +68,17 @@ pub(crate) fn encoded_metric_reason(
     metric_reason(family, &metric, what)
 }
 
+/// Ends the reason for an OTLP conflict of types.
+pub(crate) const OTHER_TYPE: &str = "; with --push.mixed-types, groups may disagree on a type";
+
 /// Removes the other group's job from the reason for an OTLP conflict. Replicas must agree on that
 /// reason, so it cannot depend on the client.
 pub(crate) fn without_other_job(reason: &str) -> Cow<'_, str> {
     match reason.split_once(" in the job \"") {
-        Some((conflict, _)) => format!("{conflict} in this gateway; rename it").into(),
+        Some((conflict, rest)) => {
+            let note = if rest.ends_with(OTHER_TYPE) { OTHER_TYPE } else { "" };
+            format!("{conflict} in this gateway; rename it{note}").into()
+        }
         None => reason.into(),
     }
 }
@@ -106,6 +112,13 @@ mod tests {
             text(&["a".to_owned(), "b".to_owned()]).as_deref(),
             Some("2 error(s) occurred:\n* a\n* b")
         );
+    }
+
+    #[test]
+    fn a_conflict_without_the_other_job_keeps_its_remedy() {
+        let reason = format!("x collides in the job \"secret\"; delete it there{OTHER_TYPE}");
+        let shown = without_other_job(&reason);
+        assert!(shown.contains("--push.mixed-types") && !shown.contains("secret"), "{shown}");
     }
 
     #[test]

@@ -104,12 +104,6 @@ impl Caller {
         (!self.may_read_all()).then(|| ReadScope(scopes.collect()))
     }
 
-    /// Whether even an error must not name the jobs of other clients.
-    pub(crate) fn is_isolated(&self) -> bool {
-        let grants = self.grants.as_deref().unwrap_or_default();
-        grants.iter().any(|grant| grant.isolates) && !self.may_read_all()
-    }
-
     fn may_on_all_jobs(&self, verb: Verb) -> bool {
         self.has_scope(verb, Scope::is_everything)
     }

@@ -30,7 +30,8 @@ pub(super) fn report(
     let metrics = &route.state.metrics;
     match error {
         ApiError::NoRoute(..) => {
-            metrics.observe_loss(Loss::Rejected, uri.path().contains("/metrics"));
+            let is_push = ["/metrics", "/job"].iter().any(|it| uri.path().contains(it));
+            metrics.observe_loss(Loss::Rejected, is_push);
         }
         _ if route.spec.handler_label != Some(Handler::Push) || error.reject_reason().is_some() => {
         }

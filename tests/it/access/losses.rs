@@ -49,7 +49,10 @@ fn unchecked_and_misdirected_pushes_show() {
     assert_eq!(gate.metric(REJECTED), Some(0.0));
     assert_eq!(gate.send("PUT", "/metrics/job/a", "a 1\na 2\n").status, 202);
     assert_eq!(gate.send("PUT", "/metrics/jobs/a", "a 1\n").status, 404);
-    assert_eq!(gate.metric(REJECTED), Some(2.0));
+    assert_eq!(gate.send("PUT", "/job/a", "a 1\n").status, 404);
+    let repeated = "# TYPE s summary\ns_sum 1\ns_sum 2\ns_count 1\n";
+    assert_eq!(gate.send("PUT", "/metrics/job/a", repeated).status, 202);
+    assert_eq!(gate.metric(REJECTED), Some(4.0));
 }
 
 #[test]

@@ -139,3 +139,11 @@ fn in_format_4_only_summing_gets_409_and_retries_outlast_the_upgrade() {
     assert_stored(&send(&gate, "d", &[rows(1, 9)]));
     assert_eq!(samples(&gate, "otlp"), "rows_total 7");
 }
+
+#[test]
+fn totals_that_replace_each_other_in_one_request_count_as_a_loss() {
+    let gate = Server::start(&["--otlp.enable"]);
+    let batch = request(&[process("a", &[rows(1, 5)]), process("b", &[rows(1, 7)])]);
+    assert_partial(&export(&gate, &[], &batch), 0, "only one was kept");
+    assert_eq!(gate.metric(r#"quorumgate_push_losses_total{reason="overwritten"}"#), Some(1.0));
+}

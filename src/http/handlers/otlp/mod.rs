@@ -72,7 +72,7 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     }
     audit::update_current(|line| line.set_id(ids.addition(0).0));
     let mut tally = Tally::default();
-    tally.hides_other_jobs = ctx.caller.is_isolated();
+    tally.hides_other_jobs = !ctx.caller.may_read_all();
     tally.peer = Some(ctx.exchange.peer);
     commit.additions(resources, &mut tally).await?;
     commit.failures(&mut tally).await?;
@@ -153,16 +153,15 @@ impl Commit<'_> {
 
 /// The response to an export whose changes are all decided.
 fn respond(state: &AppState, ctx: &RequestContext, encoding: Encoding, tally: Tally) -> Reply {
-    let Tally {
-        stored, repeated, rejected, late, uncounted, rejection, warnings, position, ..
-    } = tally;
+    let Tally { stored, repeated, rejected, late, uncounted, has_lost_total, .. } = tally;
+    let Tally { rejection, warnings, position, .. } = tally;
     state.metrics.count_cumulative(late, uncounted);
     state.metrics.count_otlp_points(stored, repeated, rejected);
     audit::update_current(|line| line.repeat = stored == 0 && repeated > 0);
     // The client gets no warning for these, because a process that has merely restarted overwrites too.
     let (overwritten, warnings): (Vec<_>, Vec<_>) =
         warnings.into_iter().partition(|(kind, _)| *kind == RemarkKind::Overwritten);
-    state.metrics.observe_loss(Loss::Overwritten, !overwritten.is_empty());
+    state.metrics.observe_loss(Loss::Overwritten, has_lost_total || !overwritten.is_empty());
     let mut texts: Vec<_> = warnings.into_iter().map(|(_, text)| text).collect();
     let reply = match rejection {
         None if texts.is_empty() => success(encoding, None),

@@ -8,7 +8,7 @@ use crate::http::connection::listener::Peer;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
 use crate::limits::{FAILURE_REASON_BYTES_MAX, REFUSAL_BYTES_LOGGED};
-use crate::otlp::Resource;
+use crate::otlp::{Resource, reports_lost_total};
 use crate::raft::{Applied, Unavailable};
 use crate::telemetry::redact;
 
@@ -28,6 +28,8 @@ pub(super) struct Tally {
     /// The stored cumulative points that were below their baselines, and those that only set them.
     pub(super) late: u64,
     pub(super) uncounted: u64,
+    /// Whether one total of the request has displaced another.
+    pub(super) has_lost_total: bool,
     pub(super) warnings: Vec<(RemarkKind, String)>,
     /// The first rejection for a limit, or else the first rejection.
     pub(super) rejection: Option<Rejection>,
@@ -112,6 +114,7 @@ impl Tally {
             self.warn(resource, remark.kind(), &remark.text);
         }
         for text in &resource.warnings {
+            self.has_lost_total |= reports_lost_total(text);
             self.warn(resource, RemarkKind::Other, text);
         }
         *(if applied.repeat { &mut self.repeated } else { &mut self.stored }) += accepted;
