@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
@@ -58,8 +58,7 @@ pub(super) fn check_healthy(statuses: &[ClusterInfo]) -> Result<&ClusterInfo, Er
             return Err(Error::OtherCluster(name));
         }
         if info.leader != first.leader || info.term != first.term {
-            let leader = info.leader.clone();
-            let other = first.leader.clone();
+            let (leader, other) = (info.leader.clone(), first.leader.clone());
             return Err(Error::OtherLeader { name, leader, other, terms: (info.term, first.term) });
         }
     }
@@ -94,11 +93,9 @@ impl Cluster {
         let nanos = |value: &String| parse_duration(value).ok()?.0.try_into().ok();
         let longest = |flag| values(flag).filter_map(nanos).max().map(Duration::from_nanos);
         let is_stale = values("read.consistency").any(|value| value == "stale");
+        let path = values("web.telemetry-path").next();
         ServerFlags {
-            telemetry_path: values("web.telemetry-path")
-                .next()
-                .map_or("/metrics", |it| it)
-                .to_owned(),
+            telemetry_path: path.map_or("/metrics", |it| it).to_owned(),
             max_staleness: longest("read.max-staleness").filter(|_| is_stale),
             election_timeout: longest("cluster.election-timeout").unwrap_or_default(),
         }
@@ -106,10 +103,7 @@ impl Cluster {
 
     /// Checks once that all endpoints are ready, and that the cluster is healthy.
     async fn poll_health(&self, needs_spare: bool) -> Result<ClusterInfo, Error> {
-        join_all(self.endpoints.iter().map(check_ready))
-            .await
-            .into_iter()
-            .collect::<Result<(), _>>()?;
+        try_join_all(self.endpoints.iter().map(check_ready)).await?;
         let statuses: Vec<_> = self.statuses().await.into_iter().collect::<Result<_, _>>()?;
         let healthy = check_healthy(&statuses)?;
         // A drill of a single replica rehearses its restart.

@@ -85,7 +85,8 @@ impl FaultCommands {
         // A process that the command has left in the background may keep the output open.
         drop(timeout(Duration::from_millis(500), last_line.wait_for(|_| false)).await);
         let status = child.wait()?;
-        let why = format!("{status}: {}", *last_line.borrow());
+        let why =
+            format!("{status}: {}", *last_line.borrow()).trim_end_matches([':', ' ']).to_owned();
         self.running = None;
         self.pending_heal.take_if(|_| kind == "heal" && status.success());
         if status.success() { Ok(()) } else { Err(Error::CommandFailed { kind, why }) }
@@ -110,9 +111,8 @@ fn start(kind: &'static str, shell: &mut Command, progress: Progress) -> Result<
     let (sender, last_line) = watch::channel(String::new());
     let output = reader.try_clone()?;
     std::thread::spawn(move || {
-        for line in
-            BufReader::new(reader).split(b'\n').map_while(Result::ok).filter(|it| !it.is_empty())
-        {
+        let lines = BufReader::new(reader).split(b'\n').map_while(Result::ok);
+        for line in lines.filter(|it| !it.is_empty()) {
             sender.send_replace(String::from_utf8_lossy(&line).trim_end().to_owned());
             progress.print(&sender.borrow());
         }

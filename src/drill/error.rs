@@ -60,7 +60,9 @@ pub(super) enum Error {
     OnlyVoter,
     #[error("--fault {0} failed: {1}{hint}", hint = if *.0 == Fault::Transfer { "; the alternatives are --fault manual and --fault-command" } else { "" })]
     Rejected(Fault, Box<Failure>),
-    #[error("no fault was detected within {0:?} (--wait)")]
+    #[error(
+        "no fault was detected within {0:?} (--wait); a quick restart may show only at that replica"
+    )]
     Unnoticed(Duration),
     #[error("the {kind} command failed: {why}")]
     CommandFailed { kind: &'static str, why: String },

@@ -78,7 +78,7 @@ impl Runner {
     }
 
     /// The minimum duration. A live silence has a fixed length, which must cover an election.
-    fn length(&self, plan: &Plan) -> Duration {
+    pub(super) fn length(&self, plan: &Plan) -> Duration {
         let half = self.settings.duration / 2;
         match (plan.fault, &self.local) {
             (Fault::Transfer, _) => self.settings.duration / 5,

@@ -17,7 +17,7 @@ use crate::client::{Client, Endpoint, Response};
 /// Above this rate, a connection for each push would use up the local ports.
 const CONNECTION_RATE_MAX: u32 = 400;
 const VERIFY_INTERVAL: Duration = Duration::from_millis(100);
-const HELD_BACK: &str = "the drill skipped a push: too many wait for a response or a scrape";
+pub(super) const HELD_BACK: &str = "skipped a push: too many wait for a response or a scrape";
 
 /// The load of one round.
 pub(super) struct Load {

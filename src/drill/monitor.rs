@@ -34,7 +34,7 @@ pub(super) struct Observed {
     probes: Vec<Probe>,
     /// When the last probe started that found the cluster healthy and unchanged.
     pub(super) last_healthy: Duration,
-    has_changed: bool,
+    pub(super) has_changed: bool,
     /// The term before the fault.
     pub(super) term: u64,
     pub(super) had_election: bool,
@@ -44,6 +44,8 @@ pub(super) struct Observed {
     incarnations: BTreeMap<String, u64>,
     /// The replicas that were down at any time.
     pub(super) down: BTreeSet<String>,
+    /// Those that have restarted, which a late probe cannot feign.
+    pub(super) restarted: BTreeSet<String>,
     /// The health signals that fired, in chronological order.
     pub(super) signals: Vec<SignalEvent>,
 }
@@ -111,7 +113,8 @@ impl Observed {
         // A restart may be over before any probe fails.
         let known = self.incarnations.entry(info.replica.clone()).or_insert(info.incarnation);
         let has_restarted = *known != info.incarnation;
-        self.down.extend(has_restarted.then(|| info.replica.clone()));
+        self.restarted.extend(has_restarted.then(|| info.replica.clone()));
+        self.down.extend(self.restarted.clone());
         // A replica that was cut off or frozen blames the others.
         let unreached = info.members.iter().filter(|member| !member.reachable);
         if !self.down.contains(&info.replica) && 2 * unreached.clone().count() < info.members.len()

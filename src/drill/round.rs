@@ -26,6 +26,8 @@ pub(super) struct Round {
     pub(super) endpoints: usize,
     /// Indexes of the endpoints whose replicas were down.
     pub(super) down: Vec<usize>,
+    /// Those of load balancers. Their clients cannot use another endpoint, so each is also judged alone.
+    pub(super) balancers: Vec<usize>,
     pub(super) fault_at: Duration,
     pub(super) healed_at: Option<Duration>,
     /// When the cluster was healthy again, or the wait for that timed out.
@@ -51,10 +53,15 @@ impl Round {
         self.requests.commonest_error(|endpoint| self.is_survivor(endpoint))
     }
 
-    /// The time from the first to the last push that failed at a survivor, how many failed, and how many
-    /// began in that time.
+    /// The time from the first to the last push that failed at a balancer, or else at a survivor, how many
+    /// failed, and how many began in that time.
     pub(super) fn failure_window(&self) -> Option<(Duration, usize, usize)> {
-        let pushes = self.requests.pushes.iter().filter(|push| self.is_survivor(push.endpoint));
+        let at_balancers = self.failures_among(&|endpoint| self.balancers.contains(&endpoint));
+        at_balancers.or_else(|| self.failures_among(&|endpoint| self.is_survivor(endpoint)))
+    }
+
+    fn failures_among(&self, include: &dyn Fn(usize) -> bool) -> Option<(Duration, usize, usize)> {
+        let pushes = self.requests.pushes.iter().filter(|push| include(push.endpoint));
         let failed = pushes.clone().filter(|push| !push.is_acknowledged()).map(|push| push.due);
         let (from, to) = (failed.clone().min()?, failed.clone().max()?);
         let tried = pushes.filter(|push| (from..=to).contains(&push.due)).count();
@@ -67,9 +74,11 @@ impl Round {
         self.down.len() >= self.endpoints || !self.down.contains(&endpoint)
     }
 
-    /// The longest interval in which no survivor acknowledged a push.
+    /// The longest interval in which a balancer, or all survivors, acknowledged no push.
     pub(super) fn gap(&self) -> Gap {
-        self.gap_among(|endpoint| self.is_survivor(endpoint))
+        let pooled = self.gap_among(|endpoint| self.is_survivor(endpoint));
+        let at_balancers = self.balancers.iter().map(|endpoint| self.gap_at(*endpoint));
+        at_balancers.chain([pooled]).max_by_key(|gap| gap.length()).unwrap_or(pooled)
     }
 
     /// The longest interval in which this endpoint acknowledged no push.

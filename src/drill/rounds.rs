@@ -1,5 +1,6 @@
 //! Runs the rounds of a drill. Each round applies load, injects a fault, heals it and verifies.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
@@ -9,7 +10,7 @@ use super::cluster::POLL_INTERVAL;
 use super::error::Error;
 use super::fault::{Fault, Target};
 use super::inject::Plan;
-use super::load::Load;
+use super::load::{HELD_BACK, Load};
 use super::monitor::{HealthMonitor, Observed};
 use super::record::Ledger;
 use super::report::must_stop;
@@ -118,8 +119,8 @@ impl Runner {
         }
     }
 
-    /// Injects the fault, heals it and waits for recovery. Fails only if injection fails in the
-    /// first round, when there is nothing to report yet; later errors go into the report.
+    /// Injects the fault, heals it and waits for recovery. Fails only if the first injection fails
+    /// without an effect, when there is nothing to report yet; other errors go into the report.
     async fn run_fault(
         &mut self,
         plan: &Plan,
@@ -133,16 +134,21 @@ impl Runner {
             Fault::Kill | Fault::Stop if self.local.is_none() => ledger.now(),
             _ => began,
         };
+        let had_effect = plan.fault == Fault::Command && monitor.observed.borrow().has_changed;
         let result = match result {
             Ok(()) => self.hold(plan, monitor).await,
-            Err(err) if plan.number == 1 => return Err(err),
+            Err(err) if plan.number == 1 && !had_effect => return Err(err),
             Err(err) => Err(err),
         };
         let progress = self.progress;
         let print = |err: &String| progress.print(&format!("  {err}"));
         let report =
             |result: Result<(), Error>| result.err().map(|it| it.to_string()).inspect(print);
-        let healed_at = plan.fault.needs_healing().then(|| ledger.now());
+        let healed_at = match (plan.fault, &self.local) {
+            (Fault::Kill, None) => None,
+            (Fault::Stop, None) => Some(ledger.now().min(fault_at + self.length(plan))),
+            (fault, _) => fault.needs_healing().then(|| ledger.now()),
+        };
         // Heal even if injection failed: the fault may be partly applied.
         let errors = [report(result), report(self.heal(plan).await)];
         let after = self.cluster.wait_until_healthy(self.settings.wait, false).await;
@@ -176,6 +182,10 @@ impl Runner {
         {
             round.replicas_down.insert(plan.target.clone());
         }
+        for name in observed.restarted {
+            let is_unplanned = round.replicas_down.insert(name.clone());
+            round.fault_errors.extend(is_unplanned.then(|| format!("{name} restarted by itself")));
+        }
         let is_handover = round.cause.map(|cause| cause == FailoverCause::Handover);
         if let Some(expected) = plan.expects_handover().filter(|_| was_injected)
             && (!round.had_election || is_handover == Some(!expected))
@@ -187,8 +197,15 @@ impl Runner {
         self.record.names = observed.names;
         let is_down = |at: &usize| round.replicas_down.contains(self.record.name(*at));
         round.down = (0..round.endpoints).filter(|_| round.endpoints > 1).filter(is_down).collect();
-        if round.down.len() > round.replicas_down.len() {
-            let why = "several endpoints reach only the failed replica; their errors do not count";
+        let is_balancer = |at: &usize| self.record.names.get(*at) == Some(&None);
+        round.balancers = (0..round.endpoints).filter(is_balancer).collect();
+        let names: BTreeSet<_> = round.down.iter().map(|at| self.record.name(*at)).collect();
+        if round.down.len() > names.len() {
+            let why = "two endpoints reach only the failed replica: a balancer did not fail over";
+            round.fault_errors.push(why.to_owned());
+        }
+        if round.requests.reasons.keys().any(|(_, reason)| reason == HELD_BACK) {
+            let why = "skipped pushes can lengthen the gap; see --rate, --timeout and --clients";
             self.record.remarks.push(format!("round {}: {why}", round.number));
         }
     }

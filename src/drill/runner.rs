@@ -71,9 +71,7 @@ impl Runner {
             cluster.statuses().await.into_iter().map(|info| info.map(|it| Some(it.replica)));
         record.names = names.collect::<Result<_, _>>()?;
         let mut workload = Workload::new(settings, cluster.flags().await);
-        record
-            .remarks
-            .extend(cluster.excused.iter().map(|name| format!("{name} was already down")));
+        record.remarks.extend(cluster.excused.iter().map(|it| format!("{it} was already down")));
         record.remarks.extend(workload.flags.max_staleness.map(|limit| {
             format!(
                 "--read.consistency=stale: scrapes under load may lack the pushes of the last \

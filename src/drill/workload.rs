@@ -47,6 +47,10 @@ impl Workload {
     /// so at most one reads its own number back.
     pub(super) async fn claim(&mut self, endpoint: &Endpoint, id: &str) -> Result<(), Error> {
         let client = &mut Client::new(endpoint.clone());
+        // No drill has this group. A drill that may not clean up must not begin.
+        let (none, end) = (format!("/metrics/job/{JOB}/run/none"), Instant::now() + self.timeout);
+        let sent = client.exchange(Method::DELETE, &none, &[], "", end).await;
+        succeeded(client, "delete", sent)?;
         for run in 0..RUNS_MAX {
             self.run = run.to_string();
             if self.lines(&self.scrape(client, true).await?, JOB).next().is_some() {

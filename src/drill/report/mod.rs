@@ -1,7 +1,5 @@
 //! The report of a drill: statistics and verdict, rendered as text, JSON or HTML.
-//!
-//! A survivor is an endpoint whose replica stayed up in a round. The gap of a round is the longest
-//! interval in which no survivor acknowledged a push.
+//! A survivor is an endpoint whose replica stayed up in a round.
 
 mod json;
 mod svg;

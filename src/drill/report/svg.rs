@@ -90,18 +90,14 @@ fn text(attributes: &str, x: f64, y: f64, content: &str) -> String {
 fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &str) {
     let top = band_top(band);
     let width = layout.width - LEFT - RIGHT;
-    let title = escape(title);
-    svg.push(format!(r#"<text class="name" x="{LEFT}" y="{:.1}">{title}</text>"#, top - 6.0));
+    svg.push(text(r#"class="name""#, LEFT, top - 6.0, &escape(title)));
     svg.push(format!(
         r#"<rect class="band" x="{LEFT}" y="{top:.1}" width="{width:.1}" height="{BAND}"/>"#
     ));
-    for (grid_ms, label) in
-        [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")]
-    {
+    let grid = [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")];
+    for (grid_ms, label) in grid {
         let y = latency_y(band, Duration::from_millis(grid_ms));
-        let from = LEFT;
-        let to = layout.width - RIGHT;
-        svg.push(format!(r#"<path class="grid" d="M{from} {y:.1}H{to}"/>"#));
+        svg.push(format!(r#"<path class="grid" d="M{LEFT} {y:.1}h{width}"/>"#));
         svg.push(text(r#"class="axis end""#, LEFT - 6.0, y + 3.5, label));
     }
     draw_scrapes(svg, layout, band);
@@ -111,9 +107,7 @@ fn draw_band(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, title: &st
 }
 
 fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
-    let from = layout.x(gap.from);
-    let to = layout.x(gap.to);
-    let top = band_top(band);
+    let (from, to, top) = (layout.x(gap.from), layout.x(gap.to), band_top(band));
     let width = (to - from).max(1.0);
     svg.push(format!(
         r#"<rect class="gap" x="{from:.1}" y="{top:.1}" width="{width:.1}" height="{BAND}"/>"#
@@ -126,7 +120,7 @@ fn draw_gap(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize, gap: Gap) {
     } else {
         ("gaplabel", to + 5.0)
     };
-    svg.push(text(&format!(r#"class="{class}""#), x, top + 14.0, &format_ms(gap.length())));
+    svg.push(text(&format!(r#"class="{class}""#), x, top + BAND - 12.0, &format_ms(gap.length())));
 }
 
 fn draw_scrapes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
@@ -173,15 +167,12 @@ fn draw_pushes(svg: &mut Vec<String>, layout: &Layout<'_>, band: usize) {
 fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
     let round = layout.round;
     let bottom = layout.height() - BOTTOM;
+    let is_healthy = round.verification.recovery_error.is_none();
     let events = [
         (Some(round.fault_at), "fault", 14.0),
         (round.signals_after_fault().next().map(|(_, event)| event.at), "fault detected", 26.0),
         (round.healed_at, "healing begins", 38.0),
-        (
-            Some(round.recovered_at).filter(|_| round.verification.recovery_error.is_none()),
-            "healthy again",
-            50.0,
-        ),
+        (is_healthy.then_some(round.recovered_at), "healthy again", 50.0),
     ];
     for (at, label, y) in events {
         let Some(x) = at.map(|at| layout.x(at)) else { continue };
@@ -189,10 +180,7 @@ fn draw_events(svg: &mut Vec<String>, layout: &Layout<'_>) {
         let (anchor, shift) = if x > layout.width - 120.0 { ("end", -4.0) } else { ("start", 4.0) };
         let begin = y - 9.0;
         svg.push(format!(r#"<path class="moment" d="M{x:.1} {begin}V{bottom:.1}"/>"#));
-        svg.push(format!(
-            r#"<text class="label" text-anchor="{anchor}" x="{:.1}" y="{y}">{label}</text>"#,
-            x + shift
-        ));
+        svg.push(text(&format!(r#"class="label" text-anchor="{anchor}""#), x + shift, y, label));
     }
 }
 
@@ -215,10 +203,6 @@ fn draw_time_axis(svg: &mut Vec<String>, layout: &Layout<'_>) {
     for before in offsets().skip(1).take_while(|before| *before <= round.fault_at) {
         tick(round.fault_at.saturating_sub(before), &format!("\u{2212}{}", before.as_secs()));
     }
-    svg.push(text(
-        AXIS_LABEL,
-        f64::midpoint(LEFT, layout.width - RIGHT),
-        y + 33.0,
-        "seconds since the fault",
-    ));
+    let middle = f64::midpoint(LEFT, layout.width - RIGHT);
+    svg.push(text(AXIS_LABEL, middle, y + 33.0, "seconds since the fault"));
 }

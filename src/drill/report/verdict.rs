@@ -3,7 +3,7 @@
 use super::super::round::{DrillRecord, Round};
 use super::super::settings::Thresholds;
 use super::super::verify::Comparison;
-use super::{FaultStats, Report};
+use super::{Counts, FaultStats, Report};
 
 /// All reasons why the drill fails; empty if it passes.
 pub(super) fn reasons(report: &Report) -> Vec<String> {
@@ -15,25 +15,13 @@ pub(super) fn reasons(report: &Report) -> Vec<String> {
         let max = thresholds.missing;
         reasons.push(format!("{missing} acknowledged pushes are missing (--max-missing {max})"));
     }
-    for (count, tried, what) in [
-        (
-            at_survivors.unacknowledged(),
-            at_survivors.tried,
-            "pushes at surviving replicas were not acknowledged",
-        ),
-        (at_survivors.scrapes_failed, at_survivors.scrapes, "scrapes at surviving replicas failed"),
-    ] {
-        let max = thresholds.failed.of(tried);
-        if count > max {
-            reasons.push(format!("{count} {what}, of {tried} (--max-failed allows {max})"));
-        }
-    }
-    for stats in faults {
-        reasons.extend(fault_failures(thresholds, stats));
-    }
-    for round in &record.rounds {
-        reasons.extend(round_failures(thresholds, round));
-    }
+    let endpoints = report.endpoints.iter().zip(&record.names);
+    let balancers =
+        endpoints.filter(|(_, name)| name.is_none()).map(|(it, _)| (&*it.url, it.counts));
+    let mut judged = balancers.chain([("surviving endpoints", *at_survivors)]);
+    reasons.extend(judged.find_map(|it| too_many_failures(thresholds, it)));
+    reasons.extend(faults.iter().flat_map(|stats| fault_failures(thresholds, stats)));
+    reasons.extend(record.rounds.iter().flat_map(|round| round_failures(thresholds, round)));
     reasons.extend(record.errors.clone());
     reasons
 }
@@ -47,12 +35,19 @@ pub(in super::super) fn must_stop(thresholds: Thresholds, record: &DrillRecord) 
         })
 }
 
+fn too_many_failures(thresholds: Thresholds, (at, it): (&str, Counts)) -> Option<String> {
+    let all =
+        [("pushes", it.unacknowledged(), it.tried), ("scrapes", it.scrapes_failed, it.scrapes)];
+    let (what, count, tried) =
+        all.into_iter().find(|it| thresholds.failed.is_exceeded(it.1, it.2))?;
+    let max = thresholds.failed.of(tried);
+    Some(format!("{count} {what} at {at} did not succeed, of {tried} (--max-failed allows {max})"))
+}
+
 fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
-    let mut reasons = Vec::new();
-    let name = stats.fault;
+    let (mut reasons, name) = (Vec::new(), stats.fault);
     if stats.gap.max > thresholds.gap {
-        let gap = stats.gap.max.as_millis();
-        let max = thresholds.gap;
+        let (gap, max) = (stats.gap.max.as_millis(), thresholds.gap);
         reasons.push(format!("{name}: no push was acknowledged for {gap} ms (--max-gap {max:?})"));
     }
     let [_, during, _] = stats.latency;
@@ -71,8 +66,7 @@ fn round_failures(thresholds: Thresholds, round: &Round) -> Vec<String> {
     let mut reasons = round.fault_errors.clone();
     reasons.extend(check.recovery_error.clone());
     if round.replicas_down.len() > thresholds.down {
-        let count = round.replicas_down.len();
-        let max = thresholds.down;
+        let (count, max) = (round.replicas_down.len(), thresholds.down);
         reasons.push(format!("{count} replicas were down (--max-away {max})"));
     }
     if stale > 0 {
@@ -85,15 +79,13 @@ fn round_failures(thresholds: Thresholds, round: &Round) -> Vec<String> {
     reasons.extend(
         check.scrape_errors.iter().map(|why| format!("the verification scrape failed: {why}")),
     );
-    match &check.digests {
-        Comparison::Different(why) => reasons.push(format!("replicas are not identical: {why}")),
-        Comparison::Unknown(why) if round.endpoints > 1 => {
-            reasons.push(format!("replicas could not be compared: {why}"));
+    for comparison in [&check.digests, &check.bytes] {
+        if let Comparison::Different(why) = comparison {
+            reasons.push(format!("replicas are not identical: {why}"));
         }
-        Comparison::Identical | Comparison::Unknown(_) => {}
     }
-    if let Comparison::Different(why) = &check.bytes {
-        reasons.push(format!("replicas are not identical: {why}"));
+    if let (Comparison::Unknown(why), 2..) = (&check.digests, round.endpoints) {
+        reasons.push(format!("replicas could not be compared: {why}"));
     }
     let number = round.number;
     reasons.into_iter().map(|reason| format!("round {number}: {reason}")).collect()

@@ -66,6 +66,33 @@ fn a_drill_through_a_balancer_crashes_and_silences_replicas() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_balancer_that_stays_with_the_failed_replica_fails_the_drill() {
+    let cluster = start(&[]);
+    let (at, leader) = (free_port(), cluster.web_address(cluster.leader()));
+    let _sticky = Proxy::start(at, move |client, _| {
+        relay(client, &TcpStream::connect(&leader).unwrap(), |_| true, |_| true);
+    });
+    let flags = [&format!("--endpoint={at}"), &endpoints(&cluster), "--fault=stop", "--json=-"];
+    let result = report(&drill(&[&flags[..], &["--timeout=8s"]].concat()), 1);
+    assert!(result["verdict"].to_string().contains("did not fail over"), "{result}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replica_that_restarts_by_itself_fails_the_drill() {
+    let mut cluster = start(&[]);
+    let leader = cluster.leader();
+    let running = RunningDrill::new(&[&endpoints(&cluster), "--duration=15s", "--json=-"]);
+    cluster.server(leader).wait_for_log("transferring leadership");
+    cluster.stop(leader);
+    cluster.start(leader);
+    let result = report(&running.wait(), 1);
+    assert_eq!(result["rounds"][0]["replicas_down"], json!([leader]));
+    assert!(result["verdict"].to_string().contains("restarted by itself"), "{result}");
+}
+
+#[test]
 fn only_one_replica_fails_at_a_time_and_it_resumes_by_itself() {
     let cluster = start(&[ADMIN, "--audit.log=/dev/stderr"]);
     let (leader, follower) = (cluster.leader(), cluster.follower());

@@ -1,6 +1,7 @@
 //! A drill does no harm to a live cluster, and finds exactly the losses that there are.
 
 use super::*;
+use crate::harness::web_config::WebConfigDir;
 
 const HARMLESS: &[&str] = &["--fault-command=true", "--may-go-unnoticed", "--json=-"];
 
@@ -61,6 +62,30 @@ fn no_fault_is_injected_while_pushes_are_rejected_or_a_replica_is_down() {
     let why = setup_error(&drill(&[&fault, &one, "--wait=1s"]));
     assert!(why.contains(&format!("{down} is down")) && is_empty(dir.path()), "{why}");
     report(&drill(&[HARMLESS, &[&endpoints(&cluster), "--allow-degraded"]].concat()), 0);
+}
+
+#[test]
+fn no_fault_is_injected_without_the_permission_to_clean_up() {
+    let (site, dir) = (WebConfigDir::new(""), TempDir::new().unwrap());
+    let rules = "rules:\n- {principals: [anonymous], verbs: [read]}\n\
+                 - {principals: [anonymous], verbs: [push], jobs: ['*']}\n";
+    site.write("auth.yml", rules);
+    let server = Server::start(&[&site.flag("auth")]);
+    let fault = format!("--fault-command=touch {}/fault", dir.path().display());
+    let why = setup_error(&drill(&[&fault, &format!("--endpoint={}", server.addr())]));
+    assert!(why.contains("delete: ") && is_empty(dir.path()), "{why}");
+    assert!(!server.get("/metrics").contains("quorumgate_drill"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_first_command_that_fails_after_it_took_effect_is_reported() {
+    let cluster = Cluster::start_all(THREE, RELAXED_TIMEOUTS);
+    let (program, at) = (crate::support::process::program(), endpoints(&cluster));
+    let fault =
+        format!("--fault-command={} ctl leader transfer {at}; sleep 5; false", program.display());
+    let result = report(&drill(&[&fault, &at, "--json=-"]), 1);
+    assert_eq!(result["rounds"][0]["happened"], "handover", "{result}");
 }
 
 #[test]
