@@ -5,7 +5,7 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 
 use super::footprint::allocation;
-use super::labels::put_label;
+use super::labels::{Label, Labels, put_label};
 use crate::exposition::name::is_legacy_label_name;
 
 /// The label that every group is expected to have, and by which groups are ordered first.
@@ -19,14 +19,16 @@ pub(crate) const INSTANCE: &str = "instance";
 /// in a scrape, in the API and in snapshots.
 #[derive(Clone)]
 pub struct GroupingKey {
-    /// All names and values, concatenated.
-    text: Box<str>,
-    /// Where in `text` each label starts, its value starts, and it ends.
-    bounds: Box<[[u32; 3]]>,
     /// The sort key, then the implied labels. Both are needed far more often than keys are created.
-    derived: Box<[u8]>,
+    bytes: Box<[u8]>,
     /// The length of the sort key.
-    order_len: usize,
+    order_len: u32,
+    /// Where `job` is among the implied labels, or their end.
+    job_at: u32,
+    /// The number of labels.
+    len: u32,
+    /// Whether the implied `instance` is a label of the key.
+    has_instance: bool,
     /// Whether a label name is outside the legacy character set.
     needs_escaping: bool,
 }
@@ -51,67 +53,65 @@ impl GroupingKey {
 
     fn from_sorted<T: AsRef<str>>(labels: &[(T, T)]) -> Self {
         let labels = labels.iter().map(|(name, value)| (name.as_ref(), value.as_ref()));
-        let bytes = labels.clone().map(|(name, value)| name.len() + value.len()).sum();
-        let mut text = String::with_capacity(bytes);
-        let bounds = labels.clone().map(|(name, value)| {
-            let start = text.len();
-            text.extend([name, value]);
-            [len_u32(start), len_u32(start + name.len()), len_u32(text.len())]
-        });
-        let bounds = bounds.collect();
+        let text: usize = labels.clone().map(|(name, value)| name.len() + value.len()).sum();
         let find = |wanted| labels.clone().find(|(name, _)| *name == wanted);
-        let mut derived = Vec::with_capacity(3 * bytes + 10 * labels.len() + 18);
-        write_ordered(&mut derived, find(JOB).map_or("", |(_, job)| job));
+        let mut bytes = Vec::with_capacity(3 * text + 10 * labels.len() + 18);
+        write_ordered(&mut bytes, find(JOB).map_or("", |(_, job)| job));
         for (name, value) in labels.clone() {
-            write_ordered(&mut derived, name);
-            write_ordered(&mut derived, value);
+            write_ordered(&mut bytes, name);
+            write_ordered(&mut bytes, value);
         }
-        derived.extend_from_slice(&LIST_END);
-        let order_len = derived.len();
+        bytes.extend_from_slice(&LIST_END);
+        let (order_len, instance, mut job_at) = (bytes.len(), find(INSTANCE), None);
         let before = labels.clone().filter(|(name, _)| *name < INSTANCE);
         let after = labels.clone().filter(|(name, _)| *name > INSTANCE);
-        for (name, value) in before.chain([find(INSTANCE).unwrap_or((INSTANCE, ""))]).chain(after) {
-            put_label(&mut derived, name.as_bytes(), value.as_bytes());
+        for (name, value) in before.chain([instance.unwrap_or((INSTANCE, ""))]).chain(after) {
+            if name == JOB {
+                job_at = Some(bytes.len());
+            }
+            put_label(&mut bytes, name.as_bytes(), value.as_bytes());
         }
-        let needs_escaping = labels.clone().any(|(name, _)| !is_legacy_label_name(name));
         GroupingKey {
-            text: text.into(),
-            bounds,
-            derived: derived.into(),
-            order_len,
-            needs_escaping,
+            order_len: len_u32(order_len),
+            job_at: len_u32(job_at.unwrap_or(bytes.len())),
+            len: len_u32(labels.len()),
+            has_instance: instance.is_some(),
+            needs_escaping: labels.clone().any(|(name, _)| !is_legacy_label_name(name)),
+            bytes: bytes.into(),
         }
     }
 
     /// The value of the label `job`.
     pub fn job(&self) -> &str {
-        self.get(JOB).unwrap_or_default()
+        let rest = self.bytes.get(self.job_at as usize..).unwrap_or_default();
+        Labels { rest }.next().map_or("", |job| as_text(job.value))
     }
 
     /// All labels as (name, value), sorted by name.
     pub fn labels(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
-        self.bounds.iter().map(|bounds| self.label(bounds))
+        let mut labels = self.encoded_labels();
+        let next = move |_| labels.next().map(|it| (as_text(it.name), as_text(it.value)));
+        (0..self.len).map(next).map(Option::unwrap_or_default)
     }
 
-    fn label(&self, &[name, value, end]: &[u32; 3]) -> (&str, &str) {
-        let part =
-            |from: u32, to: u32| self.text.get(from as usize..to as usize).unwrap_or_default();
-        (part(name, value), part(value, end))
+    fn encoded_labels(&self) -> impl Iterator<Item = Label<'_>> + Clone {
+        let implied = Labels { rest: self.implied_labels() };
+        implied.filter(|it| self.has_instance || it.name != INSTANCE.as_bytes())
     }
 
     /// The value of one label.
     pub fn get(&self, name: &str) -> Option<&str> {
-        let at = self.bounds.binary_search_by(|bounds| self.label(bounds).0.cmp(name)).ok()?;
-        self.bounds.get(at).map(|bounds| self.label(bounds).1)
+        self.encoded_labels().find(|it| it.name == name.as_bytes()).map(|it| as_text(it.value))
     }
 
     /// The encoded labels that the group implies for its series (see [`super::labels`]).
     pub(crate) fn implied_labels(&self) -> &[u8] {
-        self.derived.get(self.order_len..).unwrap_or_default()
+        self.bytes.get(self.order_len as usize..).unwrap_or_default()
     }
 
-    fn order(&self) -> &[u8] {
-        self.derived.get(..self.order_len).unwrap_or_default()
+    /// Bytes that sort as the keys do.
+    pub(crate) fn order(&self) -> &[u8] {
+        self.bytes.get(..self.order_len as usize).unwrap_or_default()
     }
 
     /// Whether a label name is outside the legacy character set.
@@ -121,11 +121,11 @@ impl GroupingKey {
 
     /// Appends the canonical encoding, used in persisted keys and hashes. It is unique and prefix-free.
     pub(crate) fn write_canonical(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&len_u32(self.bounds.len()).to_be_bytes());
-        for (name, value) in self.labels() {
+        out.extend_from_slice(&self.len.to_be_bytes());
+        for Label { name, value, .. } in self.encoded_labels() {
             for text in [name, value] {
                 out.extend_from_slice(&len_u32(text.len()).to_be_bytes());
-                out.extend_from_slice(text.as_bytes());
+                out.extend_from_slice(text);
             }
         }
     }
@@ -145,20 +145,23 @@ impl GroupingKey {
 
     /// Whether no label name is empty or starts with `__`, which Prometheus reserves.
     pub(crate) fn is_exposable(&self) -> bool {
-        self.labels().all(|(name, _)| !name.is_empty() && !name.starts_with("__"))
+        self.encoded_labels().all(|it| !it.name.is_empty() && !it.name.starts_with(b"__"))
     }
 
-    /// The memory of its allocations.
+    /// The memory of its allocation.
     pub(crate) fn memory(&self) -> u64 {
-        allocation(self.text.len())
-            + allocation(size_of_val(&*self.bounds))
-            + allocation(self.derived.len())
+        allocation(self.bytes.len())
     }
 
     /// The total length of all label names and values.
     pub(crate) fn text_bytes(&self) -> usize {
-        self.text.len()
+        self.encoded_labels().map(|it| it.name.len() + it.value.len()).sum()
     }
+}
+
+/// A name or a value, which was a string when the key was created.
+fn as_text(bytes: &[u8]) -> &str {
+    std::str::from_utf8(bytes).unwrap_or_default()
 }
 
 /// Terminates a string in the sort key; sorts before any byte of a longer string.
