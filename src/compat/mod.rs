@@ -7,5 +7,6 @@ pub(crate) mod change;
 pub mod cli;
 pub mod config;
 mod convert;
+mod family;
 pub(crate) mod prepare;
 mod renamed;

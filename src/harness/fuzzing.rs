@@ -236,7 +236,9 @@ fn check_view(view: &View) {
     let series = series_of(&families);
     let metrics: usize = families.iter().map(|family| family.metric.len()).sum();
     // Protobuf shows a contradictory histogram as several series.
-    let stored = view.groups().flat_map(Group::families).flat_map(|it| it.decode().metric);
+    let stored = view
+        .groups()
+        .flat_map(|group| group.families.iter().flat_map(|it| it.decode(group.key()).metric));
     let is_sound = !stored.filter_map(|it| it.histogram).any(|it| is_contradictory(&it));
     assert_eq!(metrics, series.len(), "duplicate series");
     assert!(metrics as u64 >= view.series_count(), "missing series");

@@ -11,8 +11,8 @@ use crate::group::check::{
 };
 use crate::group::combine::Context;
 use crate::group::model::{
-    BatchFormat, Deadlines, GroupGauge, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Rule,
-    StoredFamily, is_time_family,
+    BatchFormat, Deadlines, GroupFamily, GroupGauge, Outcome, PUSH_OVERDUE, RemarkKind, Remarks,
+    Rule, is_time_family,
 };
 use crate::group::sanitize::is_run_result;
 use crate::group::state::GroupStore;
@@ -156,7 +156,7 @@ impl GroupStore {
 
 /// Removes the families that have expired, and those with the sorted names `deleted`.
 fn plan_removals(plan: &mut Plan<'_>, settings: &MergeSettings, deleted: &[&[u8]]) {
-    let is_expired = |family: &StoredFamily| family.is_older_than(settings.expired_before);
+    let is_expired = |family: &GroupFamily| family.is_older_than(settings.expired_before);
     // Without the last result, additions would count as the run that the group expects.
     let awaits_run = plan.deadlines().expected.is_some();
     let keeps_run = settings.format >= BatchFormat::V5

@@ -5,7 +5,7 @@ use super::{import, overdue, shared};
 use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushKind};
 use crate::group::check::{Delta, MergeError, Moves, Plan};
 use crate::group::model::footprint::{self, Footprint, Size};
-use crate::group::model::{Group, Outcome, Remarks, StoredFamily};
+use crate::group::model::{Group, GroupFamily, Outcome, Remarks};
 use crate::group::state::GroupStore;
 use crate::limits::FAILURE_REASON_BYTES_MAX;
 
@@ -181,8 +181,8 @@ impl GroupStore {
         for planned in &plan.pushed {
             let old = planned.replaced.and_then(|at| plan.stored(at));
             let series = plan.shape(planned).map_or(0, |shape| shape.series);
-            added += footprint::family(series, planned.content.values.memory());
-            removed += old.map_or(0, StoredFamily::memory);
+            added += footprint::family(series, planned.content.memory());
+            removed += old.map_or(0, GroupFamily::memory);
             if let Some(new) = &planned.new_shape {
                 added +=
                     shape(&new.shape, 0) + if old.is_none() { joins(planned.name()) } else { 0 };

@@ -10,7 +10,7 @@ use crate::group::apply::overdue;
 use crate::group::apply::shared::{RUN_LAST_SUCCESS, RUN_SUCCESS, keep_added, warn_of_erased};
 use crate::group::change::{BatchHeader, Push, PushKind};
 use crate::group::model::{
-    Deadlines, Group, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Schedule, StoredFamily,
+    Deadlines, Group, GroupFamily, Outcome, PUSH_OVERDUE, RemarkKind, Remarks, Schedule,
 };
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
@@ -36,7 +36,7 @@ impl GroupStore {
             .map_or_else(|| end_by_age(header.at, *age_ms), |it| end_of_run(it, header.at));
         let group = self.groups.get(key).map(|group| &**group);
         let older = delay.as_ref().and_then(|it| arrival_of_older_success(group, it.start));
-        let is_newer = |it: &StoredFamily| {
+        let is_newer = |it: &GroupFamily| {
             it.pushed_at() > ended && Some(it.pushed_at()) != older && it.name() != PUSH_OVERDUE
         };
         let has_newer = |name: &[u8]| group.and_then(|it| it.family(name)).is_some_and(is_newer);
@@ -75,15 +75,16 @@ pub(super) fn end_by_age(now: UnixNanos, age_ms: u64) -> UnixNanos {
 }
 
 /// Whether the family was pushed while a result of this age was being retried.
-pub(super) fn has_overtaken(family: &StoredFamily, now: UnixNanos, age_ms: u64) -> bool {
+pub(super) fn has_overtaken(family: &GroupFamily, now: UnixNanos, age_ms: u64) -> bool {
     end_by_age(now, age_ms) < family.pushed_at() && family.pushed_at() <= now
 }
 
 /// When the stored success arrived, if it ended before `ended` by the clients' clocks. Retries may
 /// have delayed it beyond the end of a later run.
 fn arrival_of_older_success(group: Option<&Group>, ended: UnixNanos) -> Option<UnixNanos> {
-    let family = group?.family(RUN_LAST_SUCCESS.as_bytes()).filter(|it| it.series() == 1)?;
-    let metric = family.decode().metric.pop()?;
+    let group = group?;
+    let family = group.family(RUN_LAST_SUCCESS.as_bytes()).filter(|it| it.series() == 1)?;
+    let metric = family.decode(&group.key).metric.pop()?;
     let seconds = metric.gauge.and_then(|it| it.value).or_else(|| metric.untyped?.value)?;
     (seconds < ended.as_seconds()).then(|| family.pushed_at())
 }

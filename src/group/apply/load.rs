@@ -15,7 +15,7 @@ pub(crate) struct LoadedGroup<'a> {
     pub(crate) key: &'a GroupingKey,
     pub(crate) item: GroupItem,
     pub(crate) writers: Vec<Arc<Writer>>,
-    pub(crate) failure: Option<Arc<str>>,
+    pub(crate) failure: Option<Arc<Box<str>>>,
     /// Sorted by name, each with its push time and any series times.
     pub(crate) families: Vec<(FamilyRef<'a>, UnixNanos, &'a [SeriesTime])>,
 }

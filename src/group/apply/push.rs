@@ -1,5 +1,7 @@
 //! Dispatches each kind of change, and applies successful and failed pushes.
 
+use std::sync::Arc;
+
 use crate::group::apply::usage::truncate_reason;
 use crate::group::apply::{late, overdue, shared};
 use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind};
@@ -243,7 +245,7 @@ impl GroupStore {
                 let has_succeeded = group.times.succeeded.is_some();
                 group.deadlines =
                     group.deadlines().after_failure(schedule, now, has_succeeded).into_stored();
-                group.failure = Some(truncate_reason(&reason));
+                group.failure = Some(Arc::new(truncate_reason(&reason)));
             });
         }
         Outcome::Rejected(reason)

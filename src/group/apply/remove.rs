@@ -71,7 +71,7 @@ impl GroupStore {
         }
         self.dirty.mark_group(group);
         self.groups.remove(group);
-        group.families().for_each(|family| self.drop_family(family));
+        group.families.iter().for_each(|family| self.drop_family(&group.key, family));
         self.subtract_group(group);
     }
 
@@ -90,7 +90,7 @@ impl GroupStore {
         self.subtract_usage(&groups);
         for group in &groups {
             self.subtract_group(group);
-            for family in group.families() {
+            for family in group.families.iter() {
                 self.shapes.remove_user(&family.shape);
                 self.totals.subtract_family(family);
             }

@@ -7,7 +7,7 @@ use crate::exposition::wire::MetricRef;
 use crate::group::change::{Addition, Push, PushMode};
 use crate::group::check::Plan;
 use crate::group::model::{
-    BatchFormat, Group, Note, PUSH_OVERDUE, RemarkKind, Remarks, StoredFamily,
+    BatchFormat, Group, GroupFamily, Note, PUSH_OVERDUE, RemarkKind, Remarks,
 };
 use crate::group::sanitize::is_run_result;
 use crate::pb::client::MetricType::{Counter, Histogram, Summary};
@@ -36,7 +36,7 @@ pub(super) fn warn_of_erased(format: BatchFormat, plan: &Plan<'_>, remarks: &mut
             MetricRef::from_body(it.family.series().next()?.1).bare_number(it.family.shape.kind)?;
         Some(
             it.content
-                .pushed_at
+                .pushed_at()
                 .minus(Duration::try_from_secs_f64(seconds + TRANSIT_SECONDS).ok()?),
         )
     });
@@ -63,13 +63,13 @@ pub(super) fn keep_added(plan: &mut Plan<'_>, remarks: &mut Remarks) {
     let Some(group) = &plan.group else { return };
     // Imports and format 4 leave no notes. What came with a run's result probably belongs to that run.
     let runs = [RUN_SUCCESS, RUN_LAST_SUCCESS]
-        .map(|name| group.family(name.as_bytes()).map(StoredFamily::pushed_at));
-    let is_of_run = |family: &StoredFamily| {
+        .map(|name| group.family(name.as_bytes()).map(GroupFamily::pushed_at));
+    let is_of_run = |family: &GroupFamily| {
         runs.contains(&Some(family.pushed_at()))
             && family.timed_series().all(|it| Note::split(it.value).0 == Note::Unknown)
     };
     // The totals of a group that was imported in format 4 have no series times.
-    let may_be_added = |family: &StoredFamily| {
+    let may_be_added = |family: &GroupFamily| {
         !family.series_times().is_empty()
             || group.is_aggregated()
                 && matches!(family.kind(), Counter | Histogram | Summary)

@@ -64,7 +64,7 @@ impl GroupStore {
 }
 
 /// Cuts out the middle of a long reason, since its start names the metric and its end the error.
-pub(crate) fn truncate_reason(reason: &str) -> Arc<str> {
+pub(crate) fn truncate_reason(reason: &str) -> Box<str> {
     if reason.len() <= FAILURE_REASON_BYTES_MAX {
         return reason.into();
     }

@@ -1,14 +1,14 @@
 //! Writes planned families into their group, and keeps the indexes, totals and digest in step.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
 use crate::group::model::{
-    Digest, Fingerprint, Group, GroupGauge, GroupHasher, GroupTimes, GroupingKey, ShareableVec,
-    StoredFamily, TIME_FAMILIES, is_time_family,
+    Digest, Fingerprint, Group, GroupFamily, GroupGauge, GroupHasher, GroupTimes, GroupingKey,
+    ShareableVec, TIME_FAMILIES, is_time_family,
 };
-use crate::group::state::{GroupStore, weight};
+use crate::group::state::{GroupStore, Owner, weight};
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
@@ -22,6 +22,7 @@ impl GroupStore {
     ) {
         let work = plan.work();
         let changes_copy = work.copy.added != work.copy.removed;
+        let families_digest = plan.families_digest();
         let Plan { key, hasher, group, pushed, removed, .. } = plan;
         // Only the slot is kept: with a second reference, the group would be copied.
         let existing = group.map(|group| group.slot).and_then(|slot| self.groups.take(slot));
@@ -33,7 +34,7 @@ impl GroupStore {
         let group = Arc::make_mut(&mut shared);
         self.dirty.mark_group(group);
         self.deadline_queue.remove(group);
-        let total_before = self.totals.digest;
+        group.keyed_families.take();
         self.totals.aggregated -= u64::from(group.is_aggregated);
         change(group);
         self.totals.aggregated += u64::from(group.is_aggregated);
@@ -43,10 +44,9 @@ impl GroupStore {
         let most = if written == group.families.len() { kib(work.whole) } else { u32::MAX };
         group.largest_write_kib = kib(work.request).max(group.largest_write_kib).min(most);
         self.group_memory.add(group, changes_copy);
-        let digest = hasher.group(group.times, group.deadlines.as_deref(), group.is_aggregated);
+        let digest = group.own_digest(&hasher).plus(families_digest);
         let before = std::mem::replace(&mut group.digest, digest);
         self.totals.digest = self.totals.digest.minus(before).plus(digest);
-        group.stamp = group.stamp.wrapping_add(self.totals.digest.minus(total_before).stamp());
         self.deadline_queue.insert(group);
         self.groups.put(shared);
     }
@@ -64,8 +64,8 @@ impl GroupStore {
             slot: self.free_slots.pop().unwrap_or_else(next),
             mark: hasher.mark,
             digest: Digest::default(),
-            stamp: 0,
             largest_write_kib: 0,
+            keyed_families: OnceLock::new(),
         };
         self.totals.groups += 1;
         self.groups.list(&group);
@@ -94,33 +94,33 @@ impl GroupStore {
         pushed: impl IntoIterator<Item = PlannedFamily<'a>>,
         removed: &[usize],
     ) {
-        let slot = group.slot;
-        let mark = group.mark;
+        let owner @ Owner { key, slot, .. } =
+            Owner { key: &group.key, slot: group.slot, mark: group.mark };
         let list = group.families.to_mut();
         let mut added = Vec::new();
         let mut new_series = Vec::new();
-        for PlannedFamily { replaced, content, new_shape, patch, .. } in pushed {
+        for PlannedFamily { replaced, content, sum, new_shape, patch, .. } in pushed {
             let old = replaced.and_then(|at| list.get_mut(at));
             let Some(NewShape { shape, fingerprints, dropped }) = new_shape else {
                 let Some(family) = old else { continue };
-                let is_same_weight = weight(&family.content.values) == weight(&content.values);
+                let is_same_weight = weight(family.content.values()) == weight(content.values());
                 self.totals.subtract_family(family);
                 family.content = content;
                 if let Some(patch) = patch {
-                    family.content.values.patch(&patch);
+                    family.content.patch(&patch, sum);
                 }
                 self.totals.add_family(family);
                 if !is_same_weight {
-                    self.families.put(&self.hashes, family, slot, mark);
+                    self.families.put(&self.hashes, family, owner);
                 }
                 continue;
             };
-            let family = StoredFamily { key: Arc::clone(&group.key), shape, content };
+            let family = GroupFamily { shape, content };
             self.shapes.add_user(&family.shape);
             self.totals.add_family(&family);
-            self.families.put(&self.hashes, &family, slot, mark);
+            self.families.put(&self.hashes, &family, owner);
             match old {
-                Some(old) => self.forget(&std::mem::replace(old, family), dropped.as_deref()),
+                Some(old) => self.forget(key, &std::mem::replace(old, family), dropped.as_deref()),
                 None => added.push(family),
             }
             new_series.push(fingerprints);
@@ -137,7 +137,7 @@ impl GroupStore {
         let is_removed =
             |_: &mut _| positions.next().is_some_and(|at| removed.next_if_eq(&at).is_some());
         for family in list.extract_if(.., is_removed) {
-            self.drop_family(&family);
+            self.drop_family(key, &family);
         }
         list.reserve_exact(added.len());
         list.append(&mut added);
@@ -146,23 +146,23 @@ impl GroupStore {
     }
 
     /// Removes a family from the indexes, totals and digest, but not from its group.
-    pub(super) fn drop_family(&mut self, family: &StoredFamily) {
-        self.forget(family, None);
-        self.families.remove(family.name(), &family.key);
+    pub(super) fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &GroupFamily) {
+        self.forget(key, family, None);
+        self.families.remove(family.name(), key);
         if self.dirty.has_family_items(self.totals.is_packed()) && !is_time_family(family.name()) {
-            self.dirty.mark_dropped(&family.key, &family.shape.name);
+            self.dirty.mark_dropped(key, &family.shape.name);
         }
     }
 
     /// Like [`GroupStore::drop_family`], but its group stays a member of the name. If `only` is set, the
     /// family's other series stay in the index.
-    fn forget(&mut self, family: &StoredFamily, only: Option<&[Fingerprint]>) {
+    fn forget(&mut self, key: &GroupingKey, family: &GroupFamily, only: Option<&[Fingerprint]>) {
         if let Some(only) = only {
             for series in only {
                 self.index.remove(*series);
             }
         } else {
-            for series in self.hashes.series(&family.key, family.packed().shape, &mut Vec::new()) {
+            for series in self.hashes.series(key, family.packed().shape, &mut Vec::new()) {
                 self.index.remove(series);
             }
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::group::change::{Addition, Change, Source, Sources};
 use crate::group::check::Moves;
 use crate::group::model::{
-    BatchFormat, GroupHasher, GroupingKey, Note, Outcome, Rule, StoredFamily, Writer, Writers,
+    BatchFormat, GroupFamily, GroupHasher, GroupingKey, Note, Outcome, Rule, Writer, Writers,
     clamp_future, millis,
 };
 use crate::group::state::{Activity, GroupStore, WriterQueue};
@@ -92,7 +92,7 @@ impl GroupStore {
             !it.series_times().is_empty()
                 && !matches!(it.kind(), MetricType::Gauge | MetricType::Untyped)
         });
-        let replaced = families.flat_map(StoredFamily::timed_series).filter(|series| {
+        let replaced = families.flat_map(GroupFamily::timed_series).filter(|series| {
             matches!(Note::split(series.value).0, Note::Replaced(Some(_)) | Note::Unknown)
         });
         if let Some(until) = replaced.map(|series| series.pushed_at).max() {

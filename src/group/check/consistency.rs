@@ -10,8 +10,8 @@ use super::{Plan, PlannedFamily};
 use crate::exposition::wire::MetricsIter;
 use crate::group::chunked::Hint;
 use crate::group::model::{
-    BatchFormat, FamilyRef, Fingerprint, GroupGauge, GroupingKey, Hashes, Kinds, PUSH_FAILURE_TIME,
-    PUSH_OVERDUE, PUSH_TIME, Reasons, StoredFamily, TIME_FAMILIES, encoded_metric_reason,
+    BatchFormat, FamilyRef, Fingerprint, GroupFamily, GroupGauge, GroupingKey, Hashes, Kinds,
+    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, Reasons, TIME_FAMILIES, encoded_metric_reason,
     suffix_collision,
 };
 use crate::group::state::{Families, Groups, SeriesIndex};
@@ -149,7 +149,7 @@ impl Checker<'_> {
             if stored.is_some() && (may_mix(name) || may_mix(other)) {
                 // A group must still agree with itself.
                 let own = plan.stored_named(other.as_bytes()).filter(|_| !plan.displaces(other));
-                stored = own.map(StoredFamily::kind);
+                stored = own.map(GroupFamily::kind);
             }
             stored.or_else(pushed)
         };

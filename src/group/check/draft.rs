@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::exposition::wire::put_delimited;
 use crate::group::model::labels::Labels;
 use crate::group::model::{
-    Content, Delimited, FamilyRef, FamilySum, SeriesRun, SeriesTime, ShapeRef, StoredFamily,
-    TimedHasher, TimedSeries, Values, decode_time, encode_time,
+    Content, Delimited, FamilyRef, FamilySum, GroupFamily, SeriesRun, SeriesTime, ShapeRef,
+    TimedHasher, TimedSeries, decode_time, encode_time,
 };
 use crate::time::clock::UnixNanos;
 
@@ -55,13 +55,13 @@ impl Draft {
     pub(super) fn write(
         &mut self,
         hasher: &TimedHasher<'_>,
-        base: Option<&StoredFamily>,
+        base: Option<&GroupFamily>,
         updates: &Updates<'_>,
         renewed_at: UnixNanos,
         is_kept: impl Fn(UnixNanos) -> bool,
     ) -> usize {
         self.start(hasher, base, updates);
-        let mut rest = base.map(StoredFamily::timed_series).unwrap_or_default();
+        let mut rest = base.map(GroupFamily::timed_series).unwrap_or_default();
         let mut matched = 0;
         for (update, series) in updates.iter(renewed_at) {
             self.keep(hasher, rest.before(&update.from), &is_kept);
@@ -77,7 +77,7 @@ impl Draft {
     fn start(
         &mut self,
         hasher: &TimedHasher<'_>,
-        base: Option<&StoredFamily>,
+        base: Option<&GroupFamily>,
         updates: &Updates<'_>,
     ) {
         self.labels.clear();
@@ -90,13 +90,13 @@ impl Draft {
         // Room for a few new series: a large list that grows is copied once more.
         let changed = updates.list.len();
         self.labels.reserve(shape.labels.len() + shape.labels.len() / 64);
-        self.values.reserve(values.len() + updates.values.len() + 2 * size_of_val(times));
+        self.values.reserve(values.len() + updates.values.len());
         self.times.reserve(times.len() + changed);
         // An update hashes each changed series twice.
         if 2 * changed < times.len() {
             let header = hasher.header(shape, base.pushed_at(), &mut self.scratch);
-            let Content { digest, metrics_len, .. } = base.content;
-            self.sum = Some(FamilySum { digest: digest.minus(header), metrics_len });
+            self.sum =
+                base.content.sum().map(|it| FamilySum { digest: it.digest.minus(header), ..it });
         }
     }
 
@@ -191,8 +191,8 @@ impl Draft {
         hasher: &TimedHasher<'_>,
         shape: ShapeRef<'_>,
         pushed_at: UnixNanos,
-    ) -> Option<Content> {
-        let FamilySum { digest, metrics_len } = if let Some(sum) = self.sum {
+    ) -> Option<(Content, FamilySum)> {
+        let sum = if let Some(sum) = self.sum {
             let header = hasher.header(shape, pushed_at, &mut self.scratch);
             FamilySum { digest: sum.digest.plus(header), ..sum }
         } else {
@@ -202,7 +202,6 @@ impl Draft {
             };
             hasher.family(family, &self.times, pushed_at, &mut self.scratch)
         };
-        let values = Values::timed(&self.labels, &mut self.values, &self.times)?;
-        Some(Content { values, pushed_at, digest, metrics_len })
+        Some((Content::timed([&self.labels, &self.values], &self.times, pushed_at, sum)?, sum))
     }
 }

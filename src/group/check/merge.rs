@@ -16,7 +16,7 @@ use crate::exposition::goquote::quote;
 use crate::exposition::wire::put_delimited;
 use crate::group::change::Addition;
 use crate::group::combine::CombineError;
-use crate::group::model::{BatchFormat, FamilyRef, Group, Rule, Shape, ShapeRef, StoredFamily};
+use crate::group::model::{BatchFormat, FamilyRef, Group, GroupFamily, Rule, Shape, ShapeRef};
 
 /// A shape with more labels than this grows without a search for an equal one, which would hash them all.
 const SHARED_LABEL_BYTES_MAX: usize = 16 << 10;
@@ -93,11 +93,11 @@ impl<'s> Merger<'s> {
         };
         let hasher = self.planner.hasher.timed(self.planner.key, family.shape.name);
         let unchanged = base.filter(|base| keeps_others && base.help().as_bytes() == help);
-        if let Some((content, patch)) =
-            unchanged.and_then(|base| patch(&hasher, base, &self.updater.updates, self.settings))
+        if let Some(base) = unchanged
+            && let Some((sum, patch)) = patch(&hasher, base, &self.updater.updates, self.settings)
         {
-            let patch = Some(patch.into());
-            return Ok(Some(PlannedFamily { family, replaced, content, new_shape: None, patch }));
+            let (content, new_shape, patch) = (base.content.clone(), None, Some(patch.into()));
+            return Ok(Some(PlannedFamily { family, replaced, content, sum, new_shape, patch }));
         }
         let MergeSettings { format, context, renewed_at, expired_before, .. } = *self.settings;
         let is_kept = |at| keeps_others && at >= expired_before;
@@ -110,7 +110,8 @@ impl<'s> Merger<'s> {
             self.updater.warn(family.shape, TWINS);
         }
         let shape = ShapeRef { help, ..family.shape };
-        let content = self.draft.finish(&hasher, shape, context.at).ok_or(MergeError::Malformed)?;
+        let (content, sum) =
+            self.draft.finish(&hasher, shape, context.at).ok_or(MergeError::Malformed)?;
         let is_same = old.is_some_and(|old| {
             old.packed().shape == ShapeRef { labels: &self.draft.labels, ..shape }
         });
@@ -119,18 +120,18 @@ impl<'s> Merger<'s> {
         } else {
             Some(self.new_shape(shape, base, matched).ok_or(MergeError::Malformed)?)
         };
-        Ok(Some(PlannedFamily { family, replaced, content, new_shape, patch: None }))
+        Ok(Some(PlannedFamily { family, replaced, content, sum, new_shape, patch: None }))
     }
 
     /// The stored family, if the pushed one continues it.
     fn base(
         &self,
-        old: Option<&'s StoredFamily>,
+        old: Option<&'s GroupFamily>,
         pushed: ShapeRef<'_>,
         keeps_others: bool,
-    ) -> Result<Option<&'s StoredFamily>, CombineError> {
+    ) -> Result<Option<&'s GroupFamily>, CombineError> {
         let MergeSettings { format, expired_before, .. } = *self.settings;
-        let is_usable = |old: &&StoredFamily| {
+        let is_usable = |old: &&GroupFamily| {
             let continues_while_shown = format >= BatchFormat::V5 && old.kind() == pushed.kind;
             old.series() > 0
                 && !old.packed().shape.standalone
@@ -153,10 +154,10 @@ impl<'s> Merger<'s> {
     }
 
     /// Checks the number of series in the draft. A family that does not grow passes even above the limit.
-    fn check_size(&self, name: &[u8], old: Option<&StoredFamily>) -> Result<(), MergeError> {
+    fn check_size(&self, name: &[u8], old: Option<&GroupFamily>) -> Result<(), MergeError> {
         let count = self.draft.series() as u64;
         let max = self.settings.series_max;
-        if max == 0 || count <= max.max(old.map_or(0, StoredFamily::series).into()) {
+        if max == 0 || count <= max.max(old.map_or(0, GroupFamily::series).into()) {
             return Ok(());
         }
         Err(MergeError::OverLimit(format!(
@@ -171,7 +172,7 @@ impl<'s> Merger<'s> {
     fn new_shape(
         &mut self,
         texts: ShapeRef<'_>,
-        base: Option<&StoredFamily>,
+        base: Option<&GroupFamily>,
         matched: usize,
     ) -> Option<NewShape> {
         let mut labels = Vec::new();

@@ -6,17 +6,17 @@ use super::draft::Updates;
 use super::{MergeSettings, NEVER};
 use crate::exposition::wire::put_delimited;
 use crate::group::model::{
-    Content, FamilySum, INDEX_STRIDE, Patch, StoredFamily, TimedHasher, decode_time, encode_time,
+    FamilySum, GroupFamily, INDEX_STRIDE, Patch, TimedHasher, decode_time, encode_time,
 };
 
-/// Returns the content of `base` after the updates, and the patch that its values still need.
+/// Returns the sum of `base` after the updates, and the patch that its values still need.
 /// `None` if the series or the length of a value change, or if a draft would be as fast.
 pub(super) fn patch(
     hasher: &TimedHasher<'_>,
-    base: &StoredFamily,
+    base: &GroupFamily,
     updates: &Updates<'_>,
     settings: &MergeSettings,
-) -> Option<(Content, Patch)> {
+) -> Option<(FamilySum, Patch)> {
     let MergeSettings { context, renewed_at, expired_before, .. } = settings;
     let times = base.series_times();
     if updates.list.len() * INDEX_STRIDE > times.len()
@@ -24,21 +24,19 @@ pub(super) fn patch(
     {
         return None;
     }
-    let mut patch =
-        Patch { places: Vec::new(), values: Vec::new(), time: encode_time(*renewed_at) };
-    let mut sum = FamilySum { digest: base.content.digest, metrics_len: base.content.metrics_len };
+    let (time, pushed_at) = (encode_time(*renewed_at), context.at);
+    let mut patch = Patch { places: Vec::new(), values: Vec::new(), time, pushed_at };
+    let mut sum = base.content.sum()?;
     let scratch = &mut Vec::new();
     for (update, new) in updates.iter(*renewed_at) {
         let mut rest = update.from.clone();
         let old = rest.next_with(new.own).filter(|old| old.value.len() == new.value.len())?;
         sum = sum.plus(hasher.series(new, scratch)).minus(hasher.series(old, scratch));
-        let offset = base.content.values.len() - rest.values.rest.len() - old.value.len();
+        let offset = base.content.values().len() - rest.values.rest.len() - old.value.len();
         patch.places.push((times.len() - update.from.times.len(), offset));
         put_delimited(&mut patch.values, new.value);
     }
     let [before, after] =
         [base.pushed_at(), context.at].map(|at| hasher.header(base.packed().shape, at, scratch));
-    let digest = sum.digest.minus(before).plus(after);
-    let values = base.content.values.clone();
-    Some((Content { values, pushed_at: context.at, digest, metrics_len: sum.metrics_len }, patch))
+    Some((FamilySum { digest: sum.digest.minus(before).plus(after), ..sum }, patch))
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use crate::group::change::PushMode;
 use crate::group::model::{
-    Content, Deadlines, FamilyRef, FamilySum, Fingerprint, Group, GroupHasher, GroupingKey,
-    MixedTypes, Patch, SeriesTime, Shape, ShapeRef, StoredFamily, TIME_FAMILIES, Values,
-    family_bytes, is_time_family, time_bytes,
+    Content, Deadlines, Digest, FamilyRef, FamilySum, Fingerprint, Group, GroupFamily, GroupHasher,
+    GroupingKey, MixedTypes, Patch, SeriesTime, Shape, ShapeRef, TIME_FAMILIES, family_bytes,
+    is_time_family, time_bytes,
 };
 use crate::group::state::GroupStore;
 use crate::time::clock::UnixNanos;
@@ -37,6 +37,7 @@ pub(crate) struct PlannedFamily<'a> {
     /// The position of the group's current family of this name.
     pub(crate) replaced: Option<usize>,
     pub(crate) content: Content,
+    pub(crate) sum: FamilySum,
     /// `None` if the replaced family has the same shape, as is the case for most pushes.
     pub(crate) new_shape: Option<NewShape>,
     /// If set, `content` has the stored values, to which this is still to be applied.
@@ -105,10 +106,10 @@ impl<'a> Plan<'a> {
     }
 
     /// Removes the selected families among those that the push lacks. It must remove none yet.
-    pub(crate) fn remove_others(&mut self, is_selected: impl Fn(&StoredFamily) -> bool) {
+    pub(crate) fn remove_others(&mut self, is_selected: impl Fn(&GroupFamily) -> bool) {
         let Some(group) = &self.group else { return };
         let mut replaced = self.pushed.iter().filter_map(|it| it.replaced).peekable();
-        let others = group.families().enumerate();
+        let others = group.families.iter().enumerate();
         let others = others.filter(|(at, _)| replaced.next_if_eq(at).is_none());
         let removed = others.filter(|(_, it)| !is_time_family(it.name()) && is_selected(it));
         self.removed.extend(removed.map(|(at, _)| at));
@@ -121,15 +122,14 @@ impl<'a> Plan<'a> {
     ) -> Option<()> {
         for (planned, times) in self.pushed.iter_mut().zip(times).filter(|(_, it)| !it.is_empty()) {
             let family = planned.family;
-            let pushed_at = planned.content.pushed_at;
+            let pushed_at = planned.content.pushed_at();
             if family.shape.standalone || family.shape.series().count() != times.len() {
                 return None;
             }
             let hasher = self.hasher.timed(self.key, family.shape.name);
-            let FamilySum { digest, metrics_len } =
-                hasher.family(family, times, pushed_at, &mut Vec::new());
-            let values = Values::timed(family.shape.labels, &mut family.values.to_vec(), times)?;
-            planned.content = Content { values, pushed_at, digest, metrics_len };
+            planned.sum = hasher.family(family, times, pushed_at, &mut Vec::new());
+            let packed = [family.shape.labels, family.values];
+            planned.content = Content::timed(packed, times, pushed_at, planned.sum)?;
         }
         Some(())
     }
@@ -168,11 +168,11 @@ impl<'a> Plan<'a> {
     }
 
     /// The family with this name that the group has before the push.
-    pub(crate) fn stored_named(&self, name: &[u8]) -> Option<&StoredFamily> {
+    pub(crate) fn stored_named(&self, name: &[u8]) -> Option<&GroupFamily> {
         self.group.as_ref()?.family(name)
     }
 
-    pub(crate) fn stored(&self, position: usize) -> Option<&StoredFamily> {
+    pub(crate) fn stored(&self, position: usize) -> Option<&GroupFamily> {
         self.group.as_ref()?.families.get(position)
     }
 
@@ -181,6 +181,23 @@ impl<'a> Plan<'a> {
     pub(crate) fn shape<'p>(&'p self, planned: &'p PlannedFamily<'_>) -> Option<&'p Arc<Shape>> {
         let new = planned.new_shape.as_ref().map(|new| &new.shape);
         new.or_else(|| Some(&self.stored(planned.replaced?)?.shape))
+    }
+
+    /// The digest contribution of the families that the group has after the push.
+    pub(crate) fn families_digest(&self) -> Digest {
+        let pushed =
+            self.pushed.iter().map(|it| it.sum.digest).fold(Digest::default(), Digest::plus);
+        let replaced = self.pushed.iter().filter_map(|it| it.replaced);
+        let displaced = replaced.chain(self.removed.iter().copied());
+        // Most pushes displace all families, and so need none of their digests.
+        let keeps_some =
+            |group: &&Group| displaced.clone().count() + TIME_FAMILIES.len() < group.families.len();
+        let Some(group) = self.group.as_deref().filter(keeps_some) else { return pushed };
+        let scratch = &mut Vec::new();
+        displaced
+            .filter_map(|at| group.families.get(at))
+            .map(|family| family.digest(self.key, &self.hasher, scratch))
+            .fold(pushed.plus(group.digest).minus(group.own_digest(&self.hasher)), Digest::minus)
     }
 
     /// The memory that writing it takes.
@@ -195,7 +212,7 @@ impl<'a> Plan<'a> {
                 if part < all { whole.div_ceil(all as u64) * part as u64 } else { whole }
             };
             work.request += portion(family.shape.labels.len(), Shape::as_ref(shape).labels.len())
-                .max(portion(family.values.len(), content.values.len()))
+                .max(portion(family.values.len(), content.values().len()))
                 .min(whole);
             work.whole += whole;
             work.copy.added += content.copy_bytes(shape);
@@ -218,7 +235,7 @@ impl<'a> Plan<'a> {
     ) -> BTreeSet<Vec<u8>> {
         let mut families: Vec<_> = self.pushed.iter().collect();
         families.sort_by_key(|it| {
-            let before = it.replaced.and_then(|at| self.stored(at)).map_or(0, StoredFamily::series);
+            let before = it.replaced.and_then(|at| self.stored(at)).map_or(0, GroupFamily::series);
             it.new_shape.as_ref().map_or(0, |new| i64::from(new.shape.series) - i64::from(before))
         });
         // Growth need not be monotonic, and `partition_point` may then differ between Rust versions.
@@ -241,12 +258,13 @@ impl<'a> Plan<'a> {
         };
         growth.bytes.added += self.writer_bytes.added;
         growth.bytes.removed += self.writer_bytes.removed;
-        for planned @ PlannedFamily { replaced, content, .. } in pushed {
+        for planned @ PlannedFamily { replaced, content, sum, .. } in pushed {
             let old = replaced.and_then(|at| self.stored(at));
             if let Some(shape) = self.shape(planned) {
                 let texts = shape.name.len() + shape.help.len();
                 growth.series.added += u64::from(shape.series);
-                growth.bytes.added += family_bytes(texts, content.series_bytes());
+                growth.bytes.added +=
+                    family_bytes(texts, sum.metrics_len + size_of_val(content.times()));
             }
             growth.subtract(old);
         }
@@ -294,10 +312,9 @@ impl<'s> Planner<'s> {
             Some(old) => old.shape.fits(family.values).then_some(None)?,
             None => Some(self.new_shape(family)?),
         };
-        let (digest, metrics_len) =
-            self.hasher.family(self.key, family, pushed_at, &mut self.scratch);
-        let content = Content { values: family.values.into(), pushed_at, digest, metrics_len };
-        Some(PlannedFamily { family, replaced, content, new_shape, patch: None })
+        let sum = self.hasher.family(self.key, family, pushed_at, &mut self.scratch);
+        let content = Content::new(family.values, pushed_at, sum);
+        Some(PlannedFamily { family, replaced, content, sum, new_shape, patch: None })
     }
 
     /// The group's family with this name, and its position.
@@ -306,7 +323,7 @@ impl<'s> Planner<'s> {
         &mut self,
         group: Option<&'g Group>,
         name: &[u8],
-    ) -> (Option<usize>, Option<&'g StoredFamily>) {
+    ) -> (Option<usize>, Option<&'g GroupFamily>) {
         let position = group.and_then(|group| group.position(name, self.next));
         self.next = position.map_or(self.next, |at| at + 1);
         (position, position.and_then(|at| group?.families.get(at)))
@@ -391,7 +408,7 @@ impl<'a> Growth<'a> {
         }
     }
 
-    fn subtract(&mut self, family: Option<&StoredFamily>) {
+    fn subtract(&mut self, family: Option<&GroupFamily>) {
         if let Some(family) = family {
             self.series.removed += u64::from(family.series());
             self.bytes.removed += family.state_bytes();

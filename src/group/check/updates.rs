@@ -14,7 +14,7 @@ use crate::group::change::Addition;
 use crate::group::combine::CombineError;
 use crate::group::model::labels::compare_series;
 use crate::group::model::{
-    BatchFormat, Group, GroupingKey, Note, Reasons, RemarkKind, ShapeRef, Slot, StoredFamily,
+    BatchFormat, Group, GroupFamily, GroupingKey, Note, Reasons, RemarkKind, ShapeRef, Slot,
     TimedSeries, decode_time, encoded_metric_reason, is_value_of, unpack_series,
 };
 
@@ -81,21 +81,21 @@ impl<'s> Updater<'s> {
     pub(super) fn combine_family(
         &mut self,
         planner: &mut Planner<'_>,
-        base: Option<&'s StoredFamily>,
+        base: Option<&'s GroupFamily>,
         pushed: Pushed<'s>,
     ) -> Result<(), MergeError> {
         let key = planner.key;
         let shape = pushed.family.shape;
         self.updates.list.clear();
         self.updates.values.clear();
-        let mut rest = base.map(StoredFamily::timed_series).unwrap_or_default();
+        let mut rest = base.map(GroupFamily::timed_series).unwrap_or_default();
         let mut rows = pushed.rows().peekable();
         let mut before = None;
         // The series that stay in the family, counted once an export adds one.
         let mut live = None;
         while let Some(own) = rows.peek().map(|row| row.own) {
             if let Some(base) = base {
-                base.seek(&mut rest, own);
+                base.seek(key, &mut rest, own);
             }
             let from = rest.clone();
             let old = rest.next_with(own);
@@ -168,7 +168,7 @@ impl<'s> Updater<'s> {
         Ok(())
     }
 
-    fn live_series(&self, family: &StoredFamily) -> u64 {
+    fn live_series(&self, family: &GroupFamily) -> u64 {
         let is_expired = |at| at < self.settings.expired_before;
         match family.series_times() {
             [] if is_expired(family.pushed_at()) => 0,

@@ -4,7 +4,7 @@
 //! The leader uses them before it proposes a change. No outcome of applying depends on them.
 
 /// For a group: its two allocations, and its entries in the lists and the state database.
-pub(crate) const GROUP_BYTES: u64 = 392;
+pub(crate) const GROUP_BYTES: u64 = 340;
 /// For the deadlines of a group: their allocation, and their entry in the queue.
 pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.
@@ -15,7 +15,7 @@ const NAME_GAP_BYTES: u64 = 32;
 /// For a shape: its allocation, and its entry in the table.
 pub(crate) const SHAPE_BYTES: u64 = 120;
 /// For a family of a group: its entries in the group and among the members of its name.
-const FAMILY_BYTES: u64 = 100;
+const FAMILY_BYTES: u64 = 58;
 /// For a family with a short name that no other group has.
 const NEW_FAMILY_BYTES: u64 = NAME_BYTES + NAME_GAP_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
 /// For a series: its entry in a hash table that is three quarters full.
@@ -106,6 +106,10 @@ pub(crate) fn allocation(bytes: usize) -> u64 {
 #[inline]
 pub(crate) fn shared(bytes: usize) -> u64 {
     allocation(bytes + 2 * size_of::<usize>())
+}
+
+pub(crate) fn failure(reason: &str) -> u64 {
+    shared(size_of::<Box<str>>()) + allocation(reason.len())
 }
 
 pub(crate) fn name(name: &str) -> u64 {

@@ -39,6 +39,7 @@ enum Domain {
     RecentOutcomes = 8,
     Shape = 9,
     Retention = 10,
+    Versions = 11,
 }
 
 /// The hash of a family name and a label set. Series count as identical if the index finds no difference.
@@ -62,8 +63,8 @@ impl Fingerprint {
 /// Two halves instead of a `u128`, because 16-byte alignment takes a slower path in allocators.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Digest {
-    high: u64,
-    low: u64,
+    pub(super) high: u64,
+    pub(super) low: u64,
 }
 
 impl Digest {
@@ -143,9 +144,16 @@ impl Hashes {
         writer.finish_short()
     }
 
+    /// Hashes a list of [`super::Content::version`], to find out whether a rendering is still valid.
+    pub(crate) fn versions(&self, versions: &[u8]) -> u64 {
+        let mut writer = self.start(Domain::Versions);
+        writer.0.write(versions);
+        writer.0.finish()
+    }
+
     /// Returns the hasher for one group and its families.
     pub(crate) fn group(&self, key: &GroupingKey) -> GroupHasher {
-        let mut canonical = Vec::with_capacity(key.text_bytes() + 64);
+        let mut canonical = Vec::with_capacity(2 * key.implied_labels().len());
         key.write_canonical(&mut canonical);
         let mut group = self.start(Domain::Group);
         let mut family = self.start(Domain::Family);
@@ -247,7 +255,7 @@ impl GroupHasher {
         family: FamilyRef<'_>,
         pushed_at: UnixNanos,
         scratch: &mut Vec<u8>,
-    ) -> (Digest, usize) {
+    ) -> FamilySum {
         // The input is assembled first, as `HashWriter` would write it: one long write is much faster.
         scratch.clear();
         for text in [family.shape.name, family.shape.help] {
@@ -278,7 +286,7 @@ impl GroupHasher {
             is_complete = fill(scratch);
             writer.0.write(scratch);
         }
-        (writer.finish(), metrics_len)
+        FamilySum { digest: writer.finish(), metrics_len }
     }
 
     /// The digest contribution of the latest start of a forgotten writer.
@@ -457,7 +465,8 @@ mod tests {
             plain.number(7);
             plain.bytes(&metrics);
             let scratch = &mut Vec::new();
-            assert_eq!(hasher.family(&key, family, at, scratch), (plain.finish(), metrics.len()));
+            let sum = hasher.family(&key, family, at, scratch);
+            assert_eq!((sum.digest, sum.metrics_len), (plain.finish(), metrics.len()));
             assert!(scratch.capacity() <= 4 * SCRATCH_BYTES);
         }
     }

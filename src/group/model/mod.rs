@@ -1,5 +1,6 @@
 //! Basic types: grouping keys, stored groups, log formats, deadlines and hashes.
 
+mod content;
 pub(crate) mod footprint;
 mod format;
 mod hash;
@@ -17,14 +18,15 @@ mod rule;
 mod schedule;
 mod shape;
 mod shareable_vec;
+mod small_bytes;
 mod stored;
 mod time_families;
 mod timed;
 mod times;
-mod values;
 mod writer;
 mod writers;
 
+pub(crate) use content::{Content, INDEX_STRIDE, Patch};
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
 pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, TimedHasher};
@@ -46,12 +48,11 @@ pub(crate) use schedule::millis;
 pub use schedule::{Deadlines, Expected, Schedule};
 pub(crate) use shape::{Shape, is_value_of};
 pub(crate) use shareable_vec::ShareableVec;
-pub(crate) use stored::{Content, Slot, family_bytes};
 pub use stored::{Group, StoredFamily};
+pub(crate) use stored::{GroupFamily, Slot, family_bytes};
 pub(crate) use time_families::{GroupGauge, time_bytes};
 pub(crate) use timed::{SeriesRun, SeriesTime, TimedSeries, decode_time, encode_time};
 pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
 pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};
-pub(crate) use values::{INDEX_STRIDE, Patch, Values};
 pub(crate) use writer::{Baseline, Writer, WriterId, stable_hash};
 pub(crate) use writers::Writers;

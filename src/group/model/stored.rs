@@ -1,16 +1,15 @@
 //! Stored groups and their metric families.
 
-use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use super::content::decode_index_entry;
 use super::footprint;
 use super::labels::compare_series;
 use super::packed::{series_len, unpack_series};
-use super::values::decode_index_entry;
 use super::{
-    Deadlines, Delimited, Digest, FamilyRef, GroupTimes, GroupingKey, INDEX_STRIDE, Note,
-    SeriesRun, SeriesTime, Shape, ShapeRef, ShareableVec, Values, Writer, Writers, decode_time,
-    is_time_family,
+    Content, Deadlines, Delimited, Digest, FamilyRef, GroupHasher, GroupTimes, GroupingKey,
+    INDEX_STRIDE, Note, SeriesRun, SeriesTime, Shape, ShapeRef, ShareableVec, Writer, Writers,
+    decode_time, is_time_family,
 };
 use crate::exposition::wire::MetricsIter;
 use crate::pb::client::{MetricFamily, MetricType};
@@ -20,86 +19,48 @@ use crate::time::clock::UnixNanos;
 /// changing it requires a new log format.
 const FAMILY_BYTES: usize = 192;
 
-/// The part of a stored family that every push changes.
+/// One metric family of one group. A state has one for each series at worst, so it has nothing that its
+/// group has.
 #[derive(Debug, Clone)]
-pub(crate) struct Content {
-    pub(crate) values: Values,
-    pub(crate) pushed_at: UnixNanos,
-    /// The hash of the entire family. That of a push time family is not in the state's digest.
-    pub(crate) digest: Digest,
-    /// The length of [`StoredFamily::metrics`].
-    pub(crate) metrics_len: usize,
-}
-
-impl Content {
-    /// The size of the family with this content and shape.
-    #[inline]
-    pub(crate) fn size(&self, shape: &Shape) -> footprint::Size {
-        let ShapeRef { name, help, labels, .. } = shape.as_ref();
-        footprint::Size {
-            families: 1,
-            series: shape.series.into(),
-            packed: (name.len() + help.len() + labels.len() + self.values.len()) as u64,
-            unpacked: self.metrics_len as u64,
-        }
-    }
-
-    /// The memory of a copy of that family, with series times, into which an addition is merged.
-    pub(crate) fn merge_bytes(&self, shape: &Shape) -> u64 {
-        let times = shape.series as usize * size_of::<SeriesTime>();
-        footprint::shared(shape.as_ref().labels.len())
-            + footprint::shared(self.values.len() + times)
-    }
-
-    /// Its share of [`Group::copy_bytes`].
-    #[inline]
-    pub(crate) fn copy_bytes(&self, shape: &Shape) -> u64 {
-        let is_added = !self.values.times().is_empty();
-        size_of::<StoredFamily>() as u64 + if is_added { self.merge_bytes(shape) } else { 0 }
-    }
-
-    /// The accounted size of the series: their encoded metrics and their times.
-    #[inline]
-    pub(crate) fn series_bytes(&self) -> usize {
-        self.metrics_len + size_of_val(self.values.times())
-    }
-}
-
-/// One metric family of one group.
-#[derive(Debug, Clone)]
-pub struct StoredFamily {
-    pub(crate) key: Arc<GroupingKey>,
+pub(crate) struct GroupFamily {
     pub(crate) shape: Arc<Shape>,
     pub(crate) content: Content,
 }
 
-impl StoredFamily {
+/// One metric family of one group, with the group's key.
+#[derive(Debug, Clone)]
+pub struct StoredFamily {
+    pub(crate) key: Arc<GroupingKey>,
+    pub(crate) family: GroupFamily,
+}
+
+impl GroupFamily {
     /// The metric name.
-    pub fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.shape.name
     }
 
     /// The help text as pushed, empty if there was none.
-    pub fn help(&self) -> &str {
+    pub(crate) fn help(&self) -> &str {
         &self.shape.help
     }
 
     /// The type of all its metrics.
-    pub fn kind(&self) -> MetricType {
+    pub(crate) fn kind(&self) -> MetricType {
         self.shape.kind
     }
 
     /// The encoded metrics (see [`crate::exposition::wire`]), in the order of exposition.
-    pub fn metrics(&self) -> Cow<'_, [u8]> {
-        let mut metrics = Vec::with_capacity(self.content.metrics_len);
-        self.packed().unpack_into(&self.key, &mut metrics);
-        metrics.into()
+    pub(crate) fn metrics(&self, key: &GroupingKey) -> Vec<u8> {
+        let mut metrics = Vec::with_capacity(self.content.metrics_len());
+        self.packed().unpack_into(key, &mut metrics);
+        metrics
     }
 
-    /// Like [`StoredFamily::metrics`], one metric at a time: all together can be far larger than the
+    /// Like [`GroupFamily::metrics`], one metric at a time: all together can be far larger than the
     /// packed family.
-    pub(crate) fn each_metric(&self) -> impl Iterator<Item = Vec<u8>> {
-        let implied = self.packed().shape.implied(&self.key);
+    pub(crate) fn each_metric(&self, key: &GroupingKey) -> impl Iterator<Item = Vec<u8>> {
+        let implied = self.packed().shape.implied(key);
         self.packed().series().map(move |series| {
             let mut metric = Vec::with_capacity(series_len(series, implied));
             unpack_series(series, implied, &mut metric);
@@ -108,32 +69,32 @@ impl StoredFamily {
     }
 
     /// Number of metrics.
-    pub fn series(&self) -> u32 {
+    pub(crate) fn series(&self) -> u32 {
         self.shape.series
     }
 
     /// When the family was pushed; for the push time families, when their value last changed.
-    pub fn pushed_at(&self) -> UnixNanos {
-        self.content.pushed_at
+    pub(crate) fn pushed_at(&self) -> UnixNanos {
+        self.content.pushed_at()
     }
 
     /// Decodes the family into its protobuf message.
-    pub fn decode(&self) -> MetricFamily {
+    pub(crate) fn decode(&self, key: &GroupingKey) -> MetricFamily {
         MetricFamily {
             name: Some(self.name().to_owned()),
             help: (!self.help().is_empty()).then(|| self.help().to_owned()),
             r#type: Some(self.kind().into()),
-            metric: MetricsIter::new(&self.metrics()).filter_map(|m| m.decode()).collect(),
+            metric: MetricsIter::new(&self.metrics(key)).filter_map(|m| m.decode()).collect(),
         }
     }
 
     pub(crate) fn packed(&self) -> FamilyRef<'_> {
-        FamilyRef { shape: Shape::as_ref(&self.shape), values: &self.content.values }
+        FamilyRef { shape: Shape::as_ref(&self.shape), values: self.content.values() }
     }
 
     /// When each series was last pushed; empty unless an addition has stored the family.
     pub(crate) fn series_times(&self) -> &[SeriesTime] {
-        self.content.values.times()
+        self.content.times()
     }
 
     pub(crate) fn timed_series(&self) -> SeriesRun<'_> {
@@ -143,21 +104,23 @@ impl StoredFamily {
     /// Advances `rest`, which is the end of [`Self::timed_series`], to the series with these own labels,
     /// or to its place if there is none.
     #[inline]
-    pub(crate) fn seek<'a>(&'a self, rest: &mut SeriesRun<'a>, own: &[u8]) {
+    pub(crate) fn seek<'a>(&'a self, key: &GroupingKey, rest: &mut SeriesRun<'a>, own: &[u8]) {
         if rest.labels.clone().next().is_none_or(|next| next == own) {
             return;
         }
-        if let Some(nearer) = self.indexed_run(own).filter(|it| it.times.len() < rest.times.len()) {
+        if let Some(nearer) =
+            self.indexed_run(key, own).filter(|it| it.times.len() < rest.times.len())
+        {
             *rest = nearer;
         }
-        rest.skip_before(own, self.key.implied_labels());
+        rest.skip_before(own, key.implied_labels());
     }
 
     /// The series from the last index entry that does not follow these own labels.
-    fn indexed_run(&self, own: &[u8]) -> Option<SeriesRun<'_>> {
+    fn indexed_run(&self, key: &GroupingKey, own: &[u8]) -> Option<SeriesRun<'_>> {
         let all = self.packed();
-        let (times, index) = self.content.values.times_and_index();
-        let implied = self.key.implied_labels();
+        let (times, index) = self.content.times_and_index();
+        let implied = key.implied_labels();
         let skipped = index.partition_point(|entry| {
             let rest = all.shape.labels.get(decode_index_entry(*entry)[0]..).unwrap_or_default();
             Delimited { rest }.next().is_some_and(|it| compare_series(it, own, implied).is_le())
@@ -176,19 +139,31 @@ impl StoredFamily {
     }
 
     /// Whether a metric or label name is outside the legacy character set.
-    pub(crate) fn needs_escaping(&self) -> bool {
-        self.shape.needs_escaping || self.key.needs_escaping()
+    pub(crate) fn needs_escaping(&self, key: &GroupingKey) -> bool {
+        self.shape.needs_escaping || key.needs_escaping()
     }
 
     /// Its memory, without the shape.
     #[inline]
     pub(crate) fn memory(&self) -> u64 {
-        footprint::family(self.series(), self.content.values.memory())
+        footprint::family(self.series(), self.content.memory())
     }
 
     /// The family's contribution to the size of the state.
     pub(crate) fn state_bytes(&self) -> u64 {
-        family_bytes(self.name().len() + self.help().len(), self.content.series_bytes())
+        let series = self.content.metrics_len() + size_of_val(self.series_times());
+        family_bytes(self.name().len() + self.help().len(), series)
+    }
+
+    /// The family's contribution to the digest of the group `key`, which `hasher` is for.
+    pub(crate) fn digest(
+        &self,
+        key: &GroupingKey,
+        hasher: &GroupHasher,
+        scratch: &mut Vec<u8>,
+    ) -> Digest {
+        let hash = || hasher.family(key, self.packed(), self.pushed_at(), scratch);
+        self.content.sum().unwrap_or_else(hash).digest
     }
 }
 
@@ -206,34 +181,30 @@ pub(crate) type Slot = u32;
 pub struct Group {
     pub(crate) key: Arc<GroupingKey>,
     /// Sorted by name, including the two push time families.
-    pub(crate) families: ShareableVec<StoredFamily>,
+    pub(crate) families: ShareableVec<GroupFamily>,
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) is_aggregated: bool,
     /// `None` unless the group has had cumulative writers.
     pub(crate) writers: Option<Box<Writers>>,
     /// The reason of the last failed push. Not persisted.
-    pub(crate) failure: Option<Arc<str>>,
+    pub(crate) failure: Option<Arc<Box<str>>>,
     pub(crate) slot: Slot,
     /// The hash of the key that decides chunk boundaries.
     pub(crate) mark: u32,
-    /// The digest contribution of the group's times and deadlines, and of `is_aggregated`.
+    /// The digest contribution of the group and its families, without its writers.
     pub(crate) digest: Digest,
-    /// A short hash of the entire group: of its times and deadlines, and of all its families.
-    pub(crate) stamp: u64,
     /// The memory that its largest write since it was last replaced has taken.
     pub(crate) largest_write_kib: u32,
+    /// What [`Group::families`] has built since the last change. The product never calls that.
+    #[expect(clippy::box_collection, reason = "a thin pointer keeps each group small")]
+    pub(crate) keyed_families: OnceLock<Box<Vec<StoredFamily>>>,
 }
 
 impl Group {
     /// The grouping key.
     pub fn key(&self) -> &GroupingKey {
         &self.key
-    }
-
-    /// The families sorted by name, including the push time families.
-    pub fn families(&self) -> impl ExactSizeIterator<Item = &StoredFamily> {
-        self.families.iter()
     }
 
     /// Whether no push failed since the last successful one.
@@ -278,12 +249,12 @@ impl Group {
 
     /// The reason of the last failed push, if it was applied since the state was loaded.
     pub fn failure_reason(&self) -> Option<&str> {
-        self.failure.as_deref()
+        self.failure.as_deref().map(|reason| &**reason)
     }
 
     /// Number of series, including the push time series.
     pub fn series(&self) -> u64 {
-        self.families().map(|family| u64::from(family.series())).sum()
+        self.families.iter().map(|family| u64::from(family.series())).sum()
     }
 
     /// The group's share of [`crate::group::View::state_bytes`].
@@ -291,9 +262,14 @@ impl Group {
         self.family_bytes() + self.writers.as_ref().map_or(0, |it| it.state_bytes)
     }
 
+    /// The digest contribution of its times and deadlines, and of `is_aggregated`.
+    pub(crate) fn own_digest(&self, hasher: &GroupHasher) -> Digest {
+        hasher.group(self.times, self.deadlines.as_deref(), self.is_aggregated)
+    }
+
     /// Its memory, without its families and writers.
     pub(crate) fn memory(&self) -> u64 {
-        let failure = self.failure.as_ref().map_or(0, |reason| footprint::shared(reason.len()));
+        let failure = self.failure_reason().map_or(0, footprint::failure);
         let deadlines = self.deadlines.as_ref().map_or(0, |_| footprint::DEADLINES_BYTES);
         footprint::GROUP_BYTES + self.key.memory() + failure + deadlines
     }
@@ -305,14 +281,14 @@ impl Group {
 
     /// The most that a change copies without growing the group: that list, and the families of additions.
     pub(crate) fn copy_bytes(&self) -> u64 {
-        self.families().map(|it| it.content.copy_bytes(&it.shape)).sum()
+        self.families.iter().map(|it| it.content.copy_bytes(&it.shape)).sum()
     }
 
     /// Its families that have the names of the `pushed` ones, with their positions.
     pub(crate) fn families_named<'a>(
         &'a self,
         pushed: Vec<FamilyRef<'a>>,
-    ) -> impl Iterator<Item = (usize, &'a StoredFamily)> {
+    ) -> impl Iterator<Item = (usize, &'a GroupFamily)> {
         let mut next = 0;
         pushed.into_iter().filter_map(move |family| {
             let at = self.position(family.shape.name, next)?;
@@ -322,7 +298,7 @@ impl Group {
     }
 
     pub(crate) fn family_bytes(&self) -> u64 {
-        self.families().map(StoredFamily::state_bytes).sum()
+        self.families.iter().map(GroupFamily::state_bytes).sum()
     }
 
     /// The cumulative writers that the group remembers.
@@ -339,7 +315,7 @@ impl Group {
     }
 
     /// Whether a series in this family of the group is an added total, or may be one from format 4.
-    pub(crate) fn has_total_in(&self, family: &StoredFamily) -> bool {
+    pub(crate) fn has_total_in(&self, family: &GroupFamily) -> bool {
         self.is_aggregated
             && !family.series_times().is_empty()
             && family.timed_series().any(|series| match Note::split(series.value).0 {
@@ -350,11 +326,11 @@ impl Group {
     }
 
     /// The families without the push time families.
-    pub(crate) fn pushed_families(&self) -> impl Iterator<Item = &StoredFamily> {
-        self.families().filter(|family| !is_time_family(family.name()))
+    pub(crate) fn pushed_families(&self) -> impl Iterator<Item = &GroupFamily> {
+        self.families.iter().filter(|family| !is_time_family(family.name()))
     }
 
-    pub(crate) fn family(&self, name: &[u8]) -> Option<&StoredFamily> {
+    pub(crate) fn family(&self, name: &[u8]) -> Option<&GroupFamily> {
         self.families.get(self.position(name, usize::MAX)?)
     }
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use siphasher::sip::SipHasher13;
 
+use super::GroupingKey;
 use super::footprint::ITEM_COPIES;
-use super::{GroupingKey, Values};
+use super::small_bytes::SmallBytes;
 use crate::exposition::wire::varint_len;
 use crate::time::clock::UnixNanos;
 
@@ -48,7 +49,7 @@ pub(crate) fn stable_hash(before: u64, part: &[u8]) -> u64 {
 pub(crate) struct Baseline {
     pub(crate) stream: u64,
     /// A `Counter`, `Summary` or `Histogram` message. A zero byte and a created time may precede it.
-    pub(crate) value: Values,
+    pub(crate) value: SmallBytes,
 }
 
 impl Baseline {

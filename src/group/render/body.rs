@@ -3,7 +3,8 @@
 use bytes::Bytes;
 
 use crate::exposition::text::render::Output;
-use crate::group::model::StoredFamily;
+use crate::group::model::Hashes;
+use crate::group::render::families::Keyed;
 use crate::group::render_cache::deflate::{Deflater, GZIP_HEADER, Gzip};
 use crate::group::render_cache::{CachedEncoding, LockedPart, Piece, PieceKey, RenderCache};
 
@@ -60,6 +61,9 @@ impl Sink for Collector<'_> {
 /// A scrape body under construction.
 pub(super) struct Body<'s, 'v> {
     sink: &'s mut dyn Sink,
+    hashes: &'v Hashes,
+    /// A buffer for the versions of the families in a part.
+    versions: Vec<u8>,
     /// Bytes for the next frame.
     open: Vec<u8>,
     /// Uncached output, collected before compression so that it compresses well.
@@ -92,9 +96,11 @@ impl Output for Body<'_, '_> {
 }
 
 impl<'s, 'v> Body<'s, 'v> {
-    pub(super) fn new(gzip: bool, keep: bool, sink: &'s mut dyn Sink) -> Self {
+    pub(super) fn new(hashes: &'v Hashes, gzip: bool, keep: bool, sink: &'s mut dyn Sink) -> Self {
         Body {
             sink,
+            hashes,
+            versions: Vec::new(),
             open: if gzip { GZIP_HEADER.to_vec() } else { Vec::new() },
             pending: Vec::new(),
             caching: None,
@@ -108,7 +114,7 @@ impl<'s, 'v> Body<'s, 'v> {
 
     /// Appends the pieces of a part from `cache`, calling `render` on a miss. They show `families`, and
     /// `groups` is the sum of the stamps of their groups.
-    pub(super) fn append_cached<F: Iterator<Item = &'v StoredFamily>>(
+    pub(super) fn append_cached<F: Iterator<Item = Keyed<'v>>>(
         &mut self,
         (cache, part, encoding): (&'v RenderCache, usize, CachedEncoding),
         (groups, families): (u64, impl Fn() -> F),
@@ -120,7 +126,11 @@ impl<'s, 'v> Body<'s, 'v> {
             self.flush_pending();
         }
         let key = PieceKey { part, groups, encoding, is_compressed: self.is_compressed() };
-        let stamp = || families().map(|it| it.content.digest.stamp()).fold(0, u64::wrapping_add);
+        let stamp = || {
+            self.versions.clear();
+            families().for_each(|(_, it)| self.versions.extend(it.content.version()));
+            self.hashes.versions(&self.versions)
+        };
         let locked = cache.lock(key, self.keep, stamp);
         self.pieces.extend(locked.iter().flat_map(LockedPart::pieces));
         self.caching = locked.filter(|_| self.keep && self.pieces.is_empty());

@@ -13,7 +13,9 @@ use crate::exposition::text::render::{
 use crate::exposition::wire::{MetricRef, MetricsIter, encode_metrics, value_field};
 use crate::group::chunked::Chunk;
 use crate::group::model::labels::merge;
-use crate::group::model::{Kinds, SUFFIXES, StoredFamily, suffix_collision, unpack_series};
+use crate::group::model::{
+    GroupFamily, GroupingKey, Kinds, SUFFIXES, suffix_collision, unpack_series,
+};
 use crate::group::render_cache::ChunkInfo;
 use crate::group::state::{Families, FamilyEntry, FamilyMember, Groups, Mask};
 use crate::instrument::fault_injection::{self, Bug};
@@ -21,6 +23,9 @@ use crate::pb::client::{MetricFamily, MetricType};
 
 /// How many groups are looked up before their samples are written.
 const BATCH_FAMILIES: usize = 16;
+
+/// A stored family, with the key of its group.
+pub(super) type Keyed<'v> = (&'v GroupingKey, &'v GroupFamily);
 
 /// A family of the replica's self-metrics, with its metrics encoded.
 pub(super) struct SelfMetric<'a> {
@@ -78,11 +83,12 @@ impl<'v> FamilyWriter<'v> {
         self,
         entry: &'v FamilyEntry,
         members: impl IntoIterator<Item = &'v FamilyMember>,
-    ) -> impl Iterator<Item = &'v StoredFamily> {
+    ) -> impl Iterator<Item = Keyed<'v>> {
         members.into_iter().filter_map(move |member| {
             let family = member.family(&entry.name, self.groups)?;
-            let Some(mask) = self.mask else { return Some(family) };
-            mask.shows(self.groups.at(member.slot)?, family).then_some(family)
+            let keyed = (&*member.key, family);
+            let Some(mask) = self.mask else { return Some(keyed) };
+            mask.shows(self.groups.at(member.slot)?, family).then_some(keyed)
         })
     }
 
@@ -90,7 +96,7 @@ impl<'v> FamilyWriter<'v> {
     pub(super) fn of_entry(
         self,
         entry: Option<&'v FamilyEntry>,
-    ) -> impl Iterator<Item = &'v StoredFamily> {
+    ) -> impl Iterator<Item = Keyed<'v>> {
         entry.into_iter().flat_map(move |entry| {
             let members = entry.members.iter();
             let slot = |member: &&FamilyMember| member.slot.into();
@@ -109,7 +115,7 @@ impl<'v> FamilyWriter<'v> {
         let needed = if entry.has_several_kinds() { usize::MAX } else { 1 };
         self.of_entry(Some(entry))
             .take(needed)
-            .map(StoredFamily::kind)
+            .map(|(_, it)| it.kind())
             .fold(Kinds::default(), Kinds::with)
     }
 
@@ -127,7 +133,7 @@ impl<'v> FamilyWriter<'v> {
 
     /// The length of all encoded metrics of `entry`.
     pub(super) fn metrics_len(self, entry: Option<&'v FamilyEntry>) -> usize {
-        self.of_entry(entry).map(|family| family.content.metrics_len).sum()
+        self.of_entry(entry).map(|(_, it)| it.content.metrics_len()).sum()
     }
 
     pub(super) fn chunk_info(
@@ -136,7 +142,7 @@ impl<'v> FamilyWriter<'v> {
         chunk: &'v Chunk<FamilyMember>,
     ) -> &'v ChunkInfo {
         chunk.cache().info(|| {
-            let mut helps = self.of_members(entry, chunk.entries()).map(|it| &it.shape.help);
+            let mut helps = self.of_members(entry, chunk.entries()).map(|(_, it)| &it.shape.help);
             ChunkInfo {
                 needs_escaping: chunk.entries().iter().any(FamilyMember::needs_escaping),
                 help: helps.find(|help| !help.is_empty()).cloned(),
@@ -153,7 +159,7 @@ impl<'v> FamilyWriter<'v> {
         if entry.has_several_kinds() || !entry.kinds.iter().any(is_histogram) {
             return entry.has_several_kinds();
         }
-        let stored = self.of_entry(merged.entry).flat_map(|family| family.packed().series());
+        let stored = self.of_entry(merged.entry).flat_map(|(_, it)| it.packed().series());
         let own = MetricsIter::new(merged.own_metrics());
         !is_readable(own.chain(stored.map(|(_, value)| MetricRef::from_body(value))))
     }
@@ -167,10 +173,11 @@ impl<'v> FamilyWriter<'v> {
     ) {
         MetricsIter::new(merged.own_metrics()).for_each(&mut *visit);
         let (takes_all, mut body) = (self.shown_kinds(merged).count() == 1, Vec::new());
-        for family in self.of_entry(merged.entry).filter(|it| takes_all || it.kind() == kind) {
+        let is_taken = |(_, it): &Keyed<'_>| takes_all || it.kind() == kind;
+        for (group, family) in self.of_entry(merged.entry).filter(is_taken) {
             for (own, value) in family.packed().series() {
                 body.clear();
-                merge(own, family.packed().shape.implied(&family.key), |it| body.extend(it.field));
+                merge(own, family.packed().shape.implied(group), |it| body.extend(it.field));
                 let start = body.len();
                 body.extend(value);
                 // An untyped value differs from a counter or a gauge only in its field number.
@@ -277,11 +284,11 @@ impl<'v> FamilyWriter<'v> {
         self,
         out: &mut impl Output,
         entry: &FamilyEntry,
-        families: impl IntoIterator<Item = &'v StoredFamily>,
+        families: impl IntoIterator<Item = Keyed<'v>>,
     ) {
         if self.format.encoding != Encoding::Text {
-            for family in families {
-                let implied = family.packed().shape.implied(&family.key);
+            for (key, family) in families {
+                let implied = family.packed().shape.implied(key);
                 family.packed().series().for_each(|it| unpack_series(it, implied, out.buffer()));
             }
             return;
@@ -291,17 +298,17 @@ impl<'v> FamilyWriter<'v> {
         let mut batch = Vec::with_capacity(BATCH_FAMILIES);
         while families.peek().is_some() {
             // Each group's labels are somewhere else in memory. In a short loop, the cache misses overlap.
-            batch.extend(families.by_ref().take(BATCH_FAMILIES).map(|family| {
-                let implied = family.packed().shape.implied(&family.key);
+            batch.extend(families.by_ref().take(BATCH_FAMILIES).map(|(key, family)| {
+                let implied = family.packed().shape.implied(key);
                 std::hint::black_box([implied.first().copied(), implied.last().copied()]);
-                (family, implied)
+                (key, family, implied)
             }));
-            for (family, implied) in batch.drain(..) {
+            for (key, family, implied) in batch.drain(..) {
                 if out.is_aborted() {
                     return;
                 }
                 writer.kind = family.kind();
-                let is_legacy = !family.needs_escaping();
+                let is_legacy = !family.needs_escaping(key);
                 for (own, value) in family.packed().series() {
                     writer.write(out, MetricRef::from_body(value), |labels| {
                         merge(own, implied, |it| labels.write(it.name, it.value, is_legacy));
@@ -318,8 +325,8 @@ impl<'v> FamilyWriter<'v> {
         }
         let entry = merged.entry.filter(|entry| entry.weight > 0)?;
         let help = if self.mask.is_some() || !entry.is_large() {
-            self.of_entry(Some(entry)).find(|family| family.series() > 0)?;
-            self.of_entry(Some(entry)).map(StoredFamily::help).find(|help| !help.is_empty())
+            self.of_entry(Some(entry)).find(|(_, it)| it.series() > 0)?;
+            self.of_entry(Some(entry)).map(|(_, it)| it.help()).find(|help| !help.is_empty())
         } else {
             entry.members.chunks().find_map(|it| self.chunk_info(entry, it).help.as_deref())
         };

@@ -64,7 +64,7 @@ impl View {
         let mut self_metrics = encode_self_metrics(self_metrics);
         self_metrics.retain(|it| !writer.collides(it.name, it.kind));
         self_metrics.sort_by(|a, b| a.name.cmp(b.name));
-        let body = Body::new(options.gzip, options.keep, sink);
+        let body = Body::new(&self.hashes, options.gzip, options.keep, sink);
         let mut gatherer = Gatherer { body, writer };
         let mut self_metrics = &*self_metrics;
         for chunk in self.families.list().chunks() {

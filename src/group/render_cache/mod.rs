@@ -19,7 +19,7 @@ pub(crate) enum CachedEncoding {
 /// The cache of one chunk. It is cleared when the chunk's entries or their shapes change.
 ///
 /// New values do not touch it. Instead, a scrape compares the stamps of a part's groups with those for
-/// which its pieces were rendered. If they differ, the hashes of the part's families decide.
+/// which its pieces were rendered. If they differ, the values of the part's families decide.
 #[derive(Debug, Default)]
 pub(crate) struct RenderCache {
     info: OnceLock<ChunkInfo>,
@@ -29,7 +29,7 @@ pub(crate) struct RenderCache {
 
 #[derive(Debug, Default)]
 struct Pieces {
-    /// The sums of the stamps of the rendered groups, and of the rendered families.
+    /// The sum of the stamps of the rendered groups, and the hash of the rendered values.
     groups: u64,
     families: u64,
     list: Vec<(CachedEncoding, Piece)>,
@@ -76,7 +76,7 @@ impl RenderCache {
     }
 
     /// Locks a part, so that other scrapes wait for its pieces instead of rendering them too. `None` if
-    /// it has none, unless the caller `may_add` them. `families` returns the sum of the stamps of its families.
+    /// it has none, unless the caller `may_add` them. `families` returns the hash of its values.
     pub(crate) fn lock(
         &self,
         key: PieceKey,

@@ -11,7 +11,7 @@ use super::Groups;
 use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
 use crate::group::model::footprint;
 use crate::group::model::{
-    Group, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, StoredFamily, decode_kind, suffix_collision,
+    Group, GroupFamily, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, decode_kind, suffix_collision,
 };
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
@@ -49,10 +49,19 @@ pub(crate) fn parts(members: &[FamilyMember]) -> impl Iterator<Item = &[FamilyMe
     members.chunks(members.len().div_ceil(count.max(1)).max(1))
 }
 
+/// The group of a family that is added to the index.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Owner<'g> {
+    pub(crate) key: &'g Arc<GroupingKey>,
+    pub(crate) slot: Slot,
+    /// The hash of the key that decides chunk boundaries.
+    pub(crate) mark: u32,
+}
+
 /// One group that has a metric name.
 #[derive(Debug)]
 pub(crate) struct FamilyMember {
-    key: Arc<GroupingKey>,
+    pub(crate) key: Arc<GroupingKey>,
     pub(crate) slot: Slot,
     /// Where the family was last found among those of the group.
     position: AtomicU16,
@@ -65,14 +74,13 @@ impl FamilyMember {
     const OPENS_CHUNK: u16 = 1 << 14;
     const NEEDS_ESCAPING: u16 = 1 << 15;
 
-    /// `mark` is the hash of the grouping key that decides chunk boundaries.
-    fn new(family: &StoredFamily, slot: Slot, mark: u32) -> FamilyMember {
-        let weight = weight(&family.content.values);
+    fn new(family: &GroupFamily, Owner { key, slot, mark }: Owner<'_>) -> FamilyMember {
+        let weight = weight(family.content.values());
         let bits = weight
             + Self::KIND * family.kind() as u16
             + Self::OPENS_CHUNK * u16::from(opens_chunk(mark, weight.into()))
-            + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping());
-        FamilyMember { key: Arc::clone(&family.key), slot, position: AtomicU16::new(0), bits }
+            + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping(key));
+        FamilyMember { key: Arc::clone(key), slot, position: AtomicU16::new(0), bits }
     }
 
     pub(crate) fn weight(&self) -> u16 {
@@ -90,7 +98,7 @@ impl FamilyMember {
 
     /// The member's family, given its name and the groups of the same state.
     #[inline]
-    pub(crate) fn family<'g>(&self, name: &str, groups: &'g Groups) -> Option<&'g StoredFamily> {
+    pub(crate) fn family<'g>(&self, name: &str, groups: &'g Groups) -> Option<&'g GroupFamily> {
         let group = groups.at(self.slot)?;
         let guess = self.position.load(Ordering::Relaxed) as usize;
         let position = group.position(name.as_bytes(), guess)?;
@@ -317,25 +325,23 @@ impl Families {
 
     /// Adds the group of `family` to the members of its name, or updates it after a change of the
     /// family's shape or weight.
-    pub(crate) fn put(&mut self, hashes: &Hashes, family: &StoredFamily, slot: Slot, mark: u32) {
-        self.insert(family, slot, mark, || hashes.mark(family.name().as_bytes()));
+    pub(crate) fn put(&mut self, hashes: &Hashes, family: &GroupFamily, owner: Owner<'_>) {
+        self.insert(family, owner, || hashes.mark(family.name().as_bytes()));
     }
 
     /// Like [`Families::put`], for a family that `source` has.
-    pub(super) fn put_from(&mut self, source: &Families, family: &StoredFamily, group: &Group) {
+    pub(super) fn put_from(&mut self, source: &Families, family: &GroupFamily, group: &Group) {
         let name_mark = || source.get(family.name()).map_or(0, |entry| entry.mark);
-        self.insert(family, group.slot, group.mark, name_mark);
+        self.insert(
+            family,
+            Owner { key: &group.key, slot: group.slot, mark: group.mark },
+            name_mark,
+        );
     }
 
-    fn insert(
-        &mut self,
-        family: &StoredFamily,
-        slot: Slot,
-        mark: u32,
-        name_mark: impl Fn() -> u32,
-    ) {
+    fn insert(&mut self, family: &GroupFamily, owner: Owner<'_>, name_mark: impl Fn() -> u32) {
         let shape = &family.shape;
-        let member = || FamilyMember::new(family, slot, mark);
+        let member = || FamilyMember::new(family, owner);
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
             self.sums.change(entry, |entry| {
                 entry.put(member(), &mut self.member_hint);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::group::model::{
-    Deadlines, Group, GroupTimes, GroupingKey, PackedFamilies, Packer, StoredFamily, decode_kind,
+    Deadlines, Group, GroupFamily, GroupTimes, GroupingKey, PackedFamilies, Packer, decode_kind,
     kind_number,
 };
 use crate::instrument::fault_injection::{self, Bug};
@@ -91,7 +91,9 @@ pub(super) fn group_items(
             families.peek()?;
             return Some((part_key(&group.key, parts.next()?), part_value(&mut families)));
         }
-        families.next().map(|family| (family_key(&group.key, family.name()), family_value(family)))
+        families
+            .next()
+            .map(|family| (family_key(&group.key, family.name()), family_value(&group.key, family)))
     });
     std::iter::once_with(move || (group_key(&group.key), group_value(group, is_packed))).chain(rest)
 }
@@ -127,8 +129,8 @@ pub(super) fn decode_group(value: &[u8]) -> Option<GroupItem> {
     })
 }
 
-fn family_value(family: &StoredFamily) -> Vec<u8> {
-    let (metrics, metrics_snappy) = compress(family.metrics().into_owned().into());
+fn family_value(key: &GroupingKey, family: &GroupFamily) -> Vec<u8> {
+    let (metrics, metrics_snappy) = compress(family.metrics(key).into());
     let help = family.help().to_owned();
     let kind = kind_number(family.kind());
     let pushed_at_nanos = family.pushed_at().0;
@@ -148,7 +150,7 @@ pub(super) fn decode_family(key: &GroupingKey, name: &str, value: &[u8]) -> Opti
 }
 
 /// Encodes the next part of these families.
-fn part_value<'a>(families: &mut Peekable<impl Iterator<Item = &'a StoredFamily>>) -> Vec<u8> {
+fn part_value<'a>(families: &mut Peekable<impl Iterator<Item = &'a GroupFamily>>) -> Vec<u8> {
     let mut packer = Packer::default();
     let mut pushed_at_deltas = Vec::new();
     let mut bytes = 0;

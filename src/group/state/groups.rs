@@ -88,7 +88,7 @@ impl Groups {
     /// Puts a listed group into its slot.
     pub(crate) fn put(&mut self, group: Arc<Group>) {
         if let Some(slot) = self.slot_mut(group.slot) {
-            *slot = (group.stamp, Some(group));
+            *slot = (group.digest.stamp(), Some(group));
         }
     }
 

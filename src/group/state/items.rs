@@ -18,7 +18,7 @@ use super::group_items::{
 use super::writers::{WRITER, decode_writer};
 use super::{RecentEntry, Remembered, Stamp};
 use crate::group::model::{
-    BatchFormat, Digest, GroupingKey, HashKey, Outcome, StoredFamily, Writer, Writers,
+    BatchFormat, Digest, GroupFamily, GroupingKey, HashKey, Outcome, Writer, Writers,
     decode_hash_key, decode_request_id, is_time_family,
 };
 use crate::pb::internal::v1;
@@ -99,28 +99,22 @@ impl Totals {
         self.digest = self.digest.minus(writers.digest);
     }
 
-    /// Adds a family to the counters and the digest.
+    /// Adds a family to the counters.
     #[inline]
-    pub(crate) fn add_family(&mut self, family: &StoredFamily) {
+    pub(crate) fn add_family(&mut self, family: &GroupFamily) {
         self.series += u64::from(family.series());
         self.state_bytes += family.state_bytes();
         self.memory += family.memory();
-        if !is_time_family(family.name()) {
-            self.family_items += 1;
-            self.digest = self.digest.plus(family.content.digest);
-        }
+        self.family_items += u64::from(!is_time_family(family.name()));
     }
 
-    /// Subtracts a family from the counters and the digest.
+    /// Subtracts a family from the counters.
     #[inline]
-    pub(crate) fn subtract_family(&mut self, family: &StoredFamily) {
+    pub(crate) fn subtract_family(&mut self, family: &GroupFamily) {
         self.series -= u64::from(family.series());
         self.state_bytes -= family.state_bytes();
         self.memory -= family.memory();
-        if !is_time_family(family.name()) {
-            self.family_items -= 1;
-            self.digest = self.digest.minus(family.content.digest);
-        }
+        self.family_items -= u64::from(!is_time_family(family.name()));
     }
 }
 

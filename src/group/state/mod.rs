@@ -23,7 +23,7 @@ mod writers;
 pub(crate) use deadline_queue::DeadlineQueue;
 pub use dirty::Dirty;
 pub(crate) use dirty::DirtyKeys;
-pub(crate) use families::{Families, FamilyEntry, FamilyMember, parts, weight};
+pub(crate) use families::{Families, FamilyEntry, FamilyMember, Owner, parts, weight};
 pub(crate) use group_items::{GroupItem, LoadedFamilies};
 pub(crate) use groups::Groups;
 pub(crate) use index::SeriesIndex;

@@ -12,7 +12,7 @@ use prost::Message;
 use super::group_items::group_items;
 use super::items::{meta_item, recent_key, recent_value};
 use super::{Item, RecentEntry, Totals, View};
-use crate::group::model::{BatchFormat, Digest, Group, HashKey, Hashes, StoredFamily};
+use crate::group::model::{BatchFormat, Digest, Group, GroupFamily, HashKey, Hashes};
 use crate::pb::internal::v1;
 
 /// An item is encoded and decoded in memory, so no item should carry all writers or all requests.
@@ -80,7 +80,7 @@ impl View {
         })
     }
 
-    fn is_portable(&self, family: &StoredFamily) -> bool {
+    fn is_portable(&self, family: &GroupFamily) -> bool {
         self.families.sums.mixed == 0
             || self.families.get(family.name()).and_then(|it| it.kinds.widest())
                 == Some(family.kind())
@@ -110,6 +110,6 @@ fn format_3_digest(view: &View, group: &Group, hashes: &Hashes) -> Digest {
     group
         .pushed_families()
         .filter(|it| view.is_portable(it))
-        .map(|it| keyed.family(&group.key, it.packed(), it.pushed_at(), &mut scratch).0)
+        .map(|it| keyed.family(&group.key, it.packed(), it.pushed_at(), &mut scratch).digest)
         .fold(keyed.group(group.times, group.deadlines.as_deref(), false), Digest::plus)
 }

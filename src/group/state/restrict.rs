@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::mask::{Mask, is_total};
 use super::{FamilyEntry, Groups, JobUsage, Totals, View};
-use crate::group::model::{Group, GroupingKey, StoredFamily, without_other_job};
+use crate::group::model::{Group, GroupFamily, GroupingKey, without_other_job};
 
 impl View {
     /// The view as if only the visible groups were stored. It is fit only for the API and the web UI.
@@ -36,7 +36,7 @@ impl View {
         let mut groups = Groups::default();
         for mut group in visible {
             if let Some(Cow::Owned(reason)) = group.failure_reason().map(without_other_job) {
-                Arc::make_mut(&mut group).failure = Some(reason.into());
+                Arc::make_mut(&mut group).failure = Some(Arc::new(reason.into()));
             }
             groups.list(&group);
             groups.put(group);
@@ -48,8 +48,11 @@ impl View {
     }
 
     /// The families of a group that the view does not hide.
-    pub(crate) fn shown<'v>(&'v self, group: &'v Group) -> impl Iterator<Item = &'v StoredFamily> {
-        group.families().filter(|it| self.mask.as_ref().is_none_or(|mask| mask.shows(group, it)))
+    pub(crate) fn shown<'v>(&'v self, group: &'v Group) -> impl Iterator<Item = &'v GroupFamily> {
+        group
+            .families
+            .iter()
+            .filter(|it| self.mask.as_ref().is_none_or(|mask| mask.shows(group, it)))
     }
 
     /// A view whose scrape shows only these groups.

@@ -74,6 +74,7 @@ impl GroupStore {
     /// Returns an immutable view of the current state. Costs only a few reference count increments.
     pub fn view(&self) -> View {
         View {
+            hashes: self.hashes,
             groups: self.groups.clone(),
             jobs: self.jobs.clone(),
             families: self.families.clone(),

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use super::groups::Listed;
 use super::{Families, View, weight};
 use crate::group::chunked::Version;
-use crate::group::model::{Group, GroupingKey, Shape, Slot, StoredFamily};
+use crate::group::model::{Group, GroupFamily, GroupingKey, Shape, Slot};
 
 /// Estimates of the index's memory: for a group, for each of its families, and for a metric name.
 const GROUP_BYTES: usize = 128;
@@ -66,7 +66,8 @@ impl Subset {
             }
             for group in selected {
                 let key = Arc::clone(&group.key);
-                let indexed = IndexedGroup { key, stamp: !group.stamp, families: Vec::new() };
+                let indexed =
+                    IndexedGroup { key, stamp: !group.digest.stamp(), families: Vec::new() };
                 self.selected.insert(group.slot, indexed);
             }
             self.list = Some(list.version());
@@ -134,8 +135,8 @@ impl IndexedGroup {
         index: &mut Families,
         may_grow: impl FnOnce(usize) -> bool,
     ) -> bool {
-        self.stamp = group.stamp;
-        let mut pairs = self.families.iter().zip(group.families());
+        self.stamp = group.digest.stamp();
+        let mut pairs = self.families.iter().zip(group.families.iter());
         if self.families.len() == group.families.len() && pairs.all(|(old, new)| old.is(new)) {
             return true;
         }
@@ -144,7 +145,7 @@ impl IndexedGroup {
         }
         let current = group.families.iter().map(IndexedFamily::new).collect();
         let mut before = std::mem::replace(&mut self.families, current).into_iter().peekable();
-        for family in group.families() {
+        for family in group.families.iter() {
             while let Some(lost) = before.next_if(|old| &*old.name < family.name()) {
                 index.remove(&lost.name, &self.key);
             }
@@ -159,12 +160,12 @@ impl IndexedGroup {
 }
 
 impl IndexedFamily {
-    fn new(StoredFamily { shape, content, .. }: &StoredFamily) -> IndexedFamily {
+    fn new(GroupFamily { shape, content, .. }: &GroupFamily) -> IndexedFamily {
         let name = Arc::clone(&shape.name);
-        IndexedFamily { name, shape: Arc::downgrade(shape), weight: weight(&content.values) }
+        IndexedFamily { name, shape: Arc::downgrade(shape), weight: weight(content.values()) }
     }
 
-    fn is(&self, StoredFamily { shape, content, .. }: &StoredFamily) -> bool {
-        self.shape.as_ptr() == Arc::as_ptr(shape) && self.weight == weight(&content.values)
+    fn is(&self, GroupFamily { shape, content, .. }: &GroupFamily) -> bool {
+        self.shape.as_ptr() == Arc::as_ptr(shape) && self.weight == weight(content.values())
     }
 }

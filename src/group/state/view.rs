@@ -7,7 +7,7 @@ use super::items::{meta_item, recent_key, recent_value};
 use super::writers::{writer_key, writer_value};
 use super::{Families, Groups, Item, JobUsage, Mask, RecentEntry, Totals};
 use crate::group::chunked::Chunked;
-use crate::group::model::{BatchFormat, Group, GroupingKey};
+use crate::group::model::{BatchFormat, Group, GroupingKey, Hashes};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
@@ -15,6 +15,7 @@ use crate::time::clock::UnixNanos;
 /// The state after some log entry. Cheap to clone; readers and the writer never block each other.
 #[derive(Debug, Clone)]
 pub struct View {
+    pub(crate) hashes: Hashes,
     pub(crate) groups: Groups,
     pub(super) jobs: Chunked<JobUsage>,
     pub(crate) families: Families,

@@ -177,9 +177,9 @@ fn counter(name: usize, series: std::ops::Range<usize>) -> String {
 
 #[test]
 fn a_small_addition_to_many_metrics_needs_one_copy_of_them() {
-    let mut fixture = Fixture::with((0..20).map(|n| add("j", &counter(n, 0..100))));
+    let mut fixture = Fixture::with((0..30).map(|n| add("j", &counter(n, 0..100))));
     let before = fixture.store.footprint();
-    let change = add("j", &lines(20, |n| counter(n, 100..101)));
+    let change = add("j", &lines(30, |n| counter(n, 100..101)));
     let copies = fixture.store.view().copies([&change, &change].into_iter());
     assert_eq!(copies, [before.largest_copy; 2]);
 

@@ -1,5 +1,7 @@
 //! Tests of the complete store, and shared fixtures.
 
+#![expect(clippy::disallowed_methods, reason = "it also tests the released `Group::families`")]
+
 mod additions;
 mod costs;
 mod deadlines;
@@ -32,7 +34,7 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
 use crate::group::change::{Batch, Change, Mutation, Push, PushKind};
-use crate::group::model::{Kinds, suffix_collision};
+use crate::group::model::{Digest, Kinds, suffix_collision};
 use crate::group::sanitize::prepare_push;
 use crate::group::state::{DeadlineQueue, WriterQueue, weight};
 use crate::group::{
@@ -193,21 +195,28 @@ pub(crate) fn assert_index(store: &GroupStore) {
         assert!(group.families.is_sorted_by(|a, b| a.name() < b.name()));
         assert!(group.writers.iter().all(|it| it.baselines > 0 || it.forgotten_until.is_some()));
         assert!(!store.free_slots.contains(&group.slot));
-        for family in group.families() {
+        let hasher = store.hashes.group(&group.key);
+        let digests =
+            group.pushed_families().map(|it| it.digest(&group.key, &hasher, &mut Vec::new()));
+        assert_eq!(group.digest, digests.fold(group.own_digest(&hasher), Digest::plus));
+        for family in group.families.iter() {
             let entry = store.families.get(family.name()).unwrap();
             let member = entry.members.iter().find(|it| it.slot == group.slot).unwrap();
             assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));
-            assert_eq!(member.weight(), weight(&family.content.values));
+            assert_eq!(member.weight(), weight(family.content.values()));
             assert_eq!(
                 (member.needs_escaping(), member.kind()),
-                (family.needs_escaping(), family.kind())
+                (family.needs_escaping(&group.key), family.kind())
             );
             for it in store.hashes.series(&group.key, family.packed().shape, &mut Vec::new()) {
                 assert_eq!(store.index.owner(it), Some(group.slot));
                 series += 1;
             }
-            assert_eq!(family.metrics().len(), family.content.metrics_len);
-            assert_eq!(MetricsIter::new(&family.metrics()).count(), family.series() as usize);
+            assert_eq!(family.metrics(&group.key).len(), family.content.metrics_len());
+            assert_eq!(
+                MetricsIter::new(&family.metrics(&group.key)).count(),
+                family.series() as usize
+            );
             let shared = store.shapes.find(family.shape.hash, family.packed().shape).unwrap();
             assert!(Arc::ptr_eq(shared, &family.shape));
             shapes.insert(Arc::as_ptr(shared));

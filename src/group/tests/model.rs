@@ -340,7 +340,7 @@ pub(crate) fn contents(view: &View) -> Vec<(GroupingKey, BTreeMap<String, Family
             kind: f.kind(),
             metrics: f.decode().metric,
             pushed_at: f.pushed_at(),
-            times: f.series_times().iter().copied().map(decode_time).collect(),
+            times: f.family.series_times().iter().copied().map(decode_time).collect(),
         };
         group.families().map(|f| (f.name().to_owned(), family(f))).collect()
     };

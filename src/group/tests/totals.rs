@@ -241,7 +241,7 @@ fn a_large_shape_grows_and_shrinks_like_a_small_one() {
     let new = |n| add("j", &counters([n], 1));
     for (change, is_escaped) in [(dotted, true), (stored, true), (new(1), true), (new(2), false)] {
         fixture.step(change);
-        assert_eq!(fixture.group().families[0].needs_escaping(), is_escaped);
+        assert_eq!(fixture.group().families[0].shape.needs_escaping, is_escaped);
     }
 }
 

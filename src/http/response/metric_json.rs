@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 use super::native::{self, NativeBucket};
 use crate::exposition::float;
 use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
-use crate::group::{Group, StoredFamily, View};
+use crate::group::{Group, GroupFamily, GroupingKey, View};
 use crate::limits::API_BUCKETS_MAX;
 use crate::pb::client::MetricType;
 use crate::time::clock::rfc3339;
@@ -60,28 +60,28 @@ impl Serialize for Members<'_> {
         let mut families = view.shown(group).peekable();
         serializer.collect_map(std::iter::from_fn(|| {
             let is_next =
-                |it: &&StoredFamily| fixed.peek().is_none_or(|(name, _)| it.name() <= *name);
+                |it: &&GroupFamily| fixed.peek().is_none_or(|(name, _)| it.name() <= *name);
             let Some(family) = families.next_if(is_next) else { return fixed.next() };
             fixed.next_if(|(name, _)| *name == family.name());
             let member = Member::Family {
                 time_stamp: rfc3339(family.pushed_at()),
                 kind: family.kind().as_str_name(),
                 help: family.help(),
-                metrics: Metrics(family),
+                metrics: Metrics(group.key(), family),
             };
             Some((family.name(), member))
         }))
     }
 }
 
-struct Metrics<'a>(&'a StoredFamily);
+struct Metrics<'a>(&'a GroupingKey, &'a GroupFamily);
 
 impl Serialize for Metrics<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut list = serializer.serialize_seq(None)?;
-        for encoded in self.0.each_metric() {
+        let (Metrics(key, family), mut list) = (self, serializer.serialize_seq(None)?);
+        for encoded in family.each_metric(key) {
             for metric in MetricsIter::new(&encoded) {
-                list.serialize_element(&MetricJson::new(metric, self.0.kind()))?;
+                list.serialize_element(&MetricJson::new(metric, family.kind()))?;
             }
         }
         list.end()

@@ -62,7 +62,7 @@ impl Machine {
             let view = self.view();
             let families = |Mutation { change, .. }: &Mutation| {
                 let group = change.key().and_then(|key| view.group(key));
-                group.map_or(0, |it| it.families().len() as u64)
+                group.map_or(0, |it| it.families.len() as u64)
                     + change.size().map_or(0, |it| it.families)
             };
             work = state.copied_for(batch.mutations.iter().map(families).sum()).max(work);

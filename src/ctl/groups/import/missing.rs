@@ -94,8 +94,14 @@ pub(super) fn parse_push_time(line: &[u8]) -> Option<(&str, &str)> {
 /// The label set of a group's `push_time_seconds` series, as it appears in a scrape.
 pub(super) fn scraped_labels(group: &Group) -> Arc<str> {
     let mut text = Vec::new();
-    if let Some(times) = group.families().find(|family| family.name() == PUSH_TIME) {
-        write_samples(&mut text, PUSH_TIME, times.kind(), &times.metrics(), TEXT.escaping);
+    if let Some(times) = group.family(PUSH_TIME.as_bytes()) {
+        write_samples(
+            &mut text,
+            PUSH_TIME,
+            times.kind(),
+            &times.metrics(group.key()),
+            TEXT.escaping,
+        );
     }
     parse_push_time(text.trim_ascii_end()).map_or("", |(series, _)| series).into()
 }

@@ -132,9 +132,9 @@ fn is_permanent_rejection(response: &Response) -> bool {
 pub(super) fn encode_body(group: &Group) -> Vec<u8> {
     let mut body = Vec::new();
     let pushed = |name: &str| ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&name);
-    for family in group.families().filter(|family| pushed(family.name())) {
+    for family in group.families.iter().filter(|family| pushed(family.name())) {
         let header = FamilyHeader { name: family.name(), help: family.help(), kind: family.kind() };
-        let stored = family.metrics();
+        let stored = family.metrics(group.key());
         let mut metrics: Vec<_> = MetricsIter::new(&stored).filter_map(|m| m.decode()).collect();
         metrics.iter_mut().for_each(drop_repeated_bounds);
         write_delimited(&mut body, header, &encode_metrics(&metrics), PROTOBUF.escaping);

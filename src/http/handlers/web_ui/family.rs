@@ -3,7 +3,7 @@
 use super::display::{Labels, RelativeTime, count, visible};
 use super::page_budget::{PageBudget, shortened};
 use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
-use crate::group::{Group, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, StoredFamily};
+use crate::group::{Group, GroupFamily, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME};
 use crate::http::response::native::{self, Boundaries};
 use crate::limits::PAGE_BUCKETS_MAX;
 use crate::pb::client::MetricType;
@@ -31,14 +31,15 @@ pub(super) struct Row {
 }
 
 /// False for the two push time families, which the gateway generates.
-fn was_pushed(family: &StoredFamily) -> bool {
+fn was_pushed(family: &GroupFamily) -> bool {
     ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&family.name())
 }
 
 impl FamilyTable {
     /// As many of the group's families as fit into `budget`. The push time families come last.
     pub(super) fn all(group: &Group, budget: &mut PageBudget, now: UnixNanos) -> Vec<FamilyTable> {
-        let part = |pushed| group.families().filter(move |family| was_pushed(family) == pushed);
+        let part =
+            |pushed| group.families.iter().filter(move |family| was_pushed(family) == pushed);
         let table = |family| {
             budget.has_remaining().then(|| FamilyTable::new(family, group.key(), budget, now))
         };
@@ -46,7 +47,7 @@ impl FamilyTable {
     }
 
     fn new(
-        family: &StoredFamily,
+        family: &GroupFamily,
         key: &GroupingKey,
         budget: &mut PageBudget,
         now: UnixNanos,
@@ -58,7 +59,7 @@ impl FamilyTable {
         budget.charge_text(&name);
         budget.charge_text(&help);
         let mut rows = Vec::new();
-        for encoded in family.each_metric() {
+        for encoded in family.each_metric(key) {
             let Some(metric) = MetricsIter::new(&encoded).next().filter(|_| budget.charge_series())
             else {
                 break;

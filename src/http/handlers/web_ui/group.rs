@@ -107,7 +107,7 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         budget.charge_text(query);
     }
     let families = FamilyTable::all(stored, &mut budget, page.now);
-    let hidden_families = stored.families().len() - families.len();
+    let hidden_families = stored.families.len() - families.len();
     let writers = (stored.writer_count() > 0)
         .then(|| (count(stored.writer_count()), count(stored.baseline_count())));
     let detail =

@@ -1,7 +1,7 @@
 //! Why a group needs attention: its last run failed, a push is overdue, or a push was rejected.
 
 use crate::exposition::wire::{MetricRef, ValueRef};
-use crate::group::{Group, StoredFamily};
+use crate::group::{Group, GroupFamily};
 use crate::time::clock::UnixNanos;
 
 /// Allows for the time that a run's result takes to arrive.
@@ -52,7 +52,7 @@ pub(super) fn exit_code(group: &Group) -> Option<f64> {
     numbers(codes).find(|code| *code != 0.0)
 }
 
-fn numbers(family: &StoredFamily) -> impl Iterator<Item = f64> {
+fn numbers(family: &GroupFamily) -> impl Iterator<Item = f64> {
     family.timed_series().filter_map(|series| {
         match MetricRef::from_body(series.value).value(family.kind())? {
             ValueRef::Number(number) => Some(number),

@@ -2,7 +2,7 @@
 
 use super::display::label;
 use crate::exposition::wire::MetricsIter;
-use crate::group::{Group, StoredFamily};
+use crate::group::{Group, GroupFamily, GroupingKey};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::PAGE_SEARCH_WORDS_MAX;
 
@@ -40,7 +40,7 @@ impl Search {
     pub(super) fn matches_group(&mut self, group: &Group, deep: bool) -> bool {
         self.0.iter_mut().all(|word| {
             group.key().labels().any(|label| word.is_in_label(label))
-                || (deep && group.families().any(|family| word.is_in_family(family)))
+                || (deep && group.families.iter().any(|it| word.is_in_family(group.key(), it)))
         })
     }
 
@@ -55,9 +55,9 @@ impl Word {
         Word { typed: typed.to_owned(), folded, scratch: String::new() }
     }
 
-    fn is_in_family(&mut self, family: &StoredFamily) -> bool {
+    fn is_in_family(&mut self, key: &GroupingKey, family: &GroupFamily) -> bool {
         self.is_in(family.name())
-            || family.each_metric().any(|encoded| {
+            || family.each_metric(key).any(|encoded| {
                 MetricsIter::new(&encoded)
                     .any(|metric| metric.labels().any(|label| self.is_in_label(label)))
             })

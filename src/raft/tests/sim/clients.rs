@@ -93,9 +93,9 @@ impl History {
 
 pub(super) fn group_states(view: &View) -> Groups {
     let groups = view.groups().map(|group| {
-        let metrics = group.families().find(|family| family.name() == "m");
+        let metrics = group.family(b"m");
         let shown = GroupState {
-            metrics: metrics.map(|family| Bytes::copy_from_slice(&family.metrics())),
+            metrics: metrics.map(|family| Bytes::from(family.metrics(group.key()))),
             totals: stored_totals(group).collect(),
             succeeded: group.times.succeeded.map(|at| at.0),
             failed: group.times.failed.map(|at| at.0),

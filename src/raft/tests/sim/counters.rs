@@ -50,8 +50,8 @@ pub(super) fn add_to(group: &str, series: u64, value: u64) -> Change {
 /// The series and totals that a group stores.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "sums of integers")]
 pub(super) fn stored_totals(group: &Group) -> impl Iterator<Item = (u64, u64)> {
-    let family = group.families().find(|family| family.name() == FAMILY);
-    family.into_iter().flat_map(|family| family.decode().metric).map(|metric| {
+    let family = group.family(FAMILY.as_bytes());
+    family.into_iter().flat_map(|family| family.decode(group.key()).metric).map(|metric| {
         let series = metric.label.iter().find(|label| label.name() == "series").unwrap();
         (series.value().parse().unwrap(), metric.counter.as_ref().unwrap().value() as u64)
     })
