@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::etcd;
 use crate::http::{self, Connection};
+use crate::servers::etcd;
 use crate::servers::load::Pusher;
 use crate::servers::request::{group_path, put};
 

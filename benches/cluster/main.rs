@@ -24,7 +24,6 @@
 )]
 
 mod client;
-mod etcd;
 mod failover;
 mod http;
 mod idle;
@@ -52,7 +51,7 @@ use common::table::{Cell, Table, report};
 use common::{Effort, bench_dir, is_named, is_selected, only_targets, values};
 use servers::machine;
 use servers::targets::Targets;
-use support::{deps, process};
+use support::process;
 use trio::Program;
 
 fn main() {
@@ -75,8 +74,7 @@ fn baseline_program() -> (Program, String) {
         let name = format!("{path} {}", flags.join(" "));
         return (Program::Quorumgate { path: path.into(), flags }, name);
     }
-    let path = deps().join("etcd/usr/bin/etcd");
-    assert!(path.exists(), "etcd is missing: run `make bench-deps` first");
+    let path = servers::etcd::program();
     let version = process::version(&path);
     (Program::Etcd { path }, format!("etcd {version}"))
 }

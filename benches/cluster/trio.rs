@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::client::Client;
 use crate::servers::data_dir::{DataDir, disk_use};
+use crate::servers::etcd;
 use crate::servers::usage::resident;
 use crate::support::process::LoggedProcess;
 use crate::support::replica::{member_flags, replica_command};
@@ -64,7 +65,9 @@ impl Trio {
     pub(crate) fn start_member(&mut self, index: usize) {
         let command = match &self.program {
             Program::Quorumgate { path, flags } => self.quorumgate_command(index, path, flags),
-            Program::Etcd { path } => self.etcd_command(index, path),
+            Program::Etcd { path } => {
+                etcd::member_command(Command::new(path), &self.addresses, index, self.dir.path())
+            }
         };
         self.members[index] = Some(LoggedProcess::start(command));
     }
@@ -75,27 +78,6 @@ impl Trio {
         let data = self.dir.path().join(index.to_string());
         let mut command = replica_command(Command::new(path), client, &data);
         command.args(member_flags(index, peer, peer, &peers, MEMBERS)).args(flags);
-        command
-    }
-
-    fn etcd_command(&self, index: usize, path: &PathBuf) -> Command {
-        let named = |index: usize| format!("{index}=http://{}", self.addresses[index].1);
-        let (client, peer) = self.addresses[index];
-        let mut command = Command::new(path);
-        command
-            .arg(format!("--name={index}"))
-            .arg(format!("--data-dir={}", self.dir.path().join(index.to_string()).display()))
-            .arg(format!("--listen-client-urls=http://{client}"))
-            .arg(format!("--advertise-client-urls=http://{client}"))
-            .arg(format!("--listen-peer-urls=http://{peer}"))
-            .arg(format!("--initial-advertise-peer-urls=http://{peer}"))
-            .arg(format!(
-                "--initial-cluster={}",
-                (0..MEMBERS).map(named).collect::<Vec<_>>().join(",")
-            ))
-            // The run would exceed the default quota of 2 GiB.
-            .arg("--quota-backend-bytes=8589934592")
-            .args(["--logger=zap", "--log-level=warn"]);
         command
     }
 

@@ -5,9 +5,10 @@
 //! a push before it is on disk, quorumgate only afterwards. See `docs/performance.md`.
 //!
 //! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. Options:
-//! - `--only=ingest,scrapes,memory,restart,additions,cumulative,baselines,turnover,shards,tokens`
+//! - `--only=ingest,scrapes,memory,restart,many,additions,cumulative,baselines,turnover,shards,tokens`
 //!   selects parts with targets, and `--only=otlp,pushes,durable,tls,misbehaving` others.
 //!   `--rows=TEXT` selects rows. `--only=targets` runs what the table of targets needs.
+//! - `--groups=200000` sets the size of the part `many`.
 //! - `QUORUMGATE_BIN` selects the binary, and `--base=PATH` the earlier build.
 
 #![expect(
@@ -26,6 +27,7 @@ mod baselines;
 mod client;
 mod durable;
 mod ingest;
+mod many_groups;
 mod memory;
 mod misbehaving_clients;
 mod otlp;
@@ -96,6 +98,9 @@ async fn measure(effort: Effort) -> Vec<Table> {
     }
     if starts("restart", true) {
         tables.push(restart::measure(effort, &mut targets).await);
+    }
+    if starts("many", true) {
+        tables.push(many_groups::measure(effort, &mut targets).await);
     }
     if starts("additions", true) {
         tables.push(additions::measure(effort, &mut targets).await);

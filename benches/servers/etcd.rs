@@ -1,4 +1,8 @@
-//! The part of etcd's gRPC API that the benchmark uses. Unused message fields are omitted.
+//! Starts etcd, and has the part of its gRPC API that the benchmarks use, without unused fields.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use bytes::Bytes;
 use http::uri::PathAndQuery;
@@ -6,6 +10,37 @@ use tonic::Status;
 use tonic::client::Grpc;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
+
+use crate::support::deps;
+
+pub(crate) fn program() -> PathBuf {
+    let path = deps().join("etcd/usr/bin/etcd");
+    assert!(path.exists(), "etcd is missing: run `make bench-deps` first");
+    path
+}
+
+/// Adds the flags of member `index`, given the client and peer addresses of all. Its data is below `dir`.
+pub(crate) fn member_command(
+    mut command: Command,
+    addresses: &[(SocketAddr, SocketAddr)],
+    index: usize,
+    dir: &Path,
+) -> Command {
+    let members = addresses.iter().enumerate().map(|(at, (_, peer))| format!("{at}=http://{peer}"));
+    let (client, peer) = addresses[index];
+    command
+        .arg(format!("--name={index}"))
+        .arg(format!("--data-dir={}", dir.join(index.to_string()).display()))
+        .arg(format!("--listen-client-urls=http://{client}"))
+        .arg(format!("--advertise-client-urls=http://{client}"))
+        .arg(format!("--listen-peer-urls=http://{peer}"))
+        .arg(format!("--initial-advertise-peer-urls=http://{peer}"))
+        .arg(format!("--initial-cluster={}", members.collect::<Vec<_>>().join(",")))
+        // The run would exceed the default quota of 2 GiB.
+        .arg("--quota-backend-bytes=8589934592")
+        .args(["--logger=zap", "--log-level=warn"]);
+    command
+}
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct PutRequest {
