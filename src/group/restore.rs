@@ -1,12 +1,12 @@
 //! Rebuilds a store from persisted items, and verifies its counts and digest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::group::apply::load::{LoadError, LoadedGroup, infer_largest_write};
 use crate::group::model::{BatchFormat, GroupingKey, HashKey, Hashes, Writer};
 use crate::group::state::{
-    DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, LoadedFamilies,
+    DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, Layout, LoadedFamilies,
     LoadedMeta, RecentEntry, Remembered, Stamp, Totals, decode_item, decode_snapshot_item,
 };
 use crate::instrument::fault_injection::{self, Bug};
@@ -75,6 +75,9 @@ pub struct Restore {
     recent: BTreeMap<u64, (Stamp, Vec<Remembered>)>,
     pending_bytes: usize,
     has_family_items: bool,
+    /// The number of groups with items of their own, and the keys of the bundles.
+    unbundled: usize,
+    bundles: BTreeSet<Vec<u8>>,
 }
 
 /// The items read so far for one group.
@@ -131,6 +134,8 @@ impl Restore {
             loaded: None,
             pending_bytes: 0,
             has_family_items: false,
+            unbundled: 0,
+            bundles: BTreeSet::new(),
         }
     }
 
@@ -150,7 +155,17 @@ impl Restore {
                 self.has_family_items |= matches!(item, FamilyItem::Family(_));
                 self.groups.entry(key).or_default().families.insert(item, families).is_some()
             }
+            DecodedItem::Bundle(groups) => {
+                self.pending_bytes += groups.len() * ITEM_BYTES;
+                !self.bundles.insert(key.to_vec())
+                    || groups.into_iter().any(|(key, item, families)| {
+                        let items = self.groups.entry(key).or_default();
+                        let part = |part| items.families.insert(FamilyItem::Part(0), part);
+                        families.and_then(part).is_some() || items.group.replace(item).is_some()
+                    })
+            }
             DecodedItem::Group { key, item } => {
+                self.unbundled += 1;
                 self.groups.entry(key).or_default().group.replace(item).is_some()
             }
             DecodedItem::Writer(mut writer) => {
@@ -182,13 +197,16 @@ impl Restore {
     }
 
     /// Builds the store, and verifies that no item is missing or altered.
-    pub fn finish(self) -> Result<GroupStore, RestoreError> {
+    pub fn finish(mut self) -> Result<GroupStore, RestoreError> {
+        let mut bundles = std::mem::take(&mut self.bundles);
         let (store, expected) = self.build()?;
         let found = store.totals.digest.to_u128();
         if expected != found && !fault_injection::bug(Bug::SnapshotForgets) {
             return Err(RestoreError::Digest { expected, found });
         }
-        Ok(store)
+        // No later change would replace a bundle under another key.
+        store.groups.bundle_keys().for_each(|key| _ = bundles.remove(&key));
+        bundles.first().map_or(Ok(store), |key| Err(RestoreError::Damaged(display_key(key))))
     }
 
     /// Like [`Restore::finish`], for items persisted under another hash key. The digest cannot be
@@ -227,11 +245,11 @@ impl Restore {
             if is_last || items.group.is_some() || store.groups.get(&key).is_some() {
                 let is_complete = is_last && items.group.is_some();
                 items.load(&key, store, is_complete)?;
-                store.dirty = DirtyKeys::default();
             } else {
                 self.groups.insert(key, items);
             }
         }
+        store.dirty = DirtyKeys::default();
         for (index, (stamp, requests)) in std::mem::take(&mut self.recent) {
             // The digest covers the format of each entry but not the state's, which must be their maximum.
             if stamp.0 > store.totals.format {
@@ -248,8 +266,11 @@ impl Restore {
         let (store, meta) = self.loaded.ok_or(RestoreError::NoMeta)?;
         let mut store = store?;
         store.set_largest_writes(infer_largest_write);
-        if self.has_family_items && store.totals.is_packed() {
-            store.dirty.mark_for_packing();
+        let layout = store.totals.layout();
+        if self.has_family_items && layout > Layout::Families {
+            store.dirty.mark_outdated(Layout::Families);
+        } else if layout == Layout::Bundles && self.unbundled != store.groups.count_large() {
+            store.dirty.mark_outdated(Layout::Parts);
         }
         store.jobs = JobUsage::from_groups(&store.groups.iter().cloned().collect::<Vec<_>>());
         check_counts(&store.totals, &meta.stored)?;

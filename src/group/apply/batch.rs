@@ -73,10 +73,10 @@ impl GroupStore {
             outcomes.push(outcome);
         }
         self.job_limits = None;
-        let was_packed = self.totals.is_packed();
+        let layout = self.totals.layout();
         self.totals.format = self.totals.format.max(header.format);
-        if self.totals.is_packed() && !was_packed {
-            self.dirty.mark_for_packing();
+        if self.totals.layout() != layout {
+            self.dirty.mark_outdated(layout);
         }
         if !requests.is_empty() {
             let entry = RecentEntry::new(&self.hashes, index, (header.format, at), requests);

@@ -88,8 +88,8 @@ impl GroupStore {
         store.set_largest_writes(|it| {
             self.groups.get(it.key()).map_or(0, |it| it.largest_write_kib)
         });
-        // Persisted items contain no hashes, so the dirty set stays valid.
-        let dirty = std::mem::take(&mut self.dirty);
+        let mut dirty = std::mem::take(&mut self.dirty);
+        dirty.mark_rehashed(self.totals.layout());
         let jobs = std::mem::take(&mut self.jobs);
         *self = GroupStore { jobs, dirty, ..store };
     }

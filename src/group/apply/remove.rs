@@ -103,6 +103,7 @@ impl GroupStore {
         self.deadline_queue.remove(group);
         self.group_memory.subtract(group, true);
         self.free_slots.push(group.slot);
+        self.dirty.free_slot(group.slot);
         self.writer_queue.set_ranked(group, false);
         for writer in group.writers() {
             self.writer_queue.remove(writer);

@@ -149,8 +149,8 @@ impl GroupStore {
     pub(super) fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &GroupFamily) {
         self.forget(key, family, None);
         self.families.remove(family.name(), key);
-        if self.dirty.has_family_items(self.totals.is_packed()) && !is_time_family(family.name()) {
-            self.dirty.mark_dropped(key, &family.shape.name);
+        if !is_time_family(family.name()) {
+            self.dirty.mark_dropped(self.totals.layout(), key, &family.shape.name);
         }
     }
 

@@ -177,6 +177,11 @@ impl<E: Entry> Chunked<E> {
         self.pages.iter().flat_map(|page| page.iter()).map(|chunk| &**chunk)
     }
 
+    /// The last chunk whose first key `is_before`. That must hold for all keys up to some point.
+    pub(crate) fn last_chunk_from(&self, is_before: impl Fn(&E::Key) -> bool) -> Option<&Chunk<E>> {
+        self.chunk(self.locate_by(&is_before)?).filter(|it| it.first_key().is_some_and(&is_before))
+    }
+
     /// All entries in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
         self.chunks().flat_map(Chunk::entries)
@@ -300,7 +305,13 @@ impl<E: Entry> Chunked<E> {
 
     /// The chunk where this key is or would be. None only if the list is empty.
     fn locate(&self, key: &E::Key) -> Option<Position> {
-        let before = |chunk: &Arc<Chunk<E>>| chunk.first_key().is_some_and(|first| first <= key);
+        self.locate_by(|first| first <= key)
+    }
+
+    /// The last chunk whose first key `is_before`, or else the first one.
+    #[inline]
+    fn locate_by(&self, is_before: impl Fn(&E::Key) -> bool) -> Option<Position> {
+        let before = |chunk: &Arc<Chunk<E>>| chunk.first_key().is_some_and(&is_before);
         let page =
             self.pages.partition_point(|page| page.first().is_some_and(before)).saturating_sub(1);
         let chunk = self.pages.get(page)?.partition_point(before).saturating_sub(1);

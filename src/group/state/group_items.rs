@@ -1,8 +1,6 @@
-//! The items that hold a group: its times, and its families in one of two layouts.
+//! The items that hold one group: its times, and its families.
 //!
-//! Up to format 3, each family has an item, so that the versions of those formats can read the state.
-//! From format 4 on, the families are packed into *parts*, of which most groups have one. The push time
-//! families are in neither: they are derived from the group's times.
+//! The push time families are in no item: they are derived from the group's times.
 
 use std::iter::Peekable;
 
@@ -25,6 +23,18 @@ pub(super) const PART: u8 = b'p';
 const PART_BYTES: u64 = 1 << 20;
 /// Snappy's maximum compression ratio: a 64-byte copy takes 3 bytes.
 const SNAPPY_RATIO_MAX: usize = 22;
+
+/// Which items hold the groups. It follows the state's format, so that the versions of that format can read
+/// them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Layout {
+    /// Up to format 3: an item for each group, and one for each of its families.
+    Families,
+    /// In formats 4 and 5: the families are packed into *parts*, of which most groups have one.
+    Parts,
+    /// From format 6 on: the same, except that small groups are in [bundles](super::bundles).
+    Bundles,
+}
 
 /// The families of one item, with the time at which each was pushed.
 #[derive(Debug)]
@@ -82,8 +92,9 @@ pub(super) fn parts_max(group: &Group) -> usize {
 /// Encodes a group's items as keys and values. Lazy, since one group can be a large part of the state.
 pub(super) fn group_items(
     group: &Group,
-    is_packed: bool,
+    layout: Layout,
 ) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + '_ {
+    let is_packed = layout >= Layout::Parts;
     let mut families = group.pushed_families().peekable();
     let mut parts = 0..;
     let rest = std::iter::from_fn(move || {
@@ -95,12 +106,15 @@ pub(super) fn group_items(
             .next()
             .map(|family| (family_key(&group.key, family.name()), family_value(&group.key, family)))
     });
-    std::iter::once_with(move || (group_key(&group.key), group_value(group, is_packed))).chain(rest)
+    std::iter::once_with(move || {
+        (group_key(&group.key), encode_group(group, is_packed).encode_to_vec())
+    })
+    .chain(rest)
 }
 
-fn group_value(group: &Group, is_packed: bool) -> Vec<u8> {
+pub(super) fn encode_group(group: &Group, is_packed: bool) -> v1::StoredGroup {
     let failed = group.times.failed.filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
-    let value = v1::StoredGroup {
+    v1::StoredGroup {
         created_at_nanos: group.times.created.0,
         success_at_nanos: group.times.succeeded.map(|at| at.0),
         failure_at_nanos: failed.map(|at| at.0),
@@ -110,23 +124,25 @@ fn group_value(group: &Group, is_packed: bool) -> Vec<u8> {
             .forgotten_until
             .filter(|_| is_packed)
             .map(|at| at.0),
-    };
-    value.encode_to_vec()
+    }
 }
 
 pub(super) fn decode_group(value: &[u8]) -> Option<GroupItem> {
-    let value = v1::StoredGroup::decode(value).ok()?;
+    v1::StoredGroup::decode(value).ok().map(load_group)
+}
+
+pub(super) fn load_group(value: v1::StoredGroup) -> GroupItem {
     let times = GroupTimes {
         created: UnixNanos(value.created_at_nanos),
         succeeded: value.success_at_nanos.map(UnixNanos),
         failed: value.failure_at_nanos.map(UnixNanos),
     };
-    Some(GroupItem {
+    GroupItem {
         times,
         deadlines: value.deadlines.map(Deadlines::from_pb).unwrap_or_default(),
         is_aggregated: value.aggregated,
         forgotten_until: value.forgotten_until_nanos.map(UnixNanos),
-    })
+    }
 }
 
 fn family_value(key: &GroupingKey, family: &GroupFamily) -> Vec<u8> {
@@ -151,39 +167,46 @@ pub(super) fn decode_family(key: &GroupingKey, name: &str, value: &[u8]) -> Opti
 
 /// Encodes the next part of these families.
 fn part_value<'a>(families: &mut Peekable<impl Iterator<Item = &'a GroupFamily>>) -> Vec<u8> {
-    let mut packer = Packer::default();
-    let mut pushed_at_deltas = Vec::new();
     let mut bytes = 0;
+    let part = encode_part(std::iter::from_fn(|| {
+        families.next_if(|_| bytes < PART_BYTES).inspect(|it| bytes += it.state_bytes())
+    }));
+    let (shapes, shapes_snappy) = compress(part.shapes);
+    v1::StoredPart { shapes, shapes_snappy, ..part }.encode_to_vec()
+}
+
+/// A part with these families, whose shapes are not compressed.
+pub(super) fn encode_part<'a>(families: impl Iterator<Item = &'a GroupFamily>) -> v1::StoredPart {
+    let (mut packer, mut part) = (Packer::with_capacity(512, 128), v1::StoredPart::default());
     let mut before = 0;
-    let mut series_times = Vec::new();
-    while let Some(family) = families.next_if(|_| bytes < PART_BYTES) {
+    for family in families {
         packer.add(family.packed());
         if !family.series_times().is_empty() {
-            series_times.resize(pushed_at_deltas.len(), Bytes::new());
-            series_times.push(Bytes::copy_from_slice(family.series_times().as_flattened()));
+            part.series_times.resize(part.pushed_at_deltas.len(), Bytes::new());
+            part.series_times.push(Bytes::copy_from_slice(family.series_times().as_flattened()));
         }
         let at = family.pushed_at().0;
-        pushed_at_deltas.push(at.wrapping_sub(std::mem::replace(&mut before, at)));
-        bytes += family.state_bytes();
+        part.pushed_at_deltas.push(at.wrapping_sub(std::mem::replace(&mut before, at)));
     }
     let PackedFamilies { shapes, values, .. } = packer.finish();
-    let (shapes, shapes_snappy) = compress(shapes);
-    v1::StoredPart { shapes, shapes_snappy, values, pushed_at_deltas, series_times }.encode_to_vec()
+    v1::StoredPart { shapes, values, ..part }
 }
 
 pub(super) fn decode_part(value: &[u8]) -> Option<LoadedFamilies> {
-    let value = v1::StoredPart::decode(value).ok()?;
-    let shapes = decompress(value.shapes, &value.shapes_snappy)?;
-    let pushed_at = value.pushed_at_deltas.iter().scan(0_i64, |at, delta| {
+    let part = v1::StoredPart::decode(value).ok()?;
+    Some(load_part(decompress(part.shapes.clone(), &part.shapes_snappy)?, part))
+}
+
+pub(super) fn load_part(shapes: Bytes, part: v1::StoredPart) -> LoadedFamilies {
+    let pushed_at = part.pushed_at_deltas.iter().scan(0_i64, |at, delta| {
         *at = at.wrapping_add(*delta);
         Some(UnixNanos(*at))
     });
-    let families = PackedFamilies::new(shapes, value.values);
-    Some(LoadedFamilies {
-        families,
+    LoadedFamilies {
         pushed_at: pushed_at.collect(),
-        series_times: value.series_times,
-    })
+        families: PackedFamilies::new(shapes, part.values),
+        series_times: part.series_times,
+    }
 }
 
 /// Returns `(bytes, empty)`, or `(empty, raw snappy block)` if that is shorter.
@@ -196,7 +219,7 @@ fn compress(bytes: Bytes) -> (Bytes, Bytes) {
 }
 
 /// The inverse of [`compress`]; `None` if the block is corrupt.
-fn decompress(plain: Bytes, block: &[u8]) -> Option<Bytes> {
+pub(super) fn decompress(plain: Bytes, block: &[u8]) -> Option<Bytes> {
     if block.is_empty() {
         return Some(plain);
     }

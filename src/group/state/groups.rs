@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::group::chunked::{Chunked, Entry};
 use crate::group::model::{Group, GroupingKey, Slot};
 
-/// Average number of groups per chunk of the sorted list.
+/// Average number of groups per chunk of the sorted list. Persisted bundles depend on it.
 const CHUNK_GROUPS: u32 = 32;
 /// Slots per page. The first change after a clone copies one page and the list of pages.
 const PAGE_SLOTS: usize = 256;
@@ -38,8 +38,13 @@ impl Entry for Listed {
     }
 
     fn opens_chunk(&self) -> bool {
-        self.mark.is_multiple_of(CHUNK_GROUPS)
+        opens_chunk(self.mark)
     }
+}
+
+/// Whether a group with this mark starts a chunk of the list.
+pub(super) fn opens_chunk(mark: u32) -> bool {
+    mark.is_multiple_of(CHUNK_GROUPS)
 }
 
 impl Groups {

@@ -3,17 +3,20 @@
 //! | key | value | one per |
 //! |---|---|---|
 //! | `f`, canonical grouping key, family name | `StoredFamily` | family of a group, up to format 3 |
-//! | `g`, canonical grouping key | `StoredGroup` | group |
+//! | `g`, canonical grouping key | `StoredGroup` | group that is in no bundle |
 //! | `m` | `StateMeta` | state |
 //! | `p`, canonical grouping key, number (4 bytes, big endian) | `StoredPart` | part of a group, from format 4 on |
 //! | `q`, log index (8 bytes, big endian) | `RecentRequests` | entry in the deduplication window |
+//! | `s`, sort key of a group or nothing | see [`super::bundles`] | bundle of small groups, from format 6 on |
 //! | `w`, canonical grouping key, writer id (16 bytes) | `StoredWriter` | cumulative writer of a group, from format 5 on |
 
 use bytes::Bytes;
 use prost::Message;
 
+use super::bundles::{BUNDLE, BundledGroup, decode_bundle};
 use super::group_items::{
-    FAMILY, GROUP, GroupItem, LoadedFamilies, PART, decode_family, decode_group, decode_part,
+    FAMILY, GROUP, GroupItem, Layout, LoadedFamilies, PART, decode_family, decode_group,
+    decode_part,
 };
 use super::writers::{WRITER, decode_writer};
 use super::{RecentEntry, Remembered, Stamp};
@@ -78,9 +81,12 @@ impl Totals {
         }
     }
 
-    /// Whether the families of a group are persisted in parts, and not one by one.
-    pub(crate) fn is_packed(&self) -> bool {
-        self.format >= BatchFormat::V4
+    pub(crate) fn layout(&self) -> Layout {
+        match self.format {
+            format if format >= BatchFormat::V6 => Layout::Bundles,
+            format if format >= BatchFormat::V4 => Layout::Parts,
+            _ => Layout::Families,
+        }
     }
 
     pub(crate) fn add_writers(&mut self, writers: &Writers) {
@@ -143,6 +149,7 @@ impl Item {
 pub(crate) enum DecodedItem {
     Families { key: GroupingKey, item: FamilyItem, families: LoadedFamilies },
     Group { key: GroupingKey, item: GroupItem },
+    Bundle(Vec<BundledGroup>),
     Writer(Writer),
     Meta(LoadedMeta),
     Recent { index: u64, stamp: Stamp, requests: Vec<Remembered> },
@@ -215,6 +222,7 @@ pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
             let (key, []) = GroupingKey::read_canonical(rest)? else { return None };
             Some(DecodedItem::Group { key, item: decode_group(value)? })
         }
+        (&BUNDLE, _) => decode_bundle(value).map(DecodedItem::Bundle),
         (&WRITER, rest) => decode_writer(rest, value).map(DecodedItem::Writer),
         (&META, []) => {
             let stored = v1::StateMeta::decode(value).ok()?;

@@ -1,5 +1,6 @@
 //! The data structures of the state: the store, its indexes, views and persisted items.
 
+mod bundles;
 mod copies;
 mod deadline_queue;
 mod dirty;
@@ -24,7 +25,7 @@ pub(crate) use deadline_queue::DeadlineQueue;
 pub use dirty::Dirty;
 pub(crate) use dirty::DirtyKeys;
 pub(crate) use families::{Families, FamilyEntry, FamilyMember, Owner, parts, weight};
-pub(crate) use group_items::{GroupItem, LoadedFamilies};
+pub(crate) use group_items::{GroupItem, Layout, LoadedFamilies};
 pub(crate) use groups::Groups;
 pub(crate) use index::SeriesIndex;
 pub use items::Item;

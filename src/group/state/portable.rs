@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use super::group_items::group_items;
+use super::group_items::{Layout, group_items};
 use super::items::{meta_item, recent_key, recent_value};
 use super::{Item, RecentEntry, Totals, View};
 use crate::group::model::{BatchFormat, Digest, Group, GroupFamily, HashKey, Hashes};
@@ -64,7 +64,7 @@ impl View {
             // The group's own item comes first.
             let mut kept =
                 [true].into_iter().chain(group.pushed_families().map(|it| self.is_portable(it)));
-            group_items(group, false).filter(move |_| kept.next() == Some(true))
+            group_items(group, Layout::Families).filter(move |_| kept.next() == Some(true))
         });
         let carriers = groups.map(|(key, value)| (Item::new(key, value), 1)).chain(
             empty

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::group_items::group_items;
+use super::bundles::is_small;
+use super::group_items::{Layout, group_items};
 use super::items::{meta_item, recent_key, recent_value};
 use super::writers::{writer_key, writer_value};
 use super::{Families, Groups, Item, JobUsage, Mask, RecentEntry, Totals};
@@ -128,7 +129,7 @@ impl View {
         }
     }
 
-    /// Like [`View::items`], in another order. The last view of a state frees each group after its items.
+    /// Like [`View::items`], in another order and without bundles. The last view of a state frees each group after its items.
     pub(crate) fn drain_items<E>(
         mut self,
         mut visit: impl FnMut(Item) -> Result<(), E>,
@@ -138,7 +139,7 @@ impl View {
         self.items().try_for_each(&mut visit)?;
         groups.into_iter().try_for_each(|group| {
             let writers = group.writers().map(|it| (writer_key(&it.key, it.id), writer_value(it)));
-            let mut items = group_items(&group, self.totals.is_packed()).chain(writers);
+            let mut items = group_items(&group, self.totals.layout()).chain(writers);
             items.try_for_each(|(key, value)| visit(Item::new(key, value)))
         })
     }
@@ -146,7 +147,11 @@ impl View {
     /// Encodes the entire state as items, for a snapshot.
     pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
         let recent = self.recent.iter().filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
-        let groups = self.groups.iter().flat_map(|it| group_items(it, self.totals.is_packed()));
+        let layout = self.totals.layout();
+        let bundles = (layout == Layout::Bundles).then(|| self.groups.bundles());
+        let others = self.groups().filter(move |it| layout < Layout::Bundles || !is_small(it));
+        let groups =
+            others.flat_map(move |it| group_items(it, layout)).chain(bundles.into_iter().flatten());
         let writers = self.groups().flat_map(Group::writers);
         std::iter::once_with(|| meta_item(&self.totals))
             .chain(groups.map(|(key, value)| Item::new(key, value)))

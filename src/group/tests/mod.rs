@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "it also tests the released `Group::families`")]
 
 mod additions;
+mod bundles;
 mod costs;
 mod deadlines;
 mod exposition;

@@ -222,5 +222,5 @@ fn unchanged_items_are_not_dirty() {
     let mutations = vec![Mutation { id: id(99), change: post("j", "b 7\n") }];
     store.apply_entry(9, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let keys: Vec<u8> = store.take_dirty().into_items().iter().map(|(key, _)| key[0]).collect();
-    assert_eq!(keys, *b"gpqm");
+    assert_eq!(keys, *b"sqm");
 }
