@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::group::apply::load::{LoadError, LoadedGroup, infer_largest_write};
-use crate::group::model::{BatchFormat, GroupingKey, HashKey, Hashes, Writer};
+use crate::group::apply::load::{LoadError, LoadedGroup, Loader, infer_largest_write};
+use crate::group::model::{BatchFormat, FamilyWithTimes, GroupingKey, HashKey, Hashes, Writer};
 use crate::group::state::{
-    DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, Layout, LoadedFamilies,
-    LoadedMeta, RecentEntry, Remembered, Stamp, Totals, decode_item, decode_snapshot_item,
+    BundledGroup, DecodedItem, DirtyKeys, FamilyItem, GroupItem, GroupStore, JobUsage, Layout,
+    LoadedFamilies, LoadedMeta, RecentEntry, Remembered, Stamp, Totals, decode_item,
+    decode_snapshot_item,
 };
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::internal::v1::StateMeta;
@@ -71,6 +72,8 @@ pub struct Restore {
     discards_key: bool,
     /// The store so far, once the metadata has arrived.
     loaded: Option<(Result<GroupStore, RestoreError>, LoadedMeta)>,
+    loader: Loader,
+    bundled: Vec<BundledGroup>,
     groups: BTreeMap<GroupingKey, GroupItems>,
     recent: BTreeMap<u64, (Stamp, Vec<Remembered>)>,
     pending_bytes: usize,
@@ -93,33 +96,35 @@ impl GroupItems {
     fn load(
         self,
         key: &GroupingKey,
-        store: &mut GroupStore,
+        (store, loader): (&mut GroupStore, &mut Loader),
         is_complete: bool,
     ) -> Result<(), RestoreError> {
-        let stored = store.groups.get(key).map(|group| GroupItem::of(group));
-        let item = match (self.group, stored) {
-            (Some(item), None) | (None, Some(item)) => item,
-            (None, None) => return Err(RestoreError::NoGroup(format!("{key:?}"))),
-            (Some(_), Some(_)) => return Err(RestoreError::Repeated(format!("{key:?}"))),
-        };
-        let corrupt = || RestoreError::Damaged(format!("{key:?}"));
         let mut families = Vec::new();
         for ((item, loaded), number) in self.families.iter().zip(0..) {
-            let list = loaded.families.list().ok_or_else(corrupt)?;
             let is_misplaced = matches!(item, FamilyItem::Part(part) if *part != number);
-            if is_complete && is_misplaced || list.len() != loaded.pushed_at.len() {
-                return Err(corrupt());
-            }
-            let series_times = loaded.series_times.iter().map(|it| it.as_chunks().0);
-            let times = loaded.pushed_at.iter().zip(series_times.chain(std::iter::repeat(&[][..])));
-            families
-                .extend(list.into_iter().zip(times).map(|(it, (at, series))| (it, *at, series)));
+            let list = list_families(loaded).filter(|_| !(is_complete && is_misplaced));
+            families.append(&mut list.ok_or_else(|| describe(&LoadError::Malformed, key))?);
         }
-        let group = LoadedGroup { key, item, failure: None, families, writers: self.writers };
-        store.load_group(group).map_err(|error| match error {
-            LoadError::Malformed => corrupt(),
-            LoadError::Conflict(name) => RestoreError::Inconsistent(name),
-        })
+        let GroupItems { group: item, writers, .. } = self;
+        let group = LoadedGroup { key, item, failure: None, families, writers };
+        store.load_group(loader, group).map_err(|error| describe(&error, key))
+    }
+}
+
+/// `None` if the families are malformed.
+fn list_families(loaded: &LoadedFamilies) -> Option<Vec<FamilyWithTimes<'_>>> {
+    let list = loaded.families.list().filter(|list| list.len() == loaded.pushed_at.len())?;
+    let series_times = loaded.series_times.iter().map(|it| it.as_chunks().0);
+    let times = loaded.pushed_at.iter().zip(series_times.chain(std::iter::repeat(&[][..])));
+    Some(list.into_iter().zip(times).map(|(it, (at, series))| (it, *at, series)).collect())
+}
+
+fn describe(error: &LoadError, key: &GroupingKey) -> RestoreError {
+    let key = format!("{key:?}");
+    match error {
+        LoadError::Malformed => RestoreError::Damaged(key),
+        LoadError::Repeated => RestoreError::Repeated(key),
+        LoadError::NoGroup => RestoreError::NoGroup(key),
     }
 }
 
@@ -128,6 +133,8 @@ impl Restore {
     pub fn new(hash_key: HashKey) -> Self {
         Restore {
             hashes: Hashes::new(&hash_key),
+            loader: Loader::default(),
+            bundled: Vec::new(),
             groups: BTreeMap::new(),
             recent: BTreeMap::new(),
             discards_key: false,
@@ -157,12 +164,8 @@ impl Restore {
             }
             DecodedItem::Bundle(groups) => {
                 self.pending_bytes += groups.len() * ITEM_BYTES;
+                self.bundled.extend(groups);
                 !self.bundles.insert(key.to_vec())
-                    || groups.into_iter().any(|(key, item, families)| {
-                        let items = self.groups.entry(key).or_default();
-                        let part = |part| items.families.insert(FamilyItem::Part(0), part);
-                        families.and_then(part).is_some() || items.group.replace(item).is_some()
-                    })
             }
             DecodedItem::Group { key, item } => {
                 self.unbundled += 1;
@@ -241,10 +244,19 @@ impl Restore {
     fn load_pending(&mut self, is_last: bool) -> Result<(), RestoreError> {
         let Some((Ok(store), _)) = &mut self.loaded else { return Ok(()) };
         self.pending_bytes = 0;
+        for (key, item, part) in self.bundled.drain(..) {
+            let families = part.as_ref().map_or(Some(Vec::new()), list_families);
+            let (key, item, writers) = (&key, Some(item), Vec::new());
+            let loaded = families.ok_or(LoadError::Malformed).and_then(|families| {
+                let group = LoadedGroup { key, item, failure: None, families, writers };
+                store.load_group(&mut self.loader, group)
+            });
+            loaded.map_err(|error| describe(&error, key))?;
+        }
         for (key, items) in std::mem::take(&mut self.groups) {
             if is_last || items.group.is_some() || store.groups.get(&key).is_some() {
                 let is_complete = is_last && items.group.is_some();
-                items.load(&key, store, is_complete)?;
+                items.load(&key, (store, &mut self.loader), is_complete)?;
             } else {
                 self.groups.insert(key, items);
             }
@@ -265,14 +277,17 @@ impl Restore {
         self.load_pending(true)?;
         let (store, meta) = self.loaded.ok_or(RestoreError::NoMeta)?;
         let mut store = store?;
+        drop(self.loader);
         store.set_largest_writes(infer_largest_write);
+        let groups: Vec<_> = store.groups.iter().cloned().collect();
+        store.index_loaded(&groups).map_err(RestoreError::Inconsistent)?;
         let layout = store.totals.layout();
         if self.has_family_items && layout > Layout::Families {
             store.dirty.mark_outdated(Layout::Families);
         } else if layout == Layout::Bundles && self.unbundled != store.groups.count_large() {
             store.dirty.mark_outdated(Layout::Parts);
         }
-        store.jobs = JobUsage::from_groups(&store.groups.iter().cloned().collect::<Vec<_>>());
+        store.jobs = JobUsage::from_groups(&groups);
         check_counts(&store.totals, &meta.stored)?;
         Ok((store, meta.digest))
     }

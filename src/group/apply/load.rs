@@ -1,53 +1,153 @@
 //! Adds groups and remembered requests that have been stored before, with their recorded times.
+//!
+//! Loading a group leaves the indexes of series and names alone: they are built for many groups at once.
 
 use std::collections::BTreeMap;
+use std::str::from_utf8;
 use std::sync::Arc;
 
-use crate::group::change::PushMode;
-use crate::group::check::Plan;
 use crate::group::model::footprint::kib;
-use crate::group::model::{FamilyRef, Group, GroupingKey, SeriesTime, Writer, decode_time};
+use crate::group::model::{
+    BatchFormat, Content, FamilyWithTimes, Group, GroupFamily, GroupGauge, GroupHasher,
+    GroupingKey, PUSH_OVERDUE, Shape, ShapeRef, TIME_FAMILIES, Writer, decode_time, is_time_family,
+};
 use crate::group::state::{GroupItem, GroupStore, RecentEntry};
 use crate::time::clock::UnixNanos;
 
 /// A group of a persisted state, or of a store with another hash key.
 pub(crate) struct LoadedGroup<'a> {
     pub(crate) key: &'a GroupingKey,
-    pub(crate) item: GroupItem,
+    /// `None` for further families and writers of a group that is loaded already.
+    pub(crate) item: Option<GroupItem>,
     pub(crate) writers: Vec<Arc<Writer>>,
     pub(crate) failure: Option<Arc<Box<str>>>,
-    /// Sorted by name, each with its push time and any series times.
-    pub(crate) families: Vec<(FamilyRef<'a>, UnixNanos, &'a [SeriesTime])>,
+    pub(crate) families: Vec<FamilyWithTimes<'a>>,
 }
 
-/// Why a group cannot be loaded.
+/// Why a group cannot be loaded. The store is then unusable.
 #[derive(Debug)]
 pub(crate) enum LoadError {
     Malformed,
-    /// Another group has a series of the family with this name, or has the name with another type.
-    Conflict(String),
+    Repeated,
+    NoGroup,
+}
+
+/// What loading remembers from one group to the next. No group may be removed while it is in use.
+#[derive(Debug, Default)]
+pub(crate) struct Loader {
+    /// The shapes of the last group. The next one mostly has the same.
+    previous: Vec<Arc<Shape>>,
+    /// By metric name, a help text whose allocation new shapes can share.
+    texts: BTreeMap<Arc<str>, Arc<str>>,
+    scratch: Vec<u8>,
+}
+
+impl Loader {
+    /// The shared shape for the family at this position; `None` if it is malformed.
+    fn shape(&mut self, store: &GroupStore, at: usize, shape: ShapeRef<'_>) -> Option<Arc<Shape>> {
+        if let Some(same) = self.previous.get(at).filter(|it| Shape::as_ref(it) == shape) {
+            return Some(Arc::clone(same));
+        }
+        let hash = store.hashes.shape(shape);
+        let shared = store.shapes.find(hash, shape).cloned().or_else(|| {
+            let new =
+                Shape::new(shape, hash, self.texts.get_key_value(from_utf8(shape.name).ok()?))?;
+            let help = new.shareable_help().cloned().unwrap_or_default();
+            self.texts.insert(Arc::clone(&new.name), help);
+            Some(Arc::new(new))
+        })?;
+        match self.previous.get_mut(at) {
+            Some(previous) => *previous = Arc::clone(&shared),
+            None => self.previous.push(Arc::clone(&shared)),
+        }
+        Some(shared)
+    }
 }
 
 impl GroupStore {
-    /// Adds a group, or further families and writers of one. Does not update the usage of its job.
-    pub(crate) fn load_group(&mut self, loaded: LoadedGroup<'_>) -> Result<(), LoadError> {
-        let LoadedGroup { key, item, writers, failure, families } = loaded;
-        let plan =
-            Plan::new(self, key, PushMode::Merge, families.iter().map(|(it, at, _)| (*it, *at)));
-        let is_new = |plan: &Plan<'_>| plan.pushed.iter().all(|it| it.replaced.is_none());
-        let mut plan = plan.filter(is_new).ok_or(LoadError::Malformed)?;
-        plan.set_series_times(families.iter().map(|(.., times)| *times))
-            .ok_or(LoadError::Malformed)?;
-        if let Some(name) = self.checker(self.totals.format).first_conflict(&plan) {
-            return Err(LoadError::Conflict(name.to_owned()));
+    /// Adds a group, or further families and writers of one. Updates neither the usage of its job nor the
+    /// indexes: see [`GroupStore::index_loaded`].
+    pub(crate) fn load_group(
+        &mut self,
+        loader: &mut Loader,
+        LoadedGroup { key, item, writers, failure, families }: LoadedGroup<'_>,
+    ) -> Result<(), LoadError> {
+        let hasher = self.hashes.group(key);
+        let existing = self.groups.get(key).map(|it| it.slot).and_then(|it| self.groups.take(it));
+        let forgotten_until = item.as_ref().and_then(|it| it.forgotten_until);
+        let mut shared = match (existing, item) {
+            (Some(_), Some(_)) => return Err(LoadError::Repeated),
+            (None, None) => return Err(LoadError::NoGroup),
+            (Some(group), None) => {
+                self.group_memory.subtract(&group, true);
+                self.totals.digest = self.totals.digest.minus(group.digest);
+                group
+            }
+            (None, Some(item)) => {
+                let mut group = self.new_group(key, &hasher, item.times.created);
+                (group.times, group.deadlines) = (item.times, item.deadlines.into_stored());
+                (group.is_aggregated, group.failure) = (item.is_aggregated, failure);
+                group.digest = group.own_digest(&hasher);
+                self.totals.aggregated += u64::from(group.is_aggregated);
+                self.deadline_queue.insert(&group);
+                Arc::new(group)
+            }
+        };
+        let group = Arc::make_mut(&mut shared);
+        self.load_families(loader, group, &hasher, &families).ok_or(LoadError::Malformed)?;
+        self.group_memory.add(group, true);
+        self.totals.digest = self.totals.digest.plus(group.digest);
+        self.groups.put(shared);
+        self.load_writers(key, writers, forgotten_until).ok_or(LoadError::Malformed)
+    }
+
+    /// Adds families to a group, and its push time families if it is new. `None` if one is malformed.
+    fn load_families(
+        &mut self,
+        loader: &mut Loader,
+        group: &mut Group,
+        hasher: &GroupHasher,
+        families: &[FamilyWithTimes<'_>],
+    ) -> Option<()> {
+        let list = group.families.to_mut();
+        let (before, mut work) = (list.len(), 0);
+        let time_names = TIME_FAMILIES.get(before..).unwrap_or_default();
+        list.reserve_exact(time_names.len() + families.len());
+        for (at, name) in time_names.iter().enumerate() {
+            let (value, changed_at) = group.times.for_family(name);
+            let gauge = GroupGauge::time(name, value);
+            let family = gauge.packed();
+            let content = Content::new(family.values, changed_at, gauge.time_sum(&group.key));
+            list.push(GroupFamily { shape: loader.shape(self, at, family.shape)?, content });
         }
-        self.write(plan, item.times.created, |group| {
-            group.times = item.times;
-            group.deadlines = item.deadlines.into_stored();
-            group.is_aggregated = item.is_aggregated;
-            group.failure = failure;
-        });
-        self.load_writers(key, writers, item.forgotten_until).ok_or(LoadError::Malformed)
+        for (loaded @ (family, ..), at) in families.iter().zip(TIME_FAMILIES.len()..) {
+            let shape = loader.shape(self, at, family.shape)?;
+            if shape.name.is_empty() || is_time_family(&*shape.name) || !shape.fits(family.values) {
+                return None;
+            }
+            let (content, sum) = Content::hashed(&group.key, hasher, *loaded, &mut loader.scratch)?;
+            group.digest = group.digest.plus(sum.digest);
+            work += content.size(&shape).work();
+            list.push(GroupFamily { shape, content });
+        }
+        for family in list.iter().skip(before) {
+            self.shapes.add_user(&family.shape);
+            self.totals.add_family(family);
+        }
+        group.largest_write_kib = group.largest_write_kib.saturating_add(kib(work));
+        list.sort_by(|a, b| a.name().cmp(b.name()));
+        list.is_sorted_by(|a, b| a.name() < b.name()).then_some(())
+    }
+
+    /// Adds loaded groups, which are sorted, to the indexes. An error is the name of a family that has a
+    /// series twice, or types that the state's format does not allow.
+    pub(crate) fn index_loaded(&mut self, groups: &[Arc<Group>]) -> Result<(), String> {
+        self.index.insert_all(&self.hashes, groups)?;
+        self.families.put_all(&self.hashes, groups);
+        let may_mix = |name: &str| self.totals.format >= BatchFormat::V6 && name != PUSH_OVERDUE;
+        let mut entries = self.families.list().iter().take_while(|_| self.families.sums.mixed > 0);
+        let mixed = entries.find(|it| it.has_several_kinds() && !may_mix(&it.name));
+        mixed.map_or(Ok(()), |it| Err(it.name.to_string()))
     }
 
     /// Corrects the largest writes after loading, whose pieces are not the pushes that clients will repeat.

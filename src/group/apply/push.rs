@@ -89,7 +89,7 @@ impl GroupStore {
             PushKind::Run { age_ms, .. } if header.format >= BatchFormat::V5 => (true, age_ms),
             _ => (false, 0),
         };
-        let group = self.groups.get(key);
+        let group = self.group(key);
         let last_run =
             group.filter(|_| is_shared).and_then(|it| it.family(shared::RUN_SUCCESS.as_bytes()));
         let is_overtaken = last_run.is_some_and(|it| late::has_overtaken(it, header.at, age_ms));

@@ -3,7 +3,7 @@
 //! A new cluster uses its id as the key, and the API shows the id. A client that knows the key can craft
 //! labels that collide or make chunks grow without bound, so an early log entry sets a secret key.
 
-use crate::group::apply::load::LoadedGroup;
+use crate::group::apply::load::{LoadedGroup, Loader};
 use crate::group::change::BatchHeader;
 use crate::group::model::{Group, HashKey, Hashes};
 use crate::group::state::{DirtyKeys, GroupItem, GroupStore, Totals, View};
@@ -49,18 +49,19 @@ impl Rekeyed {
                 store.unlink(&group);
             }
         }
-        let mut series = 0;
+        let (mut loader, mut copies) = (Loader::default(), Vec::new());
         for group in changed_groups(&now, &self.source) {
-            store.insert_copy(group);
-            series += group.series();
+            store.insert_copy(&mut loader, group);
+            copies.extend(store.groups.get(group.key()).cloned());
         }
+        store.totals.format = now.totals.format;
+        store.index_loaded(&copies).expect("the stored groups are consistent");
         store.copy_recent(&now);
         store.set_writer_retention(now.totals.writer_retention_ms);
-        store.totals.format = now.totals.format;
         store.advance(now.applied_index(), now.last_at());
         store.dirty = DirtyKeys::default();
         self.source = now;
-        series
+        copies.iter().map(|group| group.series()).sum()
     }
 }
 
@@ -95,18 +96,18 @@ impl GroupStore {
     }
 
     /// Copies a group, with its times, from a store that has another hash key.
-    fn insert_copy(&mut self, source: &Group) {
+    fn insert_copy(&mut self, loader: &mut Loader, source: &Group) {
         let families = source.pushed_families();
         let families =
             families.map(|it| (it.packed(), it.pushed_at(), it.series_times())).collect();
         let group = LoadedGroup {
             key: source.key(),
-            item: GroupItem::of(source),
+            item: Some(GroupItem::of(source)),
             writers: source.writers().cloned().collect(),
             failure: source.failure.clone(),
             families,
         };
-        self.load_group(group).expect("the stored groups are consistent");
+        self.load_group(loader, group).expect("the stored groups are well-formed");
     }
 
     /// Replaces the deduplication window with that of a state that has another hash key.

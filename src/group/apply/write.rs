@@ -51,7 +51,12 @@ impl GroupStore {
         self.groups.put(shared);
     }
 
-    fn new_group(&mut self, key: &GroupingKey, hasher: &GroupHasher, now: UnixNanos) -> Group {
+    pub(super) fn new_group(
+        &mut self,
+        key: &GroupingKey,
+        hasher: &GroupHasher,
+        now: UnixNanos,
+    ) -> Group {
         let next = || u32::try_from(self.groups.len()).expect("memory limits the number of groups");
         let group = Group {
             key: Arc::new(key.clone()),
@@ -82,7 +87,12 @@ impl GroupStore {
         let mut times_planner = Planner::new(self, &group.key, hasher);
         let planned = gauges.each_ref().map(|gauge| {
             let (gauge, changed_at) = gauge.as_ref()?;
-            times_planner.plan(Some(group), gauge.packed(), *changed_at)
+            times_planner.plan_hashed(
+                Some(group),
+                gauge.packed(),
+                *changed_at,
+                gauge.time_sum(&group.key),
+            )
         });
         self.write_families(group, planned.into_iter().flatten(), &[]);
     }

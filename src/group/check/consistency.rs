@@ -11,8 +11,7 @@ use crate::exposition::wire::MetricsIter;
 use crate::group::chunked::Hint;
 use crate::group::model::{
     BatchFormat, FamilyRef, Fingerprint, GroupFamily, GroupGauge, GroupingKey, Hashes, Kinds,
-    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, Reasons, TIME_FAMILIES, encoded_metric_reason,
-    suffix_collision,
+    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, Reasons, encoded_metric_reason, suffix_collision,
 };
 use crate::group::state::{Families, Groups, SeriesIndex};
 use crate::pb::client::MetricType;
@@ -78,13 +77,7 @@ impl Checker<'_> {
     /// Whether a new group's push time series would duplicate another group's. This happens when two
     /// keys differ only in that one has an empty `instance` and the other has none.
     pub(crate) fn has_time_collision(&self, key: &GroupingKey) -> bool {
-        TIME_FAMILIES.into_iter().any(|name| {
-            let gauge = GroupGauge::time(name, None);
-            let scratch = &mut Vec::new();
-            self.hashes
-                .series(key, gauge.packed().shape, scratch)
-                .any(|it| self.index.owner(it).is_some())
-        })
+        self.index.owner(self.hashes.bare_series(key, PUSH_TIME)).is_some()
     }
 
     /// Whether the pushed family `name` has a series of another group, or a type that no flag can allow.
@@ -105,15 +98,6 @@ impl Checker<'_> {
         self.index.owner(series).is_some_and(|owner| Some(owner) != slot)
     }
 
-    /// The name of a family that duplicates a stored series or has another type.
-    pub(crate) fn first_conflict<'a>(&self, plan: &Plan<'a>) -> Option<&'a str> {
-        let pushed =
-            plan.pushed.iter().map(PlannedFamily::name).find(|it| self.conflicts(plan, it));
-        pushed.or_else(|| {
-            (plan.group.is_none() && self.has_time_collision(plan.key)).then_some(PUSH_TIME)
-        })
-    }
-
     /// Checks that a push time series of a new group is not a duplicate.
     fn check_time(
         &self,
@@ -122,13 +106,11 @@ impl Checker<'_> {
         at: Option<UnixNanos>,
         findings: &mut Findings,
     ) {
-        if plan.group.is_some() {
+        if plan.group.is_some() || !self.has_time_collision(plan.key) {
             return;
         }
-        let gauge = GroupGauge::time(name, at);
-        let series: Vec<_> =
-            self.hashes.series(plan.key, gauge.packed().shape, &mut Vec::new()).collect();
-        self.check_series(plan, (name, gauge.packed()), &series, &mut findings.reasons);
+        let (gauge, series) = (GroupGauge::time(name, at), self.hashes.bare_series(plan.key, name));
+        self.check_series(plan, (name, gauge.packed()), &[series], &mut findings.reasons);
     }
 
     fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {

@@ -83,7 +83,7 @@ impl<'a> Plan<'a> {
     /// A plan that changes no family.
     pub(crate) fn empty(store: &GroupStore, key: &'a GroupingKey) -> Self {
         let hasher = store.hashes.group(key);
-        let group = store.groups.get(key).cloned();
+        let group = store.group(key).cloned();
         Plan {
             key,
             hasher,
@@ -121,15 +121,9 @@ impl<'a> Plan<'a> {
         times: impl Iterator<Item = &'t [SeriesTime]>,
     ) -> Option<()> {
         for (planned, times) in self.pushed.iter_mut().zip(times).filter(|(_, it)| !it.is_empty()) {
-            let family = planned.family;
-            let pushed_at = planned.content.pushed_at();
-            if family.shape.standalone || family.shape.series().count() != times.len() {
-                return None;
-            }
-            let hasher = self.hasher.timed(self.key, family.shape.name);
-            planned.sum = hasher.family(family, times, pushed_at, &mut Vec::new());
-            let packed = [family.shape.labels, family.values];
-            planned.content = Content::timed(packed, times, pushed_at, planned.sum)?;
+            let family = (planned.family, planned.content.pushed_at(), times);
+            (planned.content, planned.sum) =
+                Content::hashed(self.key, &self.hasher, family, &mut Vec::new())?;
         }
         Some(())
     }
@@ -307,12 +301,24 @@ impl<'s> Planner<'s> {
         family: FamilyRef<'a>,
         pushed_at: UnixNanos,
     ) -> Option<PlannedFamily<'a>> {
+        let sum = self.hasher.family(self.key, family, pushed_at, &mut self.scratch);
+        self.plan_hashed(group, family, pushed_at, sum)
+    }
+
+    /// Like [`Planner::plan`], given the family's sum.
+    #[inline]
+    pub(crate) fn plan_hashed<'a>(
+        &mut self,
+        group: Option<&Group>,
+        family: FamilyRef<'a>,
+        pushed_at: UnixNanos,
+        sum: FamilySum,
+    ) -> Option<PlannedFamily<'a>> {
         let (replaced, old) = self.find(group, family.shape.name);
         let new_shape = match old.filter(|old| old.packed().shape == family.shape) {
             Some(old) => old.shape.fits(family.values).then_some(None)?,
             None => Some(self.new_shape(family)?),
         };
-        let sum = self.hasher.family(self.key, family, pushed_at, &mut self.scratch);
         let content = Content::new(family.values, pushed_at, sum);
         Some(PlannedFamily { family, replaced, content, sum, new_shape, patch: None })
     }

@@ -239,6 +239,26 @@ impl<E: Entry> Chunked<E> {
         }
     }
 
+    /// Adds sorted entries that follow all others. Returns them if they do not.
+    pub(crate) fn append(&mut self, entries: Vec<E>) -> Result<(), Vec<E>> {
+        let last = self.locate_by(|_| true);
+        let last_key = last.and_then(|at| self.chunk(at)?.entries.last()).map(E::key);
+        if entries.first().is_some_and(|first| Some(first.key()) <= last_key) {
+            return Err(entries);
+        }
+        self.len += entries.len();
+        let open = last.map(|at| self.remove_chunk(at)).unwrap_or_default();
+        let pages = Arc::make_mut(&mut self.pages);
+        for chunk in split(open.into_iter().chain(entries)) {
+            let limit = PAGE_CHUNKS.max(pages.len());
+            match pages.last_mut().filter(|page| page.len() < limit) {
+                Some(page) => Arc::make_mut(page).push(chunk),
+                None => pages.push(Arc::new(vec![chunk])),
+            }
+        }
+        Ok(())
+    }
+
     /// Changes the entry with this key in place; the key itself must stay as it is.
     pub(crate) fn modify<R>(
         &mut self,

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{Delimited, Digest, FamilySum, SeriesTime, Shape, ShapeRef, footprint};
+use super::{
+    Delimited, Digest, FamilyRef, FamilySum, GroupHasher, GroupingKey, SeriesTime, Shape, ShapeRef,
+    footprint,
+};
 use crate::time::clock::UnixNanos;
 
 /// Values up to this length need no allocation. That covers one counter or gauge.
@@ -28,6 +31,9 @@ pub(crate) enum Content {
     /// for the end of every [`INDEX_STRIDE`] series. The index is neither hashed nor persisted.
     Timed(u32, Arc<[u8]>),
 }
+
+/// A family with its push time, and any series times.
+pub(crate) type FamilyWithTimes<'a> = (FamilyRef<'a>, UnixNanos, &'a [SeriesTime]);
 
 /// New values and times for some series of a timed family. Each value keeps its length.
 #[derive(Debug)]
@@ -65,6 +71,25 @@ impl Content {
         let index = build_index([labels, values], times.len())?;
         let parts = [values, times.as_flattened(), &index];
         Some(Content::Timed(len, allocate(header(sum, pushed_at), &parts)))
+    }
+
+    /// Copies and hashes a family of the group `key`; `None` if its series times do not fit it.
+    pub(crate) fn hashed(
+        key: &GroupingKey,
+        hasher: &GroupHasher,
+        (family, pushed_at, times): FamilyWithTimes<'_>,
+        scratch: &mut Vec<u8>,
+    ) -> Option<(Content, FamilySum)> {
+        let FamilyRef { shape, values } = family;
+        if times.is_empty() {
+            let sum = hasher.family(key, family, pushed_at, scratch);
+            return Some((Content::new(values, pushed_at, sum), sum));
+        }
+        if shape.standalone || shape.series().count() != times.len() {
+            return None;
+        }
+        let sum = hasher.timed(key, shape.name).family(family, times, pushed_at, scratch);
+        Some((Content::timed([shape.labels, values], times, pushed_at, sum)?, sum))
     }
 
     /// The packed values.

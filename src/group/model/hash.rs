@@ -120,12 +120,24 @@ impl Hashes {
         let mut family = self.start(Domain::Series);
         family.bytes(shape.name);
         shape.series().map(move |own| {
-            scratch.clear();
-            merge(own, shape.implied(key), |label| scratch.extend_from_slice(label.field));
             let mut writer = family;
-            writer.bytes(scratch);
+            if own.is_empty() {
+                writer.bytes(shape.implied(key));
+            } else {
+                scratch.clear();
+                merge(own, shape.implied(key), |label| scratch.extend_from_slice(label.field));
+                writer.bytes(scratch);
+            }
             Fingerprint(writer.0.finish128().as_bytes())
         })
+    }
+
+    /// The fingerprint of the series `name` that has only the labels which the group `key` implies.
+    pub(crate) fn bare_series(&self, key: &GroupingKey, name: &str) -> Fingerprint {
+        let mut writer = self.start(Domain::Series);
+        writer.bytes(name.as_bytes());
+        writer.bytes(key.implied_labels());
+        Fingerprint(writer.0.finish128().as_bytes())
     }
 
     /// Hashes a shape, to find an equal one.

@@ -26,7 +26,7 @@ mod times;
 mod writer;
 mod writers;
 
-pub(crate) use content::{Content, INDEX_STRIDE, Patch};
+pub(crate) use content::{Content, FamilyWithTimes, INDEX_STRIDE, Patch};
 pub(crate) use format::decode_hash_key;
 pub use format::{BatchFormat, HashKey};
 pub(crate) use hash::{Digest, FamilySum, Fingerprint, GroupHasher, Hashes, TimedHasher};

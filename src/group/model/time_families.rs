@@ -3,7 +3,7 @@
 //! They are stored like pushed families, so scrapes and the API need no special case. Their values
 //! derive from the group's times, so they are never persisted.
 
-use super::{FamilyRef, GroupingKey, PUSH_TIME, ShapeRef, TIME_FAMILIES, family_bytes};
+use super::{FamilyRef, FamilySum, GroupingKey, PUSH_TIME, ShapeRef, TIME_FAMILIES, family_bytes};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -32,6 +32,13 @@ impl GroupGauge {
     pub(crate) fn time(name: &'static str, at: Option<UnixNanos>) -> GroupGauge {
         let help = if name == PUSH_TIME { PUSH_TIME_HELP } else { PUSH_FAILURE_TIME_HELP };
         GroupGauge::new(name, help, at.map_or(0.0, UnixNanos::as_seconds))
+    }
+
+    /// The sum of a push time family of the group `key`. It is not part of the state's digest, so the value
+    /// itself serves as its hash.
+    pub(crate) fn time_sum(&self, key: &GroupingKey) -> FamilySum {
+        let value = self.values.last_chunk().copied().map_or(0, u64::from_le_bytes);
+        FamilySum { digest: u128::from(value).into(), metrics_len: self.packed().metrics_len(key) }
     }
 
     pub(crate) fn packed(&self) -> FamilyRef<'_> {

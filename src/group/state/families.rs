@@ -3,182 +3,22 @@
 //! The index refers to groups by slot and holds no values, so a push that changes only values leaves it
 //! alone.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry as MapEntry;
 use std::ops::{Add as _, Sub as _};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU16, Ordering};
 
-use super::Groups;
+use super::members::{CHUNK_WEIGHT, FamilyMember, Members, Owner, opens_chunk};
 use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
 use crate::group::model::footprint;
 use crate::group::model::{
-    Group, GroupFamily, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, decode_kind, suffix_collision,
+    Group, GroupFamily, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, suffix_collision,
 };
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
-/// The weight of a part of a chunk: the bytes of its packed values, about 12 per sample line. A part is
-/// the unit of rendering and compression: smaller parts mean less work after a change, larger ones
-/// compress better.
-const PART_WEIGHT: u16 = 24 * 12;
-/// The average weight of a chunk.
-const CHUNK_WEIGHT: u16 = 2 * PART_WEIGHT;
-/// The average number of groups in a chunk or a part, at least: most repetition is between groups.
-const MEMBERS_MIN: u16 = 8;
-/// The bytes of packed values from which one group's family is a chunk of its own.
-const OWN_CHUNK_BYTES: usize = 16 << 10;
-
-/// The weight of one group's family. It is 0 only if the family has no series.
-pub(crate) fn weight(values: &[u8]) -> u16 {
-    match u16::try_from(values.len()) {
-        Ok(bytes) if values.len() < OWN_CHUNK_BYTES => bytes.min(CHUNK_WEIGHT / MEMBERS_MIN),
-        _ => CHUNK_WEIGHT,
-    }
-}
-
-/// Whether an entry with this hash and weight starts a chunk. The probability is proportional to the
-/// weight, so chunks average [`CHUNK_WEIGHT`] whatever the size of their entries.
-fn opens_chunk(mark: u32, weight: u64) -> bool {
-    u64::from(mark % u32::from(CHUNK_WEIGHT)) < weight
-}
-
-/// Splits the members of a chunk into parts of equal length. The lengths of chunks vary widely, and a
-/// change is most likely to hit a long one.
-pub(crate) fn parts(members: &[FamilyMember]) -> impl Iterator<Item = &[FamilyMember]> {
-    let weights = members.iter().map(|it| usize::from(it.weight().min(PART_WEIGHT / MEMBERS_MIN)));
-    let count = (weights.sum::<usize>() + usize::from(PART_WEIGHT / 2)) / usize::from(PART_WEIGHT);
-    members.chunks(members.len().div_ceil(count.max(1)).max(1))
-}
-
-/// The group of a family that is added to the index.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Owner<'g> {
-    pub(crate) key: &'g Arc<GroupingKey>,
-    pub(crate) slot: Slot,
-    /// The hash of the key that decides chunk boundaries.
-    pub(crate) mark: u32,
-}
-
-/// One group that has a metric name.
-#[derive(Debug)]
-pub(crate) struct FamilyMember {
-    pub(crate) key: Arc<GroupingKey>,
-    pub(crate) slot: Slot,
-    /// Where the family was last found among those of the group.
-    position: AtomicU16,
-    /// The weight, the type and two flags. They are packed because a deletion may copy all members.
-    bits: u16,
-}
-
-impl FamilyMember {
-    const KIND: u16 = 1 << 11;
-    const OPENS_CHUNK: u16 = 1 << 14;
-    const NEEDS_ESCAPING: u16 = 1 << 15;
-
-    fn new(family: &GroupFamily, Owner { key, slot, mark }: Owner<'_>) -> FamilyMember {
-        let weight = weight(family.content.values());
-        let bits = weight
-            + Self::KIND * family.kind() as u16
-            + Self::OPENS_CHUNK * u16::from(opens_chunk(mark, weight.into()))
-            + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping(key));
-        FamilyMember { key: Arc::clone(key), slot, position: AtomicU16::new(0), bits }
-    }
-
-    pub(crate) fn weight(&self) -> u16 {
-        self.bits % Self::KIND
-    }
-
-    pub(crate) fn kind(&self) -> MetricType {
-        decode_kind((self.bits % Self::OPENS_CHUNK / Self::KIND).into()).unwrap_or_default()
-    }
-
-    /// Whether a metric or label name is outside the legacy character set.
-    pub(crate) fn needs_escaping(&self) -> bool {
-        self.bits & Self::NEEDS_ESCAPING != 0
-    }
-
-    /// The member's family, given its name and the groups of the same state.
-    #[inline]
-    pub(crate) fn family<'g>(&self, name: &str, groups: &'g Groups) -> Option<&'g GroupFamily> {
-        let group = groups.at(self.slot)?;
-        let guess = self.position.load(Ordering::Relaxed) as usize;
-        let position = group.position(name.as_bytes(), guess)?;
-        if position != guess {
-            self.position.store(u16::try_from(position).unwrap_or(0), Ordering::Relaxed);
-        }
-        group.families.get(position)
-    }
-}
-
-impl Clone for FamilyMember {
-    fn clone(&self) -> Self {
-        let position = AtomicU16::new(self.position.load(Ordering::Relaxed));
-        FamilyMember { key: Arc::clone(&self.key), position, ..*self }
-    }
-}
-
-impl Entry for FamilyMember {
-    type Key = GroupingKey;
-    type Cache = RenderCache;
-
-    fn key(&self) -> &GroupingKey {
-        &self.key
-    }
-
-    fn opens_chunk(&self) -> bool {
-        self.bits & Self::OPENS_CHUNK != 0
-    }
-
-    fn fills_chunk(&self) -> bool {
-        self.weight() == CHUNK_WEIGHT
-    }
-}
-
-/// The groups that have a metric name. Many names have only one, and a list would double their memory.
-#[derive(Debug, Clone)]
-pub(crate) enum Members {
-    /// It is too small for a cache of its own.
-    One(FamilyMember),
-    List(Chunked<FamilyMember>),
-}
-
-impl Members {
-    pub(crate) fn len(&self) -> usize {
-        match self {
-            Members::One(_) => 1,
-            Members::List(list) => list.len(),
-        }
-    }
-
-    /// None unless there is a list, which a large family always has.
-    pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk<FamilyMember>> {
-        let list = if let Members::List(list) = self { Some(list) } else { None };
-        list.into_iter().flat_map(Chunked::chunks)
-    }
-
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &FamilyMember> {
-        let one = if let Members::One(one) = self { Some(one) } else { None };
-        one.into_iter().chain(self.chunks().flat_map(Chunk::entries))
-    }
-
-    /// Returns the member that it replaces.
-    fn insert(&mut self, member: FamilyMember, hint: &mut Hint) -> Option<FamilyMember> {
-        match self {
-            Members::List(list) => list.insert_near(member, hint),
-            Members::One(one) if one.key == member.key && !member.fills_chunk() => {
-                Some(std::mem::replace(one, member))
-            }
-            Members::One(one) => {
-                *self = Members::List(Chunked::from_sorted([one.clone()]));
-                self.insert(member, hint)
-            }
-        }
-    }
-
-    /// Removes one of several members.
-    fn remove(&mut self, key: &GroupingKey) -> Option<FamilyMember> {
-        if let Members::List(list) = self { list.remove(key) } else { None }
-    }
-}
+/// How many families of loaded groups are collected before they are added to their names.
+const BATCH_MEMBERS: usize = 16 << 10;
 
 /// One metric name: its types, and the groups that have series of it.
 #[derive(Debug, Clone)]
@@ -223,10 +63,30 @@ impl FamilyEntry {
         matches!(self.members, Members::List(_)).into()
     }
 
-    fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
+    /// Adds sorted members that are new.
+    fn extend(&mut self, members: Vec<FamilyMember>) {
+        for member in &members {
+            self.add(member);
+        }
+        let mut list = match std::mem::replace(&mut self.members, Members::List(Chunked::default()))
+        {
+            Members::One(one) => Chunked::from_sorted([one]),
+            Members::List(list) => list,
+        };
+        for member in list.append(members).err().into_iter().flatten() {
+            list.insert(member);
+        }
+        self.members = Members::List(list);
+    }
+
+    fn add(&mut self, member: &FamilyMember) {
         self.weight += u64::from(member.weight());
         self.escaped += u32::from(member.needs_escaping());
         self.kinds = self.kinds.with(member.kind());
+    }
+
+    fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
+        self.add(&member);
         if let Some(old) = self.members.insert(member, hint) {
             self.subtract(&old);
         }
@@ -329,14 +189,39 @@ impl Families {
         self.insert(family, owner, || hashes.mark(family.name().as_bytes()));
     }
 
+    /// Adds all families of these new groups, which are sorted. It visits each name once for many groups.
+    pub(crate) fn put_all(&mut self, hashes: &Hashes, groups: &[Arc<Group>]) {
+        let mut groups = groups.iter().peekable();
+        while groups.peek().is_some() {
+            let mut lists = BTreeMap::<&str, Vec<FamilyMember>>::new();
+            let mut count = 0;
+            while let Some(group) = groups.next_if(|_| count < BATCH_MEMBERS) {
+                count += group.families.len();
+                let owner = Owner::of(group);
+                for family in group.families.iter() {
+                    match lists.entry(family.name()) {
+                        MapEntry::Occupied(list) => {
+                            list.into_mut().push(FamilyMember::new(family, owner));
+                        }
+                        MapEntry::Vacant(list) => {
+                            self.put(hashes, family, owner);
+                            list.insert(Vec::new());
+                        }
+                    }
+                }
+            }
+            for (name, members) in lists.into_iter().filter(|(_, members)| !members.is_empty()) {
+                let extend = |entry: &mut _| self.sums.change(entry, |it| it.extend(members));
+                let kinds = self.list.modify(name, extend);
+                self.update_collisions(name, kinds.unwrap_or_default());
+            }
+        }
+    }
+
     /// Like [`Families::put`], for a family that `source` has.
     pub(super) fn put_from(&mut self, source: &Families, family: &GroupFamily, group: &Group) {
         let name_mark = || source.get(family.name()).map_or(0, |entry| entry.mark);
-        self.insert(
-            family,
-            Owner { key: &group.key, slot: group.slot, mark: group.mark },
-            name_mark,
-        );
+        self.insert(family, Owner::of(group), name_mark);
     }
 
     fn insert(&mut self, family: &GroupFamily, owner: Owner<'_>, name_mark: impl Fn() -> u32) {

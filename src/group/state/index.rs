@@ -3,10 +3,14 @@
 //! A shard is a hash table with linear probing whose entries stay sorted. It grows in small steps: tables
 //! that double would all do so at once, which the memory budget could not foresee.
 
-use crate::group::model::{Fingerprint, Slot};
+use std::sync::Arc;
+
+use crate::group::model::{Fingerprint, Group, Hashes, Slot};
 
 /// Number of shards. Resizing a table moves all its entries; small tables keep that pause short.
 const SHARDS: usize = 256;
+/// How many series of loaded groups are hashed before they are inserted.
+const BATCH_SERIES: usize = 64;
 
 /// The upper 96 bits of a fingerprint, followed by a slot. The fingerprint's lowest 8 select the shard.
 type Entry = u128;
@@ -63,17 +67,25 @@ impl Shard {
         at
     }
 
-    fn insert(&mut self, series: Fingerprint, slot: Slot) {
-        let at = self.search(series).unwrap_or_else(|at| {
+    /// Makes room for this many further entries.
+    fn reserve(&mut self, more: usize) {
+        if 8 * (self.len + more) > 7 * self.homes {
+            *self = Shard { len: self.len, ..Shard::new(self.iter(), self.len + more) };
+        }
+    }
+
+    /// Returns whether the series is new.
+    fn insert(&mut self, series: Fingerprint, slot: Slot) -> bool {
+        let found = self.search(series);
+        let at = found.unwrap_or_else(|at| {
             let free = self.free_from(at);
             self.entries.copy_within(at..free, at + 1);
             self.len += 1;
             at
         });
         self.entries[at] = series.bits() & !SLOT_MASK | Entry::from(slot);
-        if 8 * self.len > 7 * self.homes {
-            *self = Shard::new(self.iter(), self.len);
-        }
+        self.reserve(0);
+        found.is_err()
     }
 
     fn remove(&mut self, series: Fingerprint) {
@@ -121,6 +133,46 @@ impl SeriesIndex {
         if let Some(shard) = self.shards.get_mut(series.shard()) {
             shard.insert(series, slot);
         }
+    }
+
+    /// Adds all series of these groups. An error is the name of a family that repeats a series.
+    pub(crate) fn insert_all(
+        &mut self,
+        hashes: &Hashes,
+        groups: &[Arc<Group>],
+    ) -> Result<(), String> {
+        let count: u64 = groups.iter().map(|group| group.series()).sum();
+        let share = usize::try_from(count).unwrap_or(0) / SHARDS;
+        self.shards.iter_mut().for_each(|shard| shard.reserve(share));
+        let (mut batch, mut scratch) = (Vec::with_capacity(BATCH_SERIES), Vec::new());
+        for group in groups {
+            for family in group.families.iter() {
+                for series in hashes.series(&group.key, family.packed().shape, &mut scratch) {
+                    batch.push((series, group.slot, family.name()));
+                    if batch.len() == BATCH_SERIES {
+                        self.insert_batch(&mut batch)?;
+                    }
+                }
+            }
+        }
+        self.insert_batch(&mut batch)
+    }
+
+    fn insert_batch(&mut self, batch: &mut Vec<(Fingerprint, Slot, &str)>) -> Result<(), String> {
+        // In a loop of their own, the cache misses overlap.
+        for (series, ..) in batch.iter() {
+            let shard = self.shards.get(series.shard());
+            std::hint::black_box(
+                shard.and_then(|it| it.entries.get(it.home(series.bits())).copied()),
+            );
+        }
+        batch.drain(..).try_for_each(|(series, slot, name)| {
+            let shard = self.shards.get_mut(series.shard());
+            shard
+                .is_some_and(|it| it.insert(series, slot))
+                .then_some(())
+                .ok_or_else(|| name.to_owned())
+        })
     }
 
     /// Removes a series.
