@@ -143,7 +143,7 @@ impl GroupStore {
     /// series twice, or types that the state's format does not allow.
     pub(crate) fn index_loaded(&mut self, groups: &[Arc<Group>]) -> Result<(), String> {
         self.index.insert_all(&self.hashes, groups)?;
-        self.families.put_all(&self.hashes, groups);
+        self.families.put_all(&self.hashes, &self.groups, groups);
         let may_mix = |name: &str| self.totals.format >= BatchFormat::V6 && name != PUSH_OVERDUE;
         let mut entries = self.families.list().iter().take_while(|_| self.families.sums.mixed > 0);
         let mixed = entries.find(|it| it.has_several_kinds() && !may_mix(&it.name));

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::group::model::{Group, Outcome, RequestId, Slot};
-use crate::group::state::{GroupStore, Removal, RemovalCause};
+use crate::group::state::{GroupStore, Owner, Removal, RemovalCause};
 
 /// Removing a family or a writer costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
@@ -71,7 +71,7 @@ impl GroupStore {
         }
         self.dirty.mark_group(group);
         self.groups.remove(group);
-        group.families.iter().for_each(|family| self.drop_family(&group.key, family));
+        group.families.iter().for_each(|family| self.drop_family(Owner::of(group), family));
         self.subtract_group(group);
     }
 

@@ -104,8 +104,8 @@ impl GroupStore {
         pushed: impl IntoIterator<Item = PlannedFamily<'a>>,
         removed: &[usize],
     ) {
-        let owner @ Owner { key, slot, .. } =
-            Owner { key: &group.key, slot: group.slot, mark: group.mark };
+        let (key, slot) = (&group.key, group.slot);
+        let owner = Owner { key, slot, mark: group.mark };
         let list = group.families.to_mut();
         let mut added = Vec::new();
         let mut new_series = Vec::new();
@@ -121,14 +121,14 @@ impl GroupStore {
                 }
                 self.totals.add_family(family);
                 if !is_same_weight {
-                    self.families.put(&self.hashes, family, owner);
+                    self.families.put(&self.hashes, &self.groups, family, owner);
                 }
                 continue;
             };
             let family = GroupFamily { shape, content };
             self.shapes.add_user(&family.shape);
             self.totals.add_family(&family);
-            self.families.put(&self.hashes, &family, owner);
+            self.families.put(&self.hashes, &self.groups, &family, owner);
             match old {
                 Some(old) => self.forget(key, &std::mem::replace(old, family), dropped.as_deref()),
                 None => added.push(family),
@@ -147,7 +147,7 @@ impl GroupStore {
         let is_removed =
             |_: &mut _| positions.next().is_some_and(|at| removed.next_if_eq(&at).is_some());
         for family in list.extract_if(.., is_removed) {
-            self.drop_family(key, &family);
+            self.drop_family(owner, &family);
         }
         list.reserve_exact(added.len());
         list.append(&mut added);
@@ -156,11 +156,11 @@ impl GroupStore {
     }
 
     /// Removes a family from the indexes, totals and digest, but not from its group.
-    pub(super) fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &GroupFamily) {
-        self.forget(key, family, None);
-        self.families.remove(family.name(), key);
+    pub(super) fn drop_family(&mut self, owner: Owner<'_>, family: &GroupFamily) {
+        self.forget(owner.key, family, None);
+        self.families.remove(family.name(), owner.order(|slot| self.groups.key_at(slot)));
         if !is_time_family(family.name()) {
-            self.dirty.mark_dropped(self.totals.layout(), key, &family.shape.name);
+            self.dirty.mark_dropped(self.totals.layout(), owner.key, &family.shape.name);
         }
     }
 

@@ -8,12 +8,19 @@
 //!
 //! Pages group chunks so that the copied lists stay short. Page boundaries may differ between
 //! replicas.
+//!
+//! A search takes an `order`: a function that compares an entry with the wanted one. So an entry need not
+//! contain its key. [`keyed`] has the methods for those that do.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+mod keyed;
 #[cfg(test)]
 mod tests;
+
+pub(crate) use keyed::Keyed;
 
 /// A page is split when it has more chunks than this and than there are pages. A change copies one
 /// page and the page list, so both should grow at the same rate.
@@ -21,13 +28,9 @@ const PAGE_CHUNKS: usize = 8;
 
 /// An element of a [`Chunked`] list.
 pub(crate) trait Entry: Clone {
-    /// The sort key.
-    type Key: Ord + ?Sized;
     /// Data cached per chunk until one of its entries changes.
     type Cache: Default;
 
-    /// The entry's sort key.
-    fn key(&self) -> &Self::Key;
     /// Whether a chunk starts at this entry, decided by its hash and size.
     fn opens_chunk(&self) -> bool;
     /// Whether this entry is so large that it has a chunk of its own.
@@ -51,10 +54,6 @@ impl<E: Entry> Chunk<E> {
     /// The cache, which is valid for exactly these entries.
     pub(crate) fn cache(&self) -> &E::Cache {
         &self.cache
-    }
-
-    fn first_key(&self) -> Option<&E::Key> {
-        self.entries.first().map(E::key)
     }
 }
 
@@ -177,9 +176,9 @@ impl<E: Entry> Chunked<E> {
         self.pages.iter().flat_map(|page| page.iter()).map(|chunk| &**chunk)
     }
 
-    /// The last chunk whose first key `is_before`. That must hold for all keys up to some point.
-    pub(crate) fn last_chunk_from(&self, is_before: impl Fn(&E::Key) -> bool) -> Option<&Chunk<E>> {
-        self.chunk(self.locate_by(&is_before)?).filter(|it| it.first_key().is_some_and(&is_before))
+    /// The last chunk whose first entry `is_before`. That must hold for all entries up to some point.
+    pub(crate) fn last_chunk_from(&self, is_before: impl Fn(&E) -> bool) -> Option<&Chunk<E>> {
+        self.chunk(self.locate(&is_before)?).filter(|it| it.entries.first().is_some_and(&is_before))
     }
 
     /// All entries in order.
@@ -187,67 +186,53 @@ impl<E: Entry> Chunked<E> {
         self.chunks().flat_map(Chunk::entries)
     }
 
-    /// The entry with this key.
-    pub(crate) fn get(&self, key: &E::Key) -> Option<&E> {
-        self.entry(self.find(key)?)
+    /// The last entry.
+    pub(crate) fn last(&self) -> Option<&E> {
+        self.pages.last()?.last()?.entries.last()
     }
 
-    /// Like [`Chunked::get`], but tries the entry after `hint` first, and updates the hint.
-    pub(crate) fn get_after(&self, key: &E::Key, hint: &mut Hint) -> Option<&E> {
-        *hint = self.find_after(key, *hint)?;
-        self.entry(*hint)
+    /// Inserts an entry, and returns the one that it replaces, if any. Tries `hint` first and updates it.
+    pub(crate) fn insert_near(
+        &mut self,
+        entry: E,
+        hint: &mut Hint,
+        order: impl Fn(&E) -> Ordering,
+    ) -> Option<E> {
+        let found = if self.is_gap(*hint, &order) { Some(Err(*hint)) } else { self.search(order) };
+        *hint = found.and_then(Result::err).unwrap_or(*hint);
+        self.store(found, entry)
     }
 
-    /// Inserts an entry, and returns the one that it replaces, if any.
-    pub(crate) fn insert(&mut self, entry: E) -> Option<E> {
-        self.insert_near(entry, &mut Hint::default())
-    }
-
-    /// Like [`Chunked::insert`], but tries `hint` first and updates it.
-    pub(crate) fn insert_near(&mut self, entry: E, hint: &mut Hint) -> Option<E> {
-        let (at, found) = if self.is_gap_for(entry.key(), *hint) {
-            (hint.at, Err(hint.index))
-        } else if let Some(at) = self.locate(entry.key()) {
-            (at, self.search(at, entry.key()))
-        } else {
-            self.len = 1;
-            self.insert_run(vec![entry]);
-            return None;
-        };
+    /// Stores an entry where a search for it has ended.
+    fn store(&mut self, found: Option<Result<Hint, Hint>>, entry: E) -> Option<E> {
         match found {
-            Ok(index) => self.change_at(at, index, |old| std::mem::replace(old, entry)),
-            Err(index) => {
-                *hint = Hint { at, index };
-                self.len += 1;
-                let entries = &mut self.chunk_mut(at)?.entries;
-                // An entry inside a chunk that neither starts nor fills one moves no boundary.
-                let before = index.checked_sub(1).and_then(|i| entries.get(i));
-                let same_boundaries =
-                    before.is_some_and(|b| !is_boundary(b, &entry)) && !entry.fills_chunk();
-                // Doubling would leave a third of the memory of all lists unused.
-                entries.reserve_exact(if entries.len() == entries.capacity() {
-                    1 + entries.len() / 4
-                } else {
-                    0
-                });
-                entries.insert(index, entry);
-                if !same_boundaries {
-                    self.rechunk(at);
-                }
-                None
-            }
+            Some(Ok(old)) => return self.change_at(old, |old| std::mem::replace(old, entry)),
+            Some(Err(gap)) => self.insert_at(gap, entry),
+            None => *self = Chunked::from_sorted([entry]),
+        }
+        None
+    }
+
+    fn insert_at(&mut self, Hint { at, index }: Hint, entry: E) {
+        self.len += 1;
+        let Some(Chunk { entries, .. }) = self.chunk_mut(at) else { return };
+        // An entry inside a chunk that neither starts nor fills one moves no boundary.
+        let before = index.checked_sub(1).and_then(|i| entries.get(i));
+        let same_boundaries = before.is_some_and(|b| !is_boundary(b, &entry));
+        // Doubling would leave a third of the memory of all lists unused.
+        if entries.len() == entries.capacity() {
+            entries.reserve_exact(1 + entries.len() / 4);
+        }
+        entries.insert(index, entry);
+        if !same_boundaries {
+            self.rechunk(at);
         }
     }
 
-    /// Adds sorted entries that follow all others. Returns them if they do not.
-    pub(crate) fn append(&mut self, entries: Vec<E>) -> Result<(), Vec<E>> {
-        let last = self.locate_by(|_| true);
-        let last_key = last.and_then(|at| self.chunk(at)?.entries.last()).map(E::key);
-        if entries.first().is_some_and(|first| Some(first.key()) <= last_key) {
-            return Err(entries);
-        }
+    /// Adds sorted entries that follow all others.
+    pub(crate) fn append(&mut self, entries: Vec<E>) {
         self.len += entries.len();
-        let open = last.map(|at| self.remove_chunk(at)).unwrap_or_default();
+        let open = self.locate(|_| true).map(|at| self.remove_chunk(at)).unwrap_or_default();
         let pages = Arc::make_mut(&mut self.pages);
         for chunk in split(open.into_iter().chain(entries)) {
             let limit = PAGE_CHUNKS.max(pages.len());
@@ -256,33 +241,11 @@ impl<E: Entry> Chunked<E> {
                 None => pages.push(Arc::new(vec![chunk])),
             }
         }
-        Ok(())
     }
 
-    /// Changes the entry with this key in place; the key itself must stay as it is.
-    pub(crate) fn modify<R>(
-        &mut self,
-        key: &E::Key,
-        change: impl FnOnce(&mut E) -> R,
-    ) -> Option<R> {
-        let Hint { at, index } = self.find(key)?;
-        self.change_at(at, index, change)
-    }
-
-    /// Like [`Chunked::modify`], with a hint as for [`Chunked::get_after`].
-    pub(crate) fn modify_after<R>(
-        &mut self,
-        key: &E::Key,
-        hint: &mut Hint,
-        change: impl FnOnce(&mut E) -> R,
-    ) -> Option<R> {
-        *hint = self.find_after(key, *hint)?;
-        self.change_at(hint.at, hint.index, change)
-    }
-
-    /// Removes the entry with this key and returns it.
-    pub(crate) fn remove(&mut self, key: &E::Key) -> Option<E> {
-        let Hint { at, index } = self.find(key)?;
+    /// Removes the wanted entry and returns it.
+    pub(crate) fn remove_by(&mut self, order: impl Fn(&E) -> Ordering) -> Option<E> {
+        let Hint { at, index } = self.search(order)?.ok()?;
         let removed = self.chunk_mut(at)?.entries.remove(index);
         self.len -= 1;
         if index == 0 || removed.fills_chunk() {
@@ -291,11 +254,10 @@ impl<E: Entry> Chunked<E> {
         Some(removed)
     }
 
-    /// Changes entry `index` of a chunk, and recomputes the chunk boundaries if that moves them.
+    /// Changes an entry, and recomputes the chunk boundaries if that moves them.
     fn change_at<R>(
         &mut self,
-        at: Position,
-        index: usize,
+        Hint { at, index }: Hint,
         change: impl FnOnce(&mut E) -> R,
     ) -> Option<R> {
         let entry = self.chunk_mut(at)?.entries.get_mut(index)?;
@@ -307,48 +269,34 @@ impl<E: Entry> Chunked<E> {
         Some(result)
     }
 
-    fn find(&self, key: &E::Key) -> Option<Hint> {
-        let at = self.locate(key)?;
-        Some(Hint { at, index: self.search(at, key).ok()? })
-    }
-
-    fn find_after(&self, key: &E::Key, Hint { at, index }: Hint) -> Option<Hint> {
-        let has_key = |place: &Hint| self.entry(*place).is_some_and(|entry| entry.key() == key);
-        let in_chunk = Some(Hint { at, index: index + 1 }).filter(has_key);
-        let in_next = || self.next(at).map(|at| Hint { at, index: 0 }).filter(has_key);
-        in_chunk.or_else(in_next).or_else(|| self.find(key))
-    }
-
     fn entry(&self, Hint { at, index }: Hint) -> Option<&E> {
         self.chunk(at)?.entries.get(index)
     }
 
-    /// The chunk where this key is or would be. None only if the list is empty.
-    fn locate(&self, key: &E::Key) -> Option<Position> {
-        self.locate_by(|first| first <= key)
+    /// Where the wanted entry is, or else where it belongs. `None` only if the list is empty.
+    #[inline]
+    fn search(&self, order: impl Fn(&E) -> Ordering) -> Option<Result<Hint, Hint>> {
+        let at = self.locate(|first| order(first).is_le())?;
+        let place = |index| Hint { at, index };
+        Some(self.chunk(at)?.entries.binary_search_by(order).map(place).map_err(place))
     }
 
-    /// The last chunk whose first key `is_before`, or else the first one.
+    /// The last chunk whose first entry `is_before`, or else the first one.
     #[inline]
-    fn locate_by(&self, is_before: impl Fn(&E::Key) -> bool) -> Option<Position> {
-        let before = |chunk: &Arc<Chunk<E>>| chunk.first_key().is_some_and(&is_before);
+    fn locate(&self, is_before: impl Fn(&E) -> bool) -> Option<Position> {
+        let before = |chunk: &Arc<Chunk<E>>| chunk.entries.first().is_some_and(&is_before);
         let page =
             self.pages.partition_point(|page| page.first().is_some_and(before)).saturating_sub(1);
         let chunk = self.pages.get(page)?.partition_point(before).saturating_sub(1);
         Some(Position { page, chunk })
     }
 
-    /// Whether `key` belongs between an entry of the hinted chunk and the entry that follows it.
-    fn is_gap_for(&self, key: &E::Key, Hint { at, index }: Hint) -> bool {
-        let entry = |index| self.entry(Hint { at, index }).map(E::key);
-        let after = || entry(index).or_else(|| self.chunk(self.next(at)?)?.first_key());
-        index.checked_sub(1).and_then(entry).is_some_and(|before| before < key)
-            && after().is_none_or(|after| key < after)
-    }
-
-    fn search(&self, at: Position, key: &E::Key) -> Result<usize, usize> {
-        let entries = self.chunk(at).map_or(&[][..], Chunk::entries);
-        entries.binary_search_by(|entry| entry.key().cmp(key))
+    /// Whether the wanted entry belongs between an entry of the hinted chunk and the one that follows it.
+    fn is_gap(&self, Hint { at, index }: Hint, order: impl Fn(&E) -> Ordering) -> bool {
+        let entry = |index| self.entry(Hint { at, index });
+        let after = || entry(index).or_else(|| self.entry(Hint { at: self.next(at)?, index: 0 }));
+        index.checked_sub(1).and_then(entry).is_some_and(|before| order(before).is_lt())
+            && after().is_none_or(|after| order(after).is_gt())
     }
 
     fn chunk(&self, at: Position) -> Option<&Chunk<E>> {
@@ -380,9 +328,9 @@ impl<E: Entry> Chunked<E> {
     }
 
     /// Recomputes the boundaries of a changed, possibly empty chunk, merging with neighbours as needed.
-    fn rechunk(&mut self, at: Position) {
+    fn rechunk(&mut self, mut at: Position) {
         let (previous, next) = (self.previous(at), self.next(at));
-        let mut run = self.chunk_mut(at).map_or_else(Vec::new, |c| std::mem::take(&mut c.entries));
+        let mut run = self.take_entries(at);
 
         if let Some(next) = next {
             let before = run.last().or_else(|| self.chunk(previous?)?.entries.last());
@@ -391,16 +339,24 @@ impl<E: Entry> Chunked<E> {
                 run.append(&mut self.remove_chunk(next));
             }
         }
-        self.remove_chunk(at);
         if let Some(previous) = previous {
             let before = self.chunk(previous).and_then(|c| c.entries.last());
             if matches!((before, run.first()), (Some(b), Some(f)) if !is_boundary(b, f)) {
-                let mut longer = self.remove_chunk(previous);
+                self.remove_chunk(at);
+                let mut longer = self.take_entries(previous);
                 longer.append(&mut run);
-                run = longer;
+                (at, run) = (previous, longer);
             }
         }
-        self.insert_run(run);
+        if run.is_empty() {
+            self.remove_chunk(at);
+        } else {
+            self.replace_chunk(at, split(run));
+        }
+    }
+
+    fn take_entries(&mut self, at: Position) -> Vec<E> {
+        self.chunk_mut(at).map_or_else(Vec::new, |chunk| std::mem::take(&mut chunk.entries))
     }
 
     /// Removes a chunk. Earlier positions stay valid.
@@ -424,21 +380,10 @@ impl<E: Entry> Chunked<E> {
         removed.entries
     }
 
-    /// Inserts a run of adjacent entries, none of which is in the list, as new chunks.
-    fn insert_run(&mut self, run: Vec<E>) {
-        let Some(first) = run.first() else { return };
-        let position = self.locate(first.key()).map(|at| {
-            let is_after = self.chunk(at).and_then(Chunk::first_key) < Some(first.key());
-            Position { chunk: at.chunk + usize::from(is_after), ..at }
-        });
-        let chunks = split(run);
+    fn replace_chunk(&mut self, at: Position, chunks: Vec<Arc<Chunk<E>>>) {
         let pages = Arc::make_mut(&mut self.pages);
-        let Some(at) = position else {
-            *pages = into_pages(chunks);
-            return;
-        };
         let Some(page) = pages.get_mut(at.page).map(Arc::make_mut) else { return };
-        page.splice(at.chunk..at.chunk, chunks);
+        page.splice(at.chunk..=at.chunk, chunks);
         let len = page.len();
         if len > PAGE_CHUNKS.max(pages.len())
             && let Some(page) = pages.get_mut(at.page).map(Arc::make_mut)

@@ -12,13 +12,17 @@ struct Item {
     fills: bool,
 }
 
-impl Entry for Item {
+impl Keyed for Item {
     type Key = u32;
-    type Cache = OnceLock<Vec<u32>>;
 
     fn key(&self) -> &u32 {
         &self.key
     }
+}
+
+impl Entry for Item {
+    type Cache = OnceLock<Vec<u32>>;
+
     fn opens_chunk(&self) -> bool {
         self.opens
     }
@@ -124,9 +128,9 @@ fn an_insertion_has_the_same_result_with_any_hint() {
                 changed.modify_after(&key, &mut { hint }, |it| *it.key()),
                 old.as_ref().map(|_| key)
             );
-            assert_eq!(changed.insert_near(item(key), &mut hint), old);
+            assert_eq!(changed.insert_near(item(key), &mut hint, |it| it.key.cmp(&key)), old);
             check(&changed, &expected);
-            assert_eq!(list.is_gap_for(&key, hint), old.is_none() && key > 2, "{key}");
+            assert_eq!(list.is_gap(hint, |it| it.key.cmp(&key)), old.is_none() && key > 2, "{key}");
         }
     }
 }
@@ -165,4 +169,19 @@ fn many_entries_at_one_end_make_many_pages() {
         assert!(list.remove(&key).is_some());
     }
     assert!(list.is_empty() && list.pages.is_empty());
+}
+
+#[test]
+fn appended_runs_form_the_chunks_of_one_sorted_list() {
+    let item = |key| Item { key, opens: key % 5 == 0, fills: key % 41 == 0 };
+    let (mut list, mut expected) = (Chunked::default(), BTreeMap::new());
+    for len in 0..40 {
+        let start = list.last().map_or(1, |last: &Item| last.key + 1);
+        let (before, then) = (list.clone(), expected.clone());
+        list.append((start..start + len).map(item).collect());
+        expected.extend((start..start + len).map(|key| (key, item(key))));
+        check(&list, &expected);
+        check(&before, &then);
+    }
+    assert!((10..30).contains(&list.pages.len()));
 }

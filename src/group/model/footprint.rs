@@ -15,7 +15,7 @@ const NAME_GAP_BYTES: u64 = 32;
 /// For a shape: its allocation, and its entry in the table.
 pub(crate) const SHAPE_BYTES: u64 = 120;
 /// For a family of a group: its entries in the group and among the members of its name.
-const FAMILY_BYTES: u64 = 58;
+const FAMILY_BYTES: u64 = 48;
 /// For a family with a short name that no other group has.
 const NEW_FAMILY_BYTES: u64 = NAME_BYTES + NAME_GAP_BYTES + SHAPE_BYTES + FAMILY_BYTES + 32;
 /// For a series: its entry in a hash table that is three quarters full.
@@ -52,7 +52,7 @@ impl Footprint {
 
     /// What adding or removing this many families would copy: for each, a chunk of its name's members.
     pub(crate) fn copied_for(&self, families: u64) -> u64 {
-        const CHUNK_BYTES: u64 = 1800;
+        const CHUNK_BYTES: u64 = 1200;
         (families * (NAME_BYTES + LIST_BYTES + CHUNK_BYTES)).min(self.deletion)
     }
 }
@@ -118,7 +118,7 @@ pub(crate) fn name(name: &str) -> u64 {
 
 /// What a deletion copies while readers keep the state: the lists of groups, of names and of their members.
 pub(crate) fn deletion(groups: u64, families: u64, member_lists: u64) -> u64 {
-    groups * 96 + families * 24 + member_lists * (NAME_BYTES + LIST_BYTES)
+    groups * 96 + families * 14 + member_lists * (NAME_BYTES + LIST_BYTES)
 }
 
 /// The memory of a family without its shape, given that of its values.

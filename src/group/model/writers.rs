@@ -4,20 +4,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Baseline, Digest, GroupHasher, Writer, WriterId};
-use crate::group::chunked::{Chunked, Entry};
+use crate::group::chunked::{Chunked, Entry, Keyed};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
 /// Average number of writers per chunk.
 const CHUNK_WRITERS: u32 = 64;
 
-impl Entry for Arc<Writer> {
+impl Keyed for Arc<Writer> {
     type Key = WriterId;
-    type Cache = ();
 
     fn key(&self) -> &WriterId {
         &self.id
     }
+}
+
+impl Entry for Arc<Writer> {
+    type Cache = ();
 
     fn opens_chunk(&self) -> bool {
         self.mark.is_multiple_of(CHUNK_WRITERS)

@@ -85,10 +85,8 @@ impl<'v> FamilyWriter<'v> {
         members: impl IntoIterator<Item = &'v FamilyMember>,
     ) -> impl Iterator<Item = Keyed<'v>> {
         members.into_iter().filter_map(move |member| {
-            let family = member.family(&entry.name, self.groups)?;
-            let keyed = (&*member.key, family);
-            let Some(mask) = self.mask else { return Some(keyed) };
-            mask.shows(self.groups.at(member.slot)?, family).then_some(keyed)
+            let (group, family) = member.family(&entry.name, self.groups)?;
+            self.mask.is_none_or(|mask| mask.shows(group, family)).then_some((group.key(), family))
         })
     }
 

@@ -75,7 +75,7 @@ impl Groups {
     /// The value of the bundle with this opener; `None` if there is no such bundle.
     pub(super) fn bundle(&self, opened_by: Option<&GroupingKey>) -> Option<Vec<u8>> {
         let chunk = match opened_by {
-            Some(key) => self.sorted.last_chunk_from(|first| first <= key),
+            Some(key) => self.sorted.last_chunk_from(|first| *first.key <= *key),
             None => self.sorted.chunks().next(),
         };
         self.encode(chunk.filter(|chunk| opener(chunk).map(|it| &*it.key) == opened_by)?)

@@ -224,7 +224,7 @@ fn take_bundled(changed: &mut Vec<Changed>, view: &View) -> BTreeSet<Option<Arc<
         return openers;
     }
     let last_opener = |is_before: &dyn Fn(&GroupingKey) -> bool| {
-        let chunk = view.groups.sorted.last_chunk_from(is_before);
+        let chunk = view.groups.sorted.last_chunk_from(|first| is_before(&first.key));
         chunk.and_then(opener).map(|it| Arc::clone(&it.key))
     };
     changed.retain(|Changed { key, was_small, was_large, opens_bundle, .. }| {

@@ -3,17 +3,17 @@
 //! The index refers to groups by slot and holds no values, so a push that changes only values leaves it
 //! alone.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as MapEntry;
 use std::ops::{Add as _, Sub as _};
 use std::sync::Arc;
 
+use super::Groups;
 use super::members::{CHUNK_WEIGHT, FamilyMember, Members, Owner, opens_chunk};
-use crate::group::chunked::{Chunk, Chunked, Entry, Hint};
+use crate::group::chunked::{Chunk, Chunked, Entry, Hint, Keyed};
 use crate::group::model::footprint;
-use crate::group::model::{
-    Group, GroupFamily, GroupingKey, Hashes, Kinds, SUFFIXES, Slot, suffix_collision,
-};
+use crate::group::model::{Group, GroupFamily, Hashes, Kinds, SUFFIXES, Slot, suffix_collision};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
@@ -64,19 +64,11 @@ impl FamilyEntry {
     }
 
     /// Adds sorted members that are new.
-    fn extend(&mut self, members: Vec<FamilyMember>) {
+    fn extend(&mut self, members: Vec<FamilyMember>, groups: &Groups) {
         for member in &members {
             self.add(member);
         }
-        let mut list = match std::mem::replace(&mut self.members, Members::List(Chunked::default()))
-        {
-            Members::One(one) => Chunked::from_sorted([one]),
-            Members::List(list) => list,
-        };
-        for member in list.append(members).err().into_iter().flatten() {
-            list.insert(member);
-        }
-        self.members = Members::List(list);
+        self.members.extend(members, groups);
     }
 
     fn add(&mut self, member: &FamilyMember) {
@@ -85,9 +77,14 @@ impl FamilyEntry {
         self.kinds = self.kinds.with(member.kind());
     }
 
-    fn put(&mut self, member: FamilyMember, hint: &mut Hint) {
+    fn put(
+        &mut self,
+        member: FamilyMember,
+        hint: &mut Hint,
+        order: impl Fn(&FamilyMember) -> Ordering,
+    ) {
         self.add(&member);
-        if let Some(old) = self.members.insert(member, hint) {
+        if let Some(old) = self.members.insert(member, hint, order) {
             self.subtract(&old);
         }
     }
@@ -99,13 +96,16 @@ impl FamilyEntry {
     }
 }
 
-impl Entry for Arc<FamilyEntry> {
+impl Keyed for Arc<FamilyEntry> {
     type Key = str;
-    type Cache = RenderCache;
 
     fn key(&self) -> &str {
         &self.name
     }
+}
+
+impl Entry for Arc<FamilyEntry> {
+    type Cache = RenderCache;
 
     fn opens_chunk(&self) -> bool {
         opens_chunk(self.mark, self.weight)
@@ -184,18 +184,24 @@ impl Families {
     }
 
     /// Adds the group of `family` to the members of its name, or updates it after a change of the
-    /// family's shape or weight.
-    pub(crate) fn put(&mut self, hashes: &Hashes, family: &GroupFamily, owner: Owner<'_>) {
-        self.insert(family, owner, || hashes.mark(family.name().as_bytes()));
+    /// family's shape or weight. The other members are in `groups`.
+    pub(crate) fn put(
+        &mut self,
+        hashes: &Hashes,
+        groups: &Groups,
+        family: &GroupFamily,
+        owner: Owner<'_>,
+    ) {
+        self.insert(groups, family, owner, || hashes.mark(family.name().as_bytes()));
     }
 
     /// Adds all families of these new groups, which are sorted. It visits each name once for many groups.
-    pub(crate) fn put_all(&mut self, hashes: &Hashes, groups: &[Arc<Group>]) {
-        let mut groups = groups.iter().peekable();
-        while groups.peek().is_some() {
+    pub(crate) fn put_all(&mut self, hashes: &Hashes, groups: &Groups, new: &[Arc<Group>]) {
+        let mut new = new.iter().peekable();
+        while new.peek().is_some() {
             let mut lists = BTreeMap::<&str, Vec<FamilyMember>>::new();
             let mut count = 0;
-            while let Some(group) = groups.next_if(|_| count < BATCH_MEMBERS) {
+            while let Some(group) = new.next_if(|_| count < BATCH_MEMBERS) {
                 count += group.families.len();
                 let owner = Owner::of(group);
                 for family in group.families.iter() {
@@ -204,32 +210,45 @@ impl Families {
                             list.into_mut().push(FamilyMember::new(family, owner));
                         }
                         MapEntry::Vacant(list) => {
-                            self.put(hashes, family, owner);
+                            self.put(hashes, groups, family, owner);
                             list.insert(Vec::new());
                         }
                     }
                 }
             }
             for (name, members) in lists.into_iter().filter(|(_, members)| !members.is_empty()) {
-                let extend = |entry: &mut _| self.sums.change(entry, |it| it.extend(members));
+                let extend =
+                    |entry: &mut _| self.sums.change(entry, |it| it.extend(members, groups));
                 let kinds = self.list.modify(name, extend);
                 self.update_collisions(name, kinds.unwrap_or_default());
             }
         }
     }
 
-    /// Like [`Families::put`], for a family that `source` has.
-    pub(super) fn put_from(&mut self, source: &Families, family: &GroupFamily, group: &Group) {
+    /// Like [`Families::put`], for a family that the state with `source` and `groups` has.
+    pub(super) fn put_from(
+        &mut self,
+        (source, groups): (&Families, &Groups),
+        family: &GroupFamily,
+        group: &Group,
+    ) {
         let name_mark = || source.get(family.name()).map_or(0, |entry| entry.mark);
-        self.insert(family, Owner::of(group), name_mark);
+        self.insert(groups, family, Owner::of(group), name_mark);
     }
 
-    fn insert(&mut self, family: &GroupFamily, owner: Owner<'_>, name_mark: impl Fn() -> u32) {
+    fn insert(
+        &mut self,
+        groups: &Groups,
+        family: &GroupFamily,
+        owner: Owner<'_>,
+        name_mark: impl Fn() -> u32,
+    ) {
         let shape = &family.shape;
         let member = || FamilyMember::new(family, owner);
+        let order = owner.order(|slot| groups.key_at(slot));
         let found = self.list.modify_after(&shape.name, &mut self.name_hint, |entry| {
             self.sums.change(entry, |entry| {
-                entry.put(member(), &mut self.member_hint);
+                entry.put(member(), &mut self.member_hint, &order);
                 if let Some(help) =
                     shape.shareable_help().filter(|it| !Arc::ptr_eq(&entry.some_help, it))
                 {
@@ -249,21 +268,21 @@ impl Families {
                 escaped: 0,
                 mark: name_mark(),
             };
-            entry.put(member(), &mut self.member_hint);
+            entry.put(member(), &mut self.member_hint, &order);
             self.sums.count(&entry, u64::add);
             self.list.insert(Arc::new(entry));
         }
         self.update_collisions(&shape.name, found.unwrap_or([None, Some(shape.kind)]));
     }
 
-    /// Removes one group from the members of a name.
-    pub(crate) fn remove(&mut self, name: &str, key: &GroupingKey) {
+    /// Removes one group from the members of a name. `order` is its [`Owner::order`].
+    pub(crate) fn remove(&mut self, name: &str, order: impl Fn(&FamilyMember) -> Ordering) {
         let kinds = self.list.modify_after(name, &mut self.name_hint, |entry| {
-            if entry.members.len() == 1 && entry.members.iter().all(|it| *it.key == *key) {
+            if entry.members.len() == 1 && entry.members.iter().all(|it| order(it).is_eq()) {
                 return [entry.kinds.widest(), None];
             }
             self.sums.change(entry, |entry| {
-                if let Some(old) = entry.members.remove(key) {
+                if let Some(old) = entry.members.list_mut().remove_by(order) {
                     entry.subtract(&old);
                 }
             })

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::group::chunked::{Chunked, Entry};
+use crate::group::chunked::{Chunked, Entry, Keyed};
 use crate::group::model::{Group, GroupingKey, Slot};
 
 /// Average number of groups per chunk of the sorted list. Persisted bundles depend on it.
@@ -29,13 +29,16 @@ pub(super) struct Listed {
     mark: u32,
 }
 
-impl Entry for Listed {
+impl Keyed for Listed {
     type Key = GroupingKey;
-    type Cache = ();
 
     fn key(&self) -> &GroupingKey {
         &self.key
     }
+}
+
+impl Entry for Listed {
+    type Cache = ();
 
     fn opens_chunk(&self) -> bool {
         opens_chunk(self.mark)
@@ -64,6 +67,11 @@ impl Groups {
     #[inline]
     pub(crate) fn at(&self, slot: Slot) -> Option<&Arc<Group>> {
         self.slot(slot)?.1.as_ref()
+    }
+
+    #[inline]
+    pub(crate) fn key_at(&self, slot: Slot) -> Option<&GroupingKey> {
+        self.at(slot).map(|group| group.key())
     }
 
     /// The sum of the stamps of the groups in these slots.

@@ -1,5 +1,6 @@
 //! The members of a metric name: the groups that have it, in chunks that are rendered and cached together.
 
+use std::cmp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -42,7 +43,7 @@ pub(crate) fn parts(members: &[FamilyMember]) -> impl Iterator<Item = &[FamilyMe
     members.chunks(members.len().div_ceil(count.max(1)).max(1))
 }
 
-/// The group of a family that is added to the index.
+/// The group of a family that is added to the index. It need not be in its slot.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Owner<'g> {
     pub(crate) key: &'g Arc<GroupingKey>,
@@ -52,15 +53,28 @@ pub(crate) struct Owner<'g> {
 }
 
 impl Owner<'_> {
-    pub(super) fn of(group: &Group) -> Owner<'_> {
+    pub(crate) fn of(group: &Group) -> Owner<'_> {
         Owner { key: &group.key, slot: group.slot, mark: group.mark }
+    }
+
+    /// Compares a member with this group. `key_of` returns the key of another member's group.
+    #[inline]
+    pub(crate) fn order<'k>(
+        self,
+        key_of: impl Fn(Slot) -> Option<&'k GroupingKey>,
+    ) -> impl Fn(&FamilyMember) -> cmp::Ordering {
+        move |member| {
+            if member.slot == self.slot {
+                return cmp::Ordering::Equal;
+            }
+            key_of(member.slot).expect("a member's group is stored").cmp(self.key)
+        }
     }
 }
 
-/// One group that has a metric name.
+/// One group that has a metric name. Members are sorted by grouping key, which only their groups have.
 #[derive(Debug)]
 pub(crate) struct FamilyMember {
-    pub(crate) key: Arc<GroupingKey>,
     pub(crate) slot: Slot,
     /// Where the family was last found among those of the group.
     pub(super) position: AtomicU16,
@@ -79,7 +93,7 @@ impl FamilyMember {
             + Self::KIND * family.kind() as u16
             + Self::OPENS_CHUNK * u16::from(opens_chunk(mark, weight.into()))
             + Self::NEEDS_ESCAPING * u16::from(family.needs_escaping(key));
-        FamilyMember { key: Arc::clone(key), slot, position: AtomicU16::new(0), bits }
+        FamilyMember { slot, position: AtomicU16::new(0), bits }
     }
 
     pub(crate) fn weight(&self) -> u16 {
@@ -95,33 +109,32 @@ impl FamilyMember {
         self.bits & Self::NEEDS_ESCAPING != 0
     }
 
-    /// The member's family, given its name and the groups of the same state.
+    /// The member's group and its family, given its name and the groups of the same state.
     #[inline]
-    pub(crate) fn family<'g>(&self, name: &str, groups: &'g Groups) -> Option<&'g GroupFamily> {
+    pub(crate) fn family<'g>(
+        &self,
+        name: &str,
+        groups: &'g Groups,
+    ) -> Option<(&'g Group, &'g GroupFamily)> {
         let group = groups.at(self.slot)?;
         let guess = self.position.load(Ordering::Relaxed) as usize;
         let position = group.position(name.as_bytes(), guess)?;
         if position != guess {
             self.position.store(u16::try_from(position).unwrap_or(0), Ordering::Relaxed);
         }
-        group.families.get(position)
+        Some((group, group.families.get(position)?))
     }
 }
 
 impl Clone for FamilyMember {
     fn clone(&self) -> Self {
         let position = AtomicU16::new(self.position.load(Ordering::Relaxed));
-        FamilyMember { key: Arc::clone(&self.key), position, ..*self }
+        FamilyMember { position, ..*self }
     }
 }
 
 impl Entry for FamilyMember {
-    type Key = GroupingKey;
     type Cache = RenderCache;
-
-    fn key(&self) -> &GroupingKey {
-        &self.key
-    }
 
     fn opens_chunk(&self) -> bool {
         self.bits & Self::OPENS_CHUNK != 0
@@ -160,21 +173,44 @@ impl Members {
     }
 
     /// Returns the member that it replaces.
-    pub(super) fn insert(&mut self, member: FamilyMember, hint: &mut Hint) -> Option<FamilyMember> {
+    pub(super) fn insert(
+        &mut self,
+        member: FamilyMember,
+        hint: &mut Hint,
+        order: impl Fn(&FamilyMember) -> cmp::Ordering,
+    ) -> Option<FamilyMember> {
         match self {
-            Members::List(list) => list.insert_near(member, hint),
-            Members::One(one) if one.key == member.key && !member.fills_chunk() => {
+            Members::One(one) if one.slot == member.slot && !member.fills_chunk() => {
                 Some(std::mem::replace(one, member))
             }
-            Members::One(one) => {
-                *self = Members::List(Chunked::from_sorted([one.clone()]));
-                self.insert(member, hint)
-            }
+            _ => self.list_mut().insert_near(member, hint, order),
         }
     }
 
-    /// Removes one of several members.
-    pub(super) fn remove(&mut self, key: &GroupingKey) -> Option<FamilyMember> {
-        if let Members::List(list) = self { list.remove(key) } else { None }
+    /// Adds sorted members that are new, and whose groups are in `groups`.
+    pub(super) fn extend(&mut self, members: Vec<FamilyMember>, groups: &Groups) {
+        let list = self.list_mut();
+        let order = |member: &FamilyMember| {
+            let group = groups.at(member.slot).expect("a member's group is stored");
+            Owner::of(group).order(|slot| groups.key_at(slot))
+        };
+        if members.first().zip(list.last()).is_none_or(|(first, last)| order(first)(last).is_lt()) {
+            return list.append(members);
+        }
+        for member in members {
+            let order = order(&member);
+            list.insert_near(member, &mut Hint::default(), order);
+        }
+    }
+
+    /// The members as a list, which they stay.
+    pub(super) fn list_mut(&mut self) -> &mut Chunked<FamilyMember> {
+        match self {
+            Members::List(list) => list,
+            Members::One(one) => {
+                *self = Members::List(Chunked::from_sorted([one.clone()]));
+                self.list_mut()
+            }
+        }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use hashbrown::HashTable;
 
-use crate::group::chunked::{Chunked, Entry};
+use crate::group::chunked::{Chunked, Entry, Keyed};
 use crate::group::model::footprint::{Footprint, allocation};
 use crate::group::model::{
     BatchFormat, Digest, Hashes, Outcome, Remark, RemarkKind, RequestId, shorten,
@@ -123,13 +123,16 @@ impl RecentEntry {
     }
 }
 
-impl Entry for Arc<RecentEntry> {
+impl Keyed for Arc<RecentEntry> {
     type Key = u64;
-    type Cache = ();
 
     fn key(&self) -> &u64 {
         &self.index
     }
+}
+
+impl Entry for Arc<RecentEntry> {
+    type Cache = ();
 
     fn opens_chunk(&self) -> bool {
         self.index.is_multiple_of(CHUNK_INDEXES)

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use super::groups::Listed;
-use super::{Families, View, weight};
+use super::{Families, Owner, View, weight};
 use crate::group::chunked::Version;
 use crate::group::model::{Group, GroupFamily, GroupingKey, Shape, Slot};
 
@@ -75,7 +75,7 @@ impl Subset {
         for (&slot, indexed) in &mut self.selected {
             if indexed.stamp != view.groups.stamp(std::iter::once(slot))
                 && let Some(group) = view.groups.at(slot)
-                && !indexed.update(group, &view.families, &mut self.families, &mut may_grow)
+                && !indexed.update(group, view, &mut self.families, &mut may_grow)
             {
                 *self = Subset::default();
                 return Ok(None);
@@ -106,15 +106,22 @@ impl Subset {
     }
 
     fn remove_deleted(&mut self, view: &View) {
-        self.selected.retain(|&slot, indexed| {
-            let exists = view.groups.at(slot).is_some_and(|it| Arc::ptr_eq(&it.key, &indexed.key));
-            if !exists {
-                // A concurrent scrape may come next with an earlier view, which has the group.
-                set_seen(&mut self.seen, slot, Weak::new());
-                indexed.families.iter().for_each(|it| self.families.remove(&it.name, &indexed.key));
+        let is_deleted = |(slot, indexed): &(&Slot, &IndexedGroup)| {
+            view.groups.at(**slot).is_none_or(|it| !Arc::ptr_eq(&it.key, &indexed.key))
+        };
+        let deleted: Vec<_> = self.selected.iter().filter(is_deleted).map(|it| *it.0).collect();
+        for slot in deleted {
+            let Some(IndexedGroup { key, families, .. }) = self.selected.remove(&slot) else {
+                continue;
+            };
+            // A concurrent scrape may come next with an earlier view, which has the group.
+            set_seen(&mut self.seen, slot, Weak::new());
+            let key_of = |slot| self.selected.get(&slot).map(|it| &*it.key);
+            let order = Owner { key: &key, slot, mark: 0 }.order(key_of);
+            for family in &families {
+                self.families.remove(&family.name, &order);
             }
-            exists
-        });
+        }
     }
 }
 
@@ -126,12 +133,12 @@ fn set_seen(seen: &mut Vec<Weak<GroupingKey>>, slot: Slot, key: Weak<GroupingKey
 }
 
 impl IndexedGroup {
-    /// Changes `index` for the families that `group` has gained, lost or reshaped. `all` is the index of
-    /// the group's state. Returns false if the index may not grow.
+    /// Changes `index` for the families that `group` has gained, lost or reshaped. `view` has all
+    /// groups of the index. Returns false if the index may not grow.
     fn update(
         &mut self,
         group: &Group,
-        all: &Families,
+        view: &View,
         index: &mut Families,
         may_grow: impl FnOnce(usize) -> bool,
     ) -> bool {
@@ -143,18 +150,19 @@ impl IndexedGroup {
         if !may_grow(group.families.len() * (MEMBER_BYTES + NAME_BYTES)) {
             return false;
         }
+        let order = Owner::of(group).order(|slot| view.groups.key_at(slot));
         let current = group.families.iter().map(IndexedFamily::new).collect();
         let mut before = std::mem::replace(&mut self.families, current).into_iter().peekable();
         for family in group.families.iter() {
             while let Some(lost) = before.next_if(|old| &*old.name < family.name()) {
-                index.remove(&lost.name, &self.key);
+                index.remove(&lost.name, &order);
             }
             let old = before.next_if(|old| &*old.name == family.name());
             if !old.is_some_and(|old| old.is(family)) {
-                index.put_from(all, family, group);
+                index.put_from((&view.families, &view.groups), family, group);
             }
         }
-        before.for_each(|lost| index.remove(&lost.name, &self.key));
+        before.for_each(|lost| index.remove(&lost.name, &order));
         true
     }
 }

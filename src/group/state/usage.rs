@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::group::chunked::{Chunked, Entry};
+use crate::group::chunked::{Chunked, Entry, Keyed};
 use crate::group::model::{Group, GroupingKey};
 
 /// Average number of jobs per chunk.
@@ -60,13 +60,16 @@ impl JobUsage {
     }
 }
 
-impl Entry for JobUsage {
+impl Keyed for JobUsage {
     type Key = str;
-    type Cache = ();
 
     fn key(&self) -> &str {
         self.job()
     }
+}
+
+impl Entry for JobUsage {
+    type Cache = ();
 
     fn opens_chunk(&self) -> bool {
         self.mark.is_multiple_of(CHUNK_JOBS)

@@ -83,7 +83,8 @@ fn the_dirty_items_follow_changes_of_groups_formats_and_hash_keys() {
 fn the_removal_and_return_of_any_group_rewrites_at_most_two_bundles() {
     let mut fixture = Fixture::with((0..120).map(|n| put(&path(n), "a 1\n")));
     let mut database = Database::new();
-    assert!((2..12).contains(&save(&mut fixture.store, &mut database).matches('s').count()));
+    save(&mut fixture.store, &mut database);
+    assert!((2..12).contains(&database.keys().filter(|key| key[0] == b's').count()));
     for change in (0..120).flat_map(|n| [delete(&path(n)), put(&path(n), "b 1\n")]) {
         fixture.apply(change);
         let kinds = save(&mut fixture.store, &mut database);

@@ -203,7 +203,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
         for family in group.families.iter() {
             let entry = store.families.get(family.name()).unwrap();
             let member = entry.members.iter().find(|it| it.slot == group.slot).unwrap();
-            assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap(), family));
+            assert!(std::ptr::eq(member.family(&entry.name, &store.groups).unwrap().1, family));
             assert_eq!(member.weight(), weight(family.content.values()));
             assert_eq!(
                 (member.needs_escaping(), member.kind()),
