@@ -8,7 +8,7 @@
 //!
 //! * Applying never fails and is deterministic. Replicas that applied the same entries have the same
 //!   digest and the same scrape bytes, also when compressed or after a restore from a snapshot.
-//! * The cost of a push depends on what it carries and replaces, not on the size of the state.
+//! * The work of a push depends on what it carries and replaces; only its searches grow with the state.
 //! * No sequence of changes leads to a state that cannot be scraped.
 //! * A request takes effect at most once within the deduplication window.
 //! * Readers never block applying: a [`View`] is immutable and shares all unchanged data.
