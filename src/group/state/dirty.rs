@@ -49,7 +49,8 @@ impl Changed {
         Changed {
             key: Arc::clone(&group.key),
             parts: u32::try_from(parts_max(group)).unwrap_or(u32::MAX),
-            was_small,
+            // A new group has no families yet. It can split a bundle even if its key makes it large.
+            was_small: was_small || group.families.is_empty(),
             was_large: !was_small,
             opens_bundle: opens_chunk(group.mark),
         }

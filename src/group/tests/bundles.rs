@@ -93,6 +93,19 @@ fn the_removal_and_return_of_any_group_rewrites_at_most_two_bundles() {
 }
 
 #[test]
+fn a_new_group_with_a_large_key_can_split_a_bundle() {
+    let mut fixture = Fixture::with((0..120).map(|n| put(&path(n), "a 1\n")));
+    let mut database = Database::new();
+    save(&mut fixture.store, &mut database);
+    let bundles = fixture.store.groups.bundle_keys().count();
+    for n in 0..120 {
+        fixture.apply(put(&(path(n) + &"x".repeat(2100)), "a 1\n"));
+    }
+    assert!(fixture.store.groups.bundle_keys().count() > bundles);
+    save(&mut fixture.store, &mut database);
+}
+
+#[test]
 fn small_groups_with_items_of_their_own_move_into_bundles() {
     let store = Fixture::with((0..50).map(|n| put(&path(n), "a 1\n"))).store;
     let mut database = Database::new();
