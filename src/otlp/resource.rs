@@ -168,7 +168,7 @@ impl<'a> Translator<'a> {
         let mut rows = Vec::with_capacity(points);
         let bytes = &mut self.families.bytes;
         let bound = bound_label(kind);
-        let implied_bytes = self.key.implied_labels().len();
+        let (implied_bytes, key_bytes) = (self.key.implied_labels().len(), self.key.text_bytes());
         let is_added = matches!(rule, Rule::Sum | Rule::Cumulative);
         let is_total = rule != Rule::Sum && kind != MetricType::Gauge;
         for point in recorded_points(metric) {
@@ -182,8 +182,7 @@ impl<'a> Translator<'a> {
             let labeled = |lines| Ok((lines, self.labeler.put(header.attributes, bound, bytes)?));
             match lines.and_then(labeled) {
                 Ok((lines, label_bytes)) => {
-                    budget
-                        .count_exposed(name.len() + label_bytes + self.key.text_bytes(), lines)?;
+                    budget.count_exposed(name.len() + label_bytes + key_bytes, lines)?;
                     budget.reserve(COPIES * (bytes.len() - start) + 2 * implied_bytes)?;
                     let stream = if is_total {
                         origin.stable.stream(header.start, header.attributes)

@@ -40,6 +40,7 @@ impl<'a> ParsedPush<'a> {
             shapes_bytes: 0,
             values_bytes: 0,
         };
+        let key_bytes = push.key.text_bytes();
         for Family { name, help, series, .. } in &push.body.families {
             push.series += series.len();
             push.shapes_bytes += name.len() + help.map_or(0, str::len) + 3 * PREFIX_BYTES;
@@ -55,7 +56,7 @@ impl<'a> ParsedPush<'a> {
                         (lines(it), PREFIX_BYTES + prost::Message::encoded_len(it))
                     });
                 push.values_bytes += value_bytes;
-                let exposed = (texts + push.key.text_bytes()).saturating_mul(lines);
+                let exposed = (texts + key_bytes).saturating_mul(lines);
                 push.label_bytes = push.label_bytes.saturating_add(exposed);
             }
         }
