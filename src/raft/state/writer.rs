@@ -37,6 +37,9 @@ const SLACK_BYTES: u64 = 32 << 20;
 /// With more items than this to remove at once, the database is rewritten instead: that takes no memory for
 /// their keys.
 const REMOVED_ITEMS_MAX: u64 = 100_000;
+/// After a write, sled's cache may keep one of this many parts of the state's memory, or this many bytes.
+const CACHE_PARTS: u64 = 32;
+const CACHE_BYTES_MIN: u64 = 8 << 20;
 /// The capacity of the command queue. Commands are rare.
 const COMMANDS_MAX: usize = 16;
 
@@ -259,7 +262,10 @@ impl Thread {
             }
             let Some(db) = &mut self.db else { return };
             self.written_index = last_applied.index();
-            write_changes(db, dirty.encode(), &last_applied, || false)
+            let written = write_changes(db, dirty.encode(), &last_applied, || false);
+            drop(dirty);
+            let cache = CACHE_BYTES_MIN.max(self.machine.footprint().groups / CACHE_PARTS);
+            written.and_then(|()| db.drop_cache_above(cache).map_err(WriteError::Failed))
         };
         if let Err(err) = written {
             self.handle_write_error(err);

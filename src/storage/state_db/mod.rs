@@ -229,6 +229,15 @@ impl StateDb {
         if self.cached < memory::limit().share(CACHE_PARTS, u64::MAX) {
             return Ok(());
         }
+        self.reopen()
+    }
+
+    /// Like [`StateDb::drop_cache`], if the cache may have more than this many bytes.
+    pub(crate) fn drop_cache_above(&mut self, bytes: u64) -> Result<(), Error> {
+        if self.cached > bytes && self.bytes_on_disk() > bytes { self.reopen() } else { Ok(()) }
+    }
+
+    fn reopen(&mut self) -> Result<(), Error> {
         self.cached = 0;
         // sled reads all that was written since it was last opened.
         let steps = u32::try_from(self.bytes_on_disk() / OPEN_BYTES_PER_TIMEOUT).unwrap_or(0);

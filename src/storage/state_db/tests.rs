@@ -62,6 +62,19 @@ fn only_a_cache_worth_dropping_reopens_the_database() {
 }
 
 #[test]
+fn a_cache_is_dropped_only_above_the_given_size() {
+    let dir = temp_dir();
+    let (mut db, mut model) = loaded(dir.path());
+    change(&mut db, &mut model, &mut Rng(1), 40, 2000);
+    for (bytes, is_dropped) in [(64 << 20, false), (100, true)] {
+        db.drop_cache_above(bytes).unwrap();
+        assert_eq!(db.cached == 0, is_dropped);
+    }
+    drop(db);
+    assert_eq!(loaded(dir.path()).1, model);
+}
+
+#[test]
 fn round_trip() {
     let dir = temp_dir();
     let mut model = Model::new();
