@@ -1,8 +1,54 @@
 //! Decides what a replica does after each round of probes, as a pure function of state, peers and time.
 //!
-//! The first rule that applies wins. ARCHITECTURE.md has the same list, under "Start-up and fencing".
-//! Peers with another `--cluster.label` never reach the rules. Only `cloned_cluster` sees the
-//! members of a clone: a cluster that runs on copies of this one's disks.
+//! The rules keep two clusters, or two copies of one disk, from both accepting pushes. A *fenced* replica
+//! keeps its data and does not run Raft. The first rule that applies wins, and peers with another
+//! `--cluster.label` never reach the rules.
+//!
+//! * A cluster has *served* once a client has changed it.
+//! * It is *provisional* until then if it was restored, recovered or formed alone. So is an only voter
+//!   that starts with a new `--cluster.join`.
+//! * A *successor* is a cluster that an operator has recovered or restored to replace this one.
+//! * A *clone* runs on copies of this cluster's disks. It has the same cluster id, but its committed
+//!   memberships conflict with this cluster's, or have moved most voters, and this replica, to other
+//!   addresses. Only `cloned_cluster` sees the members of a clone.
+//!
+//! # A disk that has a cluster
+//!
+//! 1. `replaced`: The replica rejoins a successor with an empty disk if its own cannot be needed to undo
+//!    the recovery. Any two of these show that: the recovered log is as new as its own, its disk is
+//!    outdated, and `ctl recover` has compared the disks. An alert fires if the successor may lack its
+//!    entries. Otherwise, the replica is fenced once a successor has served and lists it, or has listed it.
+//! 2. `duplicate`: It is fenced while another process on a copy of its disk takes precedence. A copy at
+//!    another address stays fenced across restarts.
+//! 3. `cloned_cluster`: A clone is fenced, across restarts, if its source has a leader and a quorum confirms
+//!    that the clone has not served.
+//! 4. `cloned_cluster` and `served_copy`: A starting replica whose cluster has no leader is fenced if it
+//!    reaches a clone or a restored copy that has served and lists it.
+//! 5. `recently_fenced`: A fence by a duplicate or by a copy that has served lasts for 10 s after that
+//!    process was last seen, because it may only be paused.
+//! 6. `yielded`: A provisional cluster that has met a live one stays fenced while that one may exist.
+//! 7. `contender`: A provisional cluster waits for another that takes precedence, and yields once that has
+//!    a leader.
+//! 8. `silent_peers`: A starting replica waits while a peer that could fence it is loading, silent or
+//!    undecided.
+//! 9. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
+//!    others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
+//!    majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
+//!    election to the newest log.
+//! 10. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
+//!     or that the other members contradict or outvote it.
+//!
+//! # An empty disk
+//!
+//! 1. `known_node_id`: The replica generates a new node id if peers know its current one.
+//! 2. `join`: It joins a cluster that has its node id, or the one that it was configured for once that has
+//!    a leader.
+//! 3. `yielded` and `other_cluster`: It waits if it sees, or has seen, a cluster that it cannot join yet.
+//! 4. `wait_for_calls`: Before it forms a cluster alone, it waits 3 s in case an existing one probes it.
+//! 5. `form`: It forms a cluster once all expected replicas respond and are empty.
+//!
+//! For `ctl recover`, `check_recovery` decides whether a running survivor may replace its cluster. A disk
+//! counts as lost only if a replica of that name responds with another node id.
 
 mod bootstrap;
 mod clusters;
