@@ -189,6 +189,15 @@ impl DedupWindow {
 
     /// Records the log index at which a request was applied.
     pub(crate) fn index_request(&mut self, hashes: &Hashes, id: RequestId, index: u64) {
+        let len = self.by_id.len();
+        // Evictions leave tombstones, for which the table would double although the window does not grow.
+        if len == self.by_id.capacity() {
+            for old in
+                std::mem::replace(&mut self.by_id, HashTable::with_capacity(len + len / 8 + 1))
+            {
+                self.by_id.insert_unique(old.hash, old, |it| it.hash);
+            }
+        }
         let hash = hashes.request(&id);
         let entry = self.by_id.entry(hash, |other| other.hash == hash, |other| other.hash);
         entry.insert(Location { hash, index });
