@@ -158,6 +158,10 @@ impl StateWriter {
     }
 }
 
+fn interval_after(write_time: Duration) -> Duration {
+    (write_time * INTERVAL_PER_WRITE_TIME).clamp(INTERVAL_MIN, INTERVAL_MAX)
+}
+
 /// The state of the writing thread.
 struct Thread {
     db: Option<StateDb>,
@@ -183,7 +187,9 @@ struct Thread {
 
 impl Thread {
     fn run(mut self, commands: &Receiver<WriterCommand>) {
-        let mut interval = INTERVAL_MIN;
+        // An early write would compete with the replay of the log. It takes about 1 ns for each byte.
+        let loaded_bytes = self.db.as_ref().map_or(0, |_| self.machine.view().state_bytes());
+        let mut interval = interval_after(Duration::from_nanos(loaded_bytes));
         loop {
             let command = self.wait(commands, interval);
             if let Ok(WriterCommand::Rebuild { closed, replaced }) = &command {
@@ -197,8 +203,7 @@ impl Thread {
             }
             let start = Instant::now();
             self.write();
-            interval =
-                (start.elapsed() * INTERVAL_PER_WRITE_TIME).clamp(INTERVAL_MIN, INTERVAL_MAX);
+            interval = interval_after(start.elapsed());
             if !matches!(command, Ok(WriterCommand::Stop) | Err(RecvTimeoutError::Disconnected)) {
                 self.data_dir.refill_ballast();
                 self.compact();
