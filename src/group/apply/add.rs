@@ -32,7 +32,7 @@ impl GroupStore {
             self.forget_replacing_writers(header.format, addition);
         }
         let now = header.agreed_at.unwrap_or(header.at);
-        let group = self.groups.get(key);
+        let group = self.group(key);
         let before = group.map(|group| group.deadlines()).unwrap_or_default();
         // A command that hangs may keep adding, and its run must still become overdue.
         let awaits_run = header.format >= BatchFormat::V5
@@ -148,7 +148,7 @@ impl GroupStore {
 
     /// The accounted size of the stored families that an addition rewrites.
     pub(super) fn rewritten_bytes(&self, addition: &Addition) -> u64 {
-        let Some(group) = self.groups.get(&addition.key) else { return 0 };
+        let Some(group) = self.group(&addition.key) else { return 0 };
         let stored = group.families_named(addition.families.list().unwrap_or_default());
         stored.map(|(_, family)| family.state_bytes()).sum()
     }

@@ -117,7 +117,7 @@ impl GroupStore {
         let mut sum = 0;
         batch.terms.hash_key.is_some()
             || changes.any(|change| {
-                let group = change.key().and_then(|key| self.groups.get(key));
+                let group = change.key().and_then(|key| self.group(key));
                 // The size of the entry, which is limited above, accounts for what a push replaces in kind.
                 let replaced = (change.encoded_len() / BYTES_PER_COST) as u64;
                 let drops_writers =
