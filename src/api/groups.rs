@@ -44,6 +44,9 @@ pub(crate) struct GroupEntry {
     pub(crate) last_push: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) last_push_successful: Option<bool>,
+    /// As in the web UI: `failed` for the last run, `overdue`, and `rejected` for a push.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) problems: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) series: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]

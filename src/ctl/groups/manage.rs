@@ -28,11 +28,15 @@ pub(in crate::ctl) async fn list(args: &Groups) -> Result<Answer, Failure> {
         shown.unwrap_or(exact)
     };
     let row = |group: &GroupEntry| {
+        let has = |problem: &str| group.problems.iter().any(|it| it == problem);
+        // An older server lists no problems.
+        let is_rejected = has("rejected") || group.last_push_successful != Some(true);
         vec![
             selector(group),
             table::cell(group.series) + if group.aggregated { " aggregated" } else { "" },
             time(&group.last_push)
-                + if group.last_push_successful == Some(true) { "" } else { " failed" },
+                + if has("failed") { " failed" } else { "" }
+                + if is_rejected { " rejected" } else { "" },
             time(&group.expires_at),
             time(&group.expected_by) + if group.overdue == Some(true) { " overdue" } else { "" },
         ]

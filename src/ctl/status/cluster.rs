@@ -8,6 +8,7 @@ use crate::api::cluster::{ClusterInfo, Member, Memory, Upgrade, UpgradeState};
 use crate::ctl::args::{Online, Status};
 use crate::ctl::table::{cell, columns, or_dash, pairs, yes_no};
 use crate::ctl::{Answer, Failure, table};
+use crate::os::{escape, terminal};
 use crate::quorum::STEADY_AFTER;
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
@@ -20,6 +21,8 @@ pub(in crate::ctl) async fn status(args: &Status) -> Result<Answer, Failure> {
     let out = if args.output.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let unsteady = describe_unsteady(&cluster);
     let worst = cluster.troubles.first().map(|issue| &issue.text).or(unsteady.as_ref());
+    let is_shown = !args.output.json && terminal::is_stdout_terminal();
+    let worst = worst.map(|text| if is_shown { "see above" } else { text });
     if cluster.healthy {
         let Some(text) = worst.filter(|_| args.check) else { return Ok(Answer::ok(out)) };
         return Ok(Answer::with_notice(out, 5, &format!("the cluster needs attention: {text}")));
@@ -61,17 +64,23 @@ fn status_text(cluster: &ClusterInfo) -> String {
     rows.extend(describe_unsteady(cluster).map(|text| ("unsteady", text)));
     rows.extend(cluster.memory.map(|memory| ("memory", memory_row(memory))));
     rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
-    let mut text = pairs(&rows);
-    if !cluster.known_members().is_empty() {
-        text = format!("{text}\n{}", member_table(cluster.known_members()));
-    }
+    let mut issues = String::new();
     for issue in cluster.troubles.iter().chain(&cluster.notices) {
-        text.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
+        issues.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
         if !issue.remedy.is_empty() {
-            text.extend(["what to do: ", &issue.remedy, "\n"]);
+            issues.extend(["what to do: ", &issue.remedy, "\n"]);
         }
     }
-    text
+    let (members, mut text) = (cluster.known_members(), pairs(&rows));
+    if !members.is_empty() {
+        text.extend(["\n", &member_table(members, false)]);
+    }
+    for member in members {
+        if let Some(detail) = member.detail.as_ref().filter(|it| !issues.contains(*it)) {
+            text.extend(["\n", &escape::line(&format!("{}: {detail}", member.name)), "\n"]);
+        }
+    }
+    text + &issues
 }
 
 /// "3 of 3" reads as if all voters were up, so it is shown only then.
@@ -102,9 +111,9 @@ fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
     [format, ("upgrade", cell(upgrade.waiting_for.as_ref()))].into_iter().chain(end).collect()
 }
 
-fn member_table(members: &[Member]) -> String {
+fn member_table(members: &[Member], with_details: bool) -> String {
     let has_causes = members.iter().any(|member| member.cause.is_some());
-    let has_details = members.iter().any(|member| member.detail.is_some());
+    let has_details = with_details && members.iter().any(|member| member.detail.is_some());
     let mut header =
         vec!["NAME", "ID", "ROLE", "VOTER", "REACHABLE", "INDEX", "LAG", "VERSION", "ADDRESS"];
     header.extend(has_causes.then_some("CAUSE"));
@@ -142,5 +151,5 @@ pub(in crate::ctl) async fn members(args: &Online) -> Result<Answer, Failure> {
         let RawMembers { members, stored_members } = response.data()?;
         return Ok(Answer::ok(table::json(&[members, stored_members].concat().into())));
     }
-    Ok(Answer::ok(member_table(info.known_members())))
+    Ok(Answer::ok(member_table(info.known_members(), true)))
 }

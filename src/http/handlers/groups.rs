@@ -6,6 +6,7 @@ use axum::extract::State;
 use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
+use super::problems;
 use crate::api::groups::{GroupEntry, GroupList, Summary};
 use crate::api::json::{self, LazyList};
 use crate::group::Deletion;
@@ -218,6 +219,7 @@ fn full_entry(group: &Group, rules: &TtlRules) -> GroupEntry {
     GroupEntry {
         last_push: Some(rfc3339(group.last_push_at())),
         last_push_successful: Some(group.last_push_successful()),
+        problems: problems::of(group).map(str::to_owned).collect(),
         series: Some(group.series()),
         expires_at: deadlines.expires_at.map(rfc3339),
         expected_by: deadlines.expected.map(|expected| rfc3339(expected.by)),

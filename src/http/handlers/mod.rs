@@ -9,6 +9,7 @@ pub(super) mod lifecycle;
 pub(super) mod members;
 pub(super) mod otlp;
 mod parse_body;
+mod problems;
 pub(super) mod push;
 mod push_body;
 mod push_request;

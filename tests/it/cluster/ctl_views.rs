@@ -39,6 +39,7 @@ fn the_view_of_a_leaderless_replica_is_not_trusted_for_the_cluster() {
     }
     let (code, text) = until(&cluster, "status", &[last], "voters 3 (1 up)");
     assert!(code == 3 && text.contains("healthy no") && text.contains("CAUSE"), "{text}");
+    assert!(!text.contains("DETAIL"), "the health condition has the errors: {text}");
     assert_eq!(cluster.member(last, others[0], "cause"), "unreachable");
     let series =
         format!("quorumgate_member_fault{{cause=\"unreachable\",member=\"{}\"}} 1", others[0]);

@@ -158,3 +158,15 @@ fn a_pushed_push_overdue_fails_no_push() {
         assert_eq!(scrape.metric("builds"), Some(3.0));
     }
 }
+
+#[test]
+fn the_list_tells_a_failed_run_from_a_rejected_push() {
+    let server = Server::start(&[]);
+    for (job, body) in [("a", "batch_job_success 0\n"), ("b", "m 1 1\n"), ("c", "m 1\n")] {
+        server.send("PUT", &format!("/metrics/job/{job}"), body);
+    }
+    let list = ctl(&server, &["group", "list"]).1;
+    let marks: Vec<_> =
+        list.lines().skip(1).filter_map(|it| it.split_whitespace().nth(3)).collect();
+    assert_eq!(marks, ["failed", "rejected", "-"], "{list}");
+}

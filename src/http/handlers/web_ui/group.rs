@@ -1,11 +1,12 @@
 //! One group, as a row in a list and as its detail page.
 
+use super::commands;
 use super::context::{Content, PageContext};
 use super::display::{Labels, RelativeTime, count, job_first, link, size, visible};
 use super::family::FamilyTable;
 use super::page_budget::{PageBudget, shortened};
-use super::{commands, problems};
 use crate::group::{Deadlines, Group, GroupingKey};
+use crate::http::handlers::problems;
 use crate::http::response::error::ApiResult;
 use crate::time::clock::UnixNanos;
 

@@ -5,9 +5,9 @@ use super::display::totals;
 use super::group::GroupSummary;
 use super::listing::Listing;
 use super::page_budget::PageBudget;
-use super::problems::{is_failing, last_failure};
 use super::search::Search;
 use crate::group::Group;
+use crate::http::handlers::problems::{is_failing, last_failure};
 use crate::http::response::error::ApiResult;
 
 type Rank = fn(&Group) -> i128;

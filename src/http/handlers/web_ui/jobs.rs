@@ -6,9 +6,9 @@ use super::context::{Content, PageContext};
 use super::display::{Labels, count, label, link, size, totals};
 use super::listing::Listing;
 use super::page_budget::{PageBudget, shortened};
-use super::problems;
 use super::search::Search;
 use crate::group::JobUsage;
+use crate::http::handlers::problems;
 use crate::http::handlers::usage::{JOB_ORDERS, aggregated_groups_by_job};
 use crate::http::response::error::ApiResult;
 

@@ -33,7 +33,6 @@ mod groups;
 mod jobs;
 mod listing;
 mod page_budget;
-mod problems;
 mod search;
 
 use cluster::ClusterPanel;
