@@ -328,7 +328,7 @@ fn import_pushgateway_file(settings: &Settings, name: &str) -> Result<(), Error>
             file = %file.display(),
             groups,
             series,
-            "imported the Pushgateway's persistence file; the file can be deleted, but keep \
+            "imported the Pushgateway's persistence file; keep the file for a rollback, and keep \
              --persistence.file unless --storage.path is set: it locates the data directory"
         );
     }

@@ -59,6 +59,7 @@ fn the_persistence_file_is_imported_at_the_first_start() {
     let mut gate = Server::start_bare(dir.path(), &flags);
     assert_eq!(pushed(&gate), expected);
     assert!(gate.stderr().contains("imported the Pushgateway's persistence file"));
+    assert!(gate.stderr().contains("keep the file for a rollback"));
     assert_eq!(gate.send("DELETE", "/metrics/job/empty", "").status, 202);
     assert_eq!(gate.send("POST", "/metrics/job/all/instance/i", "c2 8\n").status, 200);
     let after = pushed(&gate);
