@@ -950,7 +950,11 @@ components:
       description: >-
         Makes the push an import, whose rejection does not mark the group as failed. The suffix `;aggregated` marks the
         group as added to. An import ignores `--add.jobs`, and gets 400 below `/add`, `/set` and `/sum`.
-      schema: {type: string, enum: [if-absent, replace, if-absent;aggregated, replace;aggregated]}
+        With `timed-merge` and `timed-replace`, the body begins with a line of Unix times in nanoseconds, separated by
+        spaces. They are the group's creation, its last successful and its last failed push (0 for never), and the push
+        of each metric in the order of their names. The group keeps these times. `timed-merge` stores only what is
+        newer than an existing group, and gets 412 if that is nothing.
+      schema: {type: string, pattern: "^(if-absent|replace|timed-merge|timed-replace)(;aggregated)?$"}
     X-Quorumgate-Run:
       name: X-Quorumgate-Run
       in: header
@@ -1007,7 +1011,7 @@ components:
     Term: {required: true, description: The Raft term., schema: {type: integer}}
     Replica: {required: true, description: The name of the responding replica., schema: {type: string}}
     Staleness: {description: "For a stale read, the most seconds that the state can be old.", schema: {type: number}}
-    Import: {description: Repeats the request header., schema: {type: string, enum: [if-absent, replace, if-absent;aggregated, replace;aggregated]}}
+    Import: {description: Repeats the request header., schema: {type: string, pattern: "^(if-absent|replace|timed-merge|timed-replace)(;aggregated)?$"}}
     Error:
       required: true
       description: A stable error code, and whether the request was applied.
@@ -1194,6 +1198,10 @@ components:
         aggregated: {const: true, description: Present if the group has been added to.}
         last_push: *time
         last_push_successful: {type: boolean}
+        problems:
+          type: array
+          description: The last run has `failed`, a push is `overdue`, or a push was `rejected`. Absent if empty.
+          items: {type: string}
         series: *count
         expires_at: *time
         scheduled: {type: boolean, description: Whether `keep_scheduled` would keep the group.}

@@ -10,8 +10,8 @@ use prost::Message as _;
 
 use crate::group::change::{self as inner, Change as Inner, Push, PushKind, codec};
 use crate::group::{
-    Addition, BatchFormat, BatchHeader, DecodeError, Deletion, GroupingKey, HashKey, JobLimits,
-    PackedFamilies, PushMode, PushedFamily, RequestId, Schedule, Selection, StateLimits,
+    Addition, BatchFormat, BatchHeader, DecodeError, Deletion, GroupingKey, HashKey, ImportTimes,
+    JobLimits, PackedFamilies, PushMode, PushedFamily, RequestId, Schedule, Selection, StateLimits,
 };
 use crate::pb::internal::v1::{self, mutation::Change as Encoded};
 use crate::time::clock::UnixNanos;
@@ -57,6 +57,9 @@ pub enum Change {
     EvictWriters(UnixNanos, u32),
     #[doc(hidden)]
     #[non_exhaustive]
+    TimedImport(Box<Import>, Vec<i64>),
+    #[doc(hidden)]
+    #[non_exhaustive]
     SharedPush {
         key: GroupingKey,
         mode: PushMode,
@@ -91,6 +94,15 @@ pub struct Import {
     pub aggregated: bool,
 }
 
+impl Import {
+    fn into_push(self, times: &[i64]) -> Push {
+        let Import { key, families, replace, aggregated, .. } = self;
+        let times = ImportTimes::from_numbers(times).map(Box::new);
+        let kind = PushKind::Import { replace, aggregated, times };
+        Push { kind, ..Push::pack(key, PushMode::Replace, &families) }
+    }
+}
+
 impl Change {
     pub(super) fn inner(&self) -> Inner {
         let push = match self.clone() {
@@ -100,10 +112,8 @@ impl Change {
                 kind: PushKind::Run { delay: delay.map(|it| *it), age_ms },
                 ..Push::new(key, mode, families)
             },
-            Change::Import(it) => Push {
-                kind: PushKind::Import { replace: it.replace, aggregated: it.aggregated },
-                ..Push::pack(it.key, PushMode::Replace, &it.families)
-            },
+            Change::Import(it) => it.into_push(&[]),
+            Change::TimedImport(it, times) => it.into_push(&times),
             Change::FailedPush { key, reason, schedule } => {
                 return Inner::FailedPush { key, reason, schedule };
             }
@@ -147,9 +157,13 @@ impl Change {
                 let delay = delay.map(Box::new);
                 Change::SharedPush { key, mode, families, schedule, delay, age_ms }
             }
-            PushKind::Import { replace, aggregated } => {
+            PushKind::Import { replace, aggregated, times } => {
                 let (families, schedule) = (push.unpack(), push.schedule);
-                Change::Import(Import { key, families, schedule, replace, aggregated }.into())
+                let import = Import { key, families, schedule, replace, aggregated }.into();
+                match times {
+                    Some(times) => Change::TimedImport(import, times.numbers().collect()),
+                    None => Change::Import(import),
+                }
             }
         }
     }
@@ -173,7 +187,7 @@ impl Change {
             | Change::PackedPush { schedule, .. }
             | Change::SharedPush { schedule, .. }
             | Change::FailedPush { schedule, .. } => schedule.as_deref(),
-            Change::Import(import) => import.schedule.if_set(),
+            Change::Import(import) | Change::TimedImport(import, _) => import.schedule.if_set(),
             Change::Addition(addition) => addition.schedule.if_set(),
             _ => None,
         }
@@ -186,7 +200,7 @@ impl Change {
             | Change::SharedPush { key, .. }
             | Change::FailedPush { key, .. }
             | Change::Delete { key } => Some(key),
-            Change::Import(import) => Some(&import.key),
+            Change::Import(import) | Change::TimedImport(import, _) => Some(&import.key),
             Change::Addition(addition) => Some(&addition.key),
             _ => None,
         }

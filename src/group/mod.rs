@@ -56,6 +56,7 @@ pub(crate) use model::{
     FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten, without_other_job,
 };
 pub(crate) use model::{GaugeOrigin, GroupFamily, MixedTypes, matches_pieces, suffix_collision};
+pub(crate) use model::{GroupTimes, ImportTimes, Timeline, is_time_family};
 pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
 pub use render::body::Exposition;
 pub(crate) use render::body::Sink;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::group::change::Deletion;
-use crate::group::model::{Group, Outcome, RequestId};
+use crate::group::change::{BatchHeader, Deletion};
+use crate::group::model::{BatchFormat, Group, Outcome, RequestId};
 use crate::group::select::Selection;
 use crate::group::state::{GroupStore, RemovalCause, View};
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
-use crate::time::clock::UnixNanos;
 
 impl Deletion {
     /// Creates a deletion that keeps none of the selected groups. `tried_on` is the view used for
@@ -15,6 +14,7 @@ impl Deletion {
     pub fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
+            tried_bytes: Some(bytes_read(&selection, tried_on.groups())),
             selection,
             keep_scheduled: false,
             keep_jobs: BTreeSet::new(),
@@ -23,18 +23,27 @@ impl Deletion {
     }
 }
 
+fn bytes_read<'g>(selection: &Selection, groups: impl Iterator<Item = &'g Group>) -> u64 {
+    groups.map(|it| selection.bytes_read(it.key()) as u64).sum()
+}
+
 impl GroupStore {
     /// Applies a deletion, unless the groups created since its dry run exceed the matching budget.
     pub(super) fn delete_groups(
         &mut self,
         id: RequestId,
-        now: UnixNanos,
+        header: BatchHeader,
         deletion: &Deletion,
     ) -> Outcome {
         // A creation time in the future came from a wrong clock, before the dry run.
-        let is_untried = |at| deletion.tried_until < at && at <= now;
-        let untried = self.groups.iter().filter(|it| is_untried(it.created_at()));
-        let bytes: u64 = untried.map(|it| deletion.selection.bytes_read(it.key()) as u64).sum();
+        let is_untried = |at| deletion.tried_until < at && at <= header.at;
+        let all = || self.groups.iter().map(|group| &**group);
+        let mut bytes =
+            bytes_read(&deletion.selection, all().filter(|it| is_untried(it.created_at())));
+        // An import can create a group with an earlier time.
+        if let Some(tried) = deletion.tried_bytes.filter(|_| header.format >= BatchFormat::V6) {
+            bytes = bytes.max(bytes_read(&deletion.selection, all()).saturating_sub(tried));
+        }
         if bytes > deletion.untried_bytes_max {
             return Outcome::OverLimit(
                 "nothing was deleted: matching the groups that were created meanwhile could take too \

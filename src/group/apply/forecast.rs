@@ -1,7 +1,7 @@
 //! Predicts how much memory a change would take, without applying it.
 
 use super::push::aggregated;
-use super::{import, overdue, shared};
+use super::{overdue, shared};
 use crate::group::change::{Addition, BatchHeader, Change, Mutation, PushKind};
 use crate::group::check::{Delta, MergeError, Moves, Plan};
 use crate::group::model::footprint::{self, Footprint, Size};
@@ -83,7 +83,7 @@ impl GroupStore {
         if self.recent.find(&self.hashes, *id, (0, &[])).is_some() {
             return None;
         }
-        let group = self.groups.get(key).map(|group| &**group);
+        let group = self.group(key).map(|group| &**group);
         let copies = (change.copies_max(&self.footprint()) > room)
             .then(|| self.view().copies([change].into_iter()).pop());
         let rehearsed = match copies.flatten().filter(|it| *it > room) {
@@ -132,7 +132,7 @@ impl GroupStore {
         };
         Some(match change {
             Change::Push(push) if push.kind.is_import() => self
-                .plan_import(header, push, import::overdue_gauge(push).as_ref())
+                .plan_import(header, push, &self.import_deadlines(header, push))
                 .map(|it| self.measure(&it)),
             Change::Push(push) => {
                 if push.kind == PushKind::Plain

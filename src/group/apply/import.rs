@@ -1,40 +1,70 @@
 //! Applies imports of groups from another gateway.
 //!
 //! Unlike a push, an import inherits nothing from an existing group, can be limited to absent groups,
-//! and records no failure on the group when it is rejected.
+//! and records no failure on the group when it is rejected. An import that has the times of its source is
+//! merged with an existing group instead, by the rules of [`Timeline`].
 
 use crate::group::apply::{overdue, push::malformed};
 use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, StateLimits};
 use crate::group::check::Plan;
 use crate::group::model::{
-    BatchFormat, Deadlines, GROUP_EXISTS, GroupGauge, Outcome, RequestId, encode_time,
+    BatchFormat, Deadlines, FamilyRef, GROUP_EXISTS, Group, GroupGauge, ImportTimes, Outcome,
+    PUSH_OVERDUE, RequestId, Timeline, encode_time,
 };
 use crate::group::state::GroupStore;
+use crate::limits::CLOCK_BEHIND_MAX;
 
-/// `push_overdue`, if the imported group expects pushes.
-pub(super) fn overdue_gauge(import: &Push) -> Option<GroupGauge> {
-    import.schedule.expect_every.filter(|every| !every.is_zero()).map(|_| overdue::gauge(false))
-}
+const FUTURE: &str =
+    "a push time is in the future: correct the clock of the source or of the cluster";
+
+/// The deadlines of an imported group, and its `push_overdue` if it expects pushes.
+pub(super) type ImportDeadlines = (Deadlines, Option<GroupGauge>);
 
 impl GroupStore {
     pub(super) fn import(&mut self, header: BatchHeader, import: &Push) -> Outcome {
-        let gauge = overdue_gauge(import);
-        match self.plan_import(header, import, gauge.as_ref()) {
-            Ok(plan) => {
-                let aggregated = matches!(import.kind, PushKind::Import { aggregated: true, .. });
-                let now = header.agreed_at.unwrap_or(header.at);
-                let deadlines = Deadlines::default().after_success(&import.schedule, now);
-                let writers: Vec<_> =
-                    plan.group.iter().flat_map(|it| it.writers()).cloned().collect();
-                self.store_push(plan, header.at, deadlines, aggregated);
-                // The imported totals may include what any running writer has pushed.
-                if header.format >= BatchFormat::V5 && (aggregated || !writers.is_empty()) {
-                    self.forget_writers(&import.key, &writers, now);
-                }
-                Outcome::Applied
-            }
-            Err(outcome) => outcome,
+        let PushKind::Import { replace, aggregated, ref times } = import.kind else {
+            return malformed();
+        };
+        let deadlines = self.import_deadlines(header, import);
+        let plan = match self.plan_import(header, import, &deadlines) {
+            Ok(plan) => plan,
+            Err(outcome) => return outcome,
+        };
+        let replaced = plan.group.iter().filter(|_| self.protected_from(import).is_none());
+        let writers: Vec<_> = replaced.flat_map(|it| it.writers()).cloned().collect();
+        match times {
+            None => self.store_push(plan, header.at, deadlines.0, aggregated),
+            Some(source) => self.write(plan, header.at, |group| {
+                let times = if replace { source.group } else { group.times.merged(source.group) };
+                group.failure.take_if(|_| times.failed != group.times.failed);
+                (group.times, group.deadlines) = (times, deadlines.0.into_stored());
+                group.is_aggregated = aggregated;
+            }),
         }
+        // The imported totals may include what any running writer has pushed.
+        if header.format >= BatchFormat::V5 && (aggregated || !writers.is_empty()) {
+            self.forget_writers(&import.key, &writers, header.agreed_at.unwrap_or(header.at));
+        }
+        Outcome::Applied
+    }
+
+    /// The group that an import must not overwrite. One that has had only failed pushes has no data to lose.
+    fn protected_from(&self, import: &Push) -> Option<&Group> {
+        let group = self.groups.get(&import.key).filter(|it| it.push_time().is_some())?;
+        matches!(import.kind, PushKind::Import { replace: false, .. }).then_some(&**group)
+    }
+
+    /// The next push is due by the source's times. A TTL starts now, so that no group expires unseen.
+    pub(super) fn import_deadlines(&self, header: BatchHeader, import: &Push) -> ImportDeadlines {
+        let (now, schedule) = (header.agreed_at.unwrap_or(header.at), &import.schedule);
+        let pushed = import.kind.import_times().map_or(Some(now), |it| it.group.succeeded);
+        let group = self.protected_from(import);
+        let mut deadlines = group.map(Group::deadlines).unwrap_or_default();
+        if group.is_none_or(|it| it.push_time() < pushed) {
+            let pushed = pushed.unwrap_or(now);
+            deadlines = deadlines.after_success(schedule, pushed).renewed(schedule, now);
+        }
+        (deadlines, deadlines.expected.map(|it| overdue::gauge(it.overdue)))
     }
 
     /// Translates an import to mutations of a log format before 4; `Err` is its outcome if it needs no
@@ -48,8 +78,8 @@ impl GroupStore {
         if let Some(earlier) = self.recent.find(&self.hashes, id, (0, &[])) {
             return Err(earlier.outcome);
         }
-        let gauge = overdue_gauge(import);
-        let plan = self.plan_import(header, import, gauge.as_ref())?;
+        let deadlines = self.import_deadlines(header, import);
+        let plan = self.plan_import(header, import, &deadlines)?;
         // A push would inherit the expiry settings of the group, or be rejected if that was added to.
         let delete =
             plan.group.filter(|it| it.is_scheduled() || it.is_aggregated()).map(|_| Mutation {
@@ -66,29 +96,66 @@ impl GroupStore {
     pub(super) fn plan_import<'a>(
         &self,
         header: BatchHeader,
-        import @ Push { key, families, kind, .. }: &'a Push,
-        not_overdue: Option<&'a GroupGauge>,
+        import: &'a Push,
+        (deadlines, gauge): &'a ImportDeadlines,
     ) -> Result<Plan<'a>, Outcome> {
-        let PushKind::Import { replace, aggregated } = kind else { return Err(malformed()) };
-        let group = self.groups.get(key);
-        // A group that has had only failed pushes has no data to lose.
-        if !replace && group.is_some_and(|group| group.push_time().is_some()) {
+        let PushKind::Import { aggregated, times, .. } = &import.kind else {
+            return Err(malformed());
+        };
+        // Totals cannot be merged: nothing shows which additions both gateways have counted.
+        let can_merge = |it: &Group| times.is_some() && !aggregated && !it.is_aggregated();
+        if !self.protected_from(import).is_none_or(can_merge) {
             return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
         }
-        let families = families.list().ok_or_else(malformed)?;
-        let families = overdue::add_to_push(families, not_overdue);
-        let mut plan = self.plan(import, families, header.at).ok_or_else(malformed)?;
+        let families = import.families.list().ok_or_else(malformed)?;
+        let mut plan = if let Some(times) = times {
+            self.plan_merge(header, import, (families, times), gauge.as_ref())?
+        } else {
+            let families = overdue::add_to_push(families, gauge.as_ref());
+            self.plan(import, families, header.at).ok_or_else(malformed)?
+        };
         if *aggregated && header.format >= BatchFormat::V5 {
             mark_as_added(&mut plan, header).ok_or_else(malformed)?;
         }
-        if not_overdue.is_none() {
-            self.drop_conflicting_overdue(header.format, &mut plan);
+        self.check_plan(header, &mut plan, *deadlines).map(|()| plan)
+    }
+
+    /// Plans an import that has times. It is rejected as existing if it would change nothing.
+    fn plan_merge<'a>(
+        &self,
+        header: BatchHeader,
+        import: &'a Push,
+        (mut families, times): (Vec<FamilyRef<'a>>, &ImportTimes),
+        gauge: Option<&'a GroupGauge>,
+    ) -> Result<Plan<'a>, Outcome> {
+        let pushed = times.group.succeeded;
+        if families.len() != times.families.len() || pushed.is_none() && !families.is_empty() {
+            return Err(malformed());
         }
-        if let Some(reason) = self.checker(header.format).check(&plan, header.at) {
-            return Err(Outcome::Rejected(reason));
+        if times.numbers().any(|at| at > header.at.plus(CLOCK_BEHIND_MAX).0) {
+            return Err(Outcome::Rejected(FUTURE.to_owned()));
         }
-        self.exceeded_limit(header, &plan.growth())
-            .map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
+        let names = families.iter().map(|it| it.shape.name);
+        let source = Timeline::new(times.group, names.zip(times.families.iter().copied()));
+        let time_of = |name| source.families.get(name).copied().or(pushed).unwrap_or(header.at);
+        let group = self.protected_from(import);
+        if let Some(stored) = group.map(Timeline::of) {
+            if !stored.is_behind(&source) {
+                return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
+            }
+            families.retain(|it| match it.shape.name {
+                name if name == PUSH_OVERDUE.as_bytes() => stored.times.succeeded < pushed,
+                name => !stored.supersedes(name, time_of(name)),
+            });
+        }
+        let families = overdue::add_to_push(families, gauge).into_iter();
+        let timed = families.map(|it| (it, time_of(it.shape.name)));
+        let mut plan = self.plan_timed(import, timed).ok_or_else(malformed)?;
+        plan.removed.retain(|at| {
+            let family = group.and_then(|it| it.families.get(*at));
+            family.is_none_or(|it| source.has_removed(it.name().as_bytes(), it.last_pushed_at()))
+        });
+        Ok(plan)
     }
 }
 

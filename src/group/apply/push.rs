@@ -57,7 +57,7 @@ impl GroupStore {
                 Outcome::Applied
             }
             Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
-            Change::DeleteGroups(deletion) => self.delete_groups(*id, header.at, deletion),
+            Change::DeleteGroups(deletion) => self.delete_groups(*id, header, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) | Change::JobLimits(_) => Outcome::Applied,
             Change::EvictWriters { until, most } => self.evict_writers(*until, *most),
             Change::Expire { until, most } => self.expire(*id, header.at, *until, *most),
@@ -164,11 +164,19 @@ impl GroupStore {
     /// Plans a push at the time `at`; `None` if it is malformed.
     pub(super) fn plan<'a>(
         &self,
-        Push { key, mode, mixed_types, .. }: &'a Push,
+        push: &'a Push,
         families: Vec<FamilyRef<'a>>,
         at: UnixNanos,
     ) -> Option<Plan<'a>> {
-        let families = families.into_iter().map(|family| (family, at));
+        self.plan_timed(push, families.into_iter().map(|family| (family, at)))
+    }
+
+    /// Like [`GroupStore::plan`], with a time for each family.
+    pub(super) fn plan_timed<'a>(
+        &self,
+        Push { key, mode, mixed_types, .. }: &'a Push,
+        families: impl ExactSizeIterator<Item = (FamilyRef<'a>, UnixNanos)>,
+    ) -> Option<Plan<'a>> {
         let plan = Plan::new(self, key, *mode, families).filter(|_| key.is_exposable())?;
         Some(Plan { mixed_types, ..plan })
     }

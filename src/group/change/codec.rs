@@ -11,8 +11,8 @@ use super::{
     PushKind, PushMode, PushedFamily, Sources, StateLimits,
 };
 use crate::group::model::{
-    BatchFormat, GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, decode_hash_key,
-    decode_kind, decode_request_id, kind_number, millis,
+    BatchFormat, GroupingKey, ImportTimes, MixedTypes, PackedFamilies, Rule, Schedule,
+    decode_hash_key, decode_kind, decode_request_id, kind_number, millis,
 };
 use crate::group::select::Selection;
 use crate::pb::internal::v1;
@@ -201,7 +201,7 @@ fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
             sent_at_nanos: delay.as_ref().map(|it| it.end.0),
             ..packed()
         }),
-        PushKind::Import { replace, aggregated } => Encoded::ImportGroup(v1::Import {
+        PushKind::Import { replace, aggregated, ref times } => Encoded::ImportGroup(v1::Import {
             key: Some(encode_key(key)),
             families: unpacked(),
             ttl_ms: schedule.ttl.map(millis),
@@ -209,6 +209,7 @@ fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
             expect_every_ms: schedule.expect_every.map(millis),
             replace,
             aggregated,
+            times: times.iter().flat_map(|it| it.numbers()).collect(),
         }),
     }
 }
@@ -361,7 +362,11 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         ),
         Encoded::ImportGroup(it) => Change::from(Push {
             schedule: decode_schedule(it.ttl_ms, it.ttl_by_rule_ms, it.expect_every_ms),
-            kind: PushKind::Import { replace: it.replace, aggregated: it.aggregated },
+            kind: PushKind::Import {
+                replace: it.replace,
+                aggregated: it.aggregated,
+                times: ImportTimes::from_numbers(&it.times).map(Box::new),
+            },
             ..Push::pack(decode_key(it.key)?, PushMode::Replace, &decode_families(it.families)?)
         }),
         Encoded::DeleteGroups(deletion) => Change::DeleteGroups(Box::new(

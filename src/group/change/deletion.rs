@@ -23,6 +23,8 @@ pub struct Deletion {
     pub(crate) tried_until: UnixNanos,
     /// The most label value bytes that regular expressions may read in groups created later.
     pub(crate) untried_bytes_max: u64,
+    /// The bytes that they could read in the dry run.
+    pub(crate) tried_bytes: Option<u64>,
 }
 
 impl Deletion {
@@ -43,6 +45,7 @@ impl Deletion {
             keep_jobs: self.keep_jobs.iter().cloned().collect(),
             tried_until_nanos: self.tried_until.0,
             untried_bytes_max: self.untried_bytes_max,
+            tried_bytes: self.tried_bytes,
         }
     }
 
@@ -53,6 +56,7 @@ impl Deletion {
             keep_jobs: pb.keep_jobs.into_iter().collect(),
             tried_until: UnixNanos(pb.tried_until_nanos),
             untried_bytes_max: pb.untried_bytes_max,
+            tried_bytes: pb.tried_bytes,
         })
     }
 }

@@ -21,6 +21,7 @@ impl Change {
     pub(crate) fn format(&self) -> BatchFormat {
         match self {
             Change::Push(push) if matches!(push.kind, PushKind::Run { .. }) => V5,
+            Change::Push(push) if push.kind.import_times().is_some() => V6,
             Change::Push(push) if push.kind.is_import() => V4,
             Change::Addition(addition) => addition.format(),
             Change::DeleteGroups(_) | Change::JobLimits(_) | Change::AnnounceHashKey(_) => V4,
@@ -42,7 +43,7 @@ impl Change {
             _ if self.format() <= format => {}
             Change::Push(push) => match push.kind {
                 PushKind::Run { delay: None, .. } => push.kind = PushKind::Plain,
-                PushKind::Import { aggregated: false, .. } if is_leader => {
+                PushKind::Import { aggregated: false, times: None, .. } if is_leader => {
                     return format >= V3 || self.schedule().is_none();
                 }
                 _ => {}

@@ -152,7 +152,10 @@ impl Change {
             |key: &GroupingKey| FIELD + key.text_bytes() + key.labels().len().saturating_mul(FIELD);
         match self {
             // Unpacked: that is what an older format logs, and what applying hashes.
-            Change::Push(it) => key_len(&it.key) + it.families.unpacked_len(&it.key),
+            Change::Push(it) => {
+                let times = it.kind.import_times().map_or(0, |it| FIELD + 8 * it.numbers().count());
+                key_len(&it.key) + it.families.unpacked_len(&it.key) + times
+            }
             Change::Addition(it) => {
                 key_len(&it.key)
                     + 2 * FIELD

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::group::model::{GroupingKey, MixedTypes, PackedFamilies, Packer, Schedule};
+use crate::group::model::{GroupingKey, ImportTimes, MixedTypes, PackedFamilies, Packer, Schedule};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -45,12 +45,18 @@ pub(crate) enum PushKind {
         replace: bool,
         /// Whether the group has been added to at its source.
         aggregated: bool,
+        /// With these, the group keeps its times, and is merged with one that exists.
+        times: Option<Box<ImportTimes>>,
     },
 }
 
 impl PushKind {
     pub(crate) fn is_import(&self) -> bool {
         matches!(self, PushKind::Import { .. })
+    }
+
+    pub(crate) fn import_times(&self) -> Option<&ImportTimes> {
+        if let PushKind::Import { times, .. } = self { times.as_deref() } else { None }
     }
 
     /// Whether a rejection marks the group as failed.

@@ -23,6 +23,7 @@ pub enum BatchFormat {
     V5 = 5,
     /// Groups may disagree on a metric's type. Baselines have created times, writers keep their identity
     /// when a collector changes their attributes, and the job with the most baselines loses them first.
+    /// Imports can keep their push times.
     V6 = 6,
 }
 

@@ -133,6 +133,11 @@ impl GroupFamily {
         Some(SeriesRun::new(rest, times.get(skipped * INDEX_STRIDE..)?, self.pushed_at()))
     }
 
+    /// When the family or any of its series was last pushed.
+    pub(crate) fn last_pushed_at(&self) -> UnixNanos {
+        self.series_times().iter().copied().map(decode_time).fold(self.pushed_at(), Ord::max)
+    }
+
     /// Whether the family and all its series were last pushed before this time.
     pub(crate) fn is_older_than(&self, at: UnixNanos) -> bool {
         self.pushed_at() < at && self.series_times().iter().all(|time| decode_time(*time) < at)

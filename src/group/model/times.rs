@@ -24,7 +24,7 @@ pub(crate) fn clamp_future(recorded: UnixNanos, now: UnixNanos) -> UnixNanos {
 }
 
 /// When a group was created, and when its last push succeeded and failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct GroupTimes {
     pub(crate) created: UnixNanos,
     pub(crate) succeeded: Option<UnixNanos>,
@@ -39,6 +39,15 @@ impl GroupTimes {
             created: clamp(self.created),
             succeeded: self.succeeded.map(clamp),
             failed: self.failed.map(clamp),
+        }
+    }
+
+    /// The times of a group that has had the pushes of both.
+    pub(crate) fn merged(self, other: GroupTimes) -> GroupTimes {
+        GroupTimes {
+            created: self.created.min(other.created),
+            succeeded: self.succeeded.max(other.succeeded),
+            failed: self.failed.max(other.failed),
         }
     }
 

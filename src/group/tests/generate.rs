@@ -172,7 +172,7 @@ pub(crate) fn import() -> impl Strategy<Value = Push> {
         |(key, families, schedule, replace)| {
             let change = prepare_push(key.clone(), PushMode::Replace, families, &RULES);
             let families = change.families().cloned().unwrap_or_default();
-            let kind = PushKind::Import { replace, aggregated: false };
+            let kind = PushKind::Import { replace, aggregated: false, times: None };
             Push { schedule, kind, ..Push::new(key, PushMode::Replace, families) }
         },
     )

@@ -10,6 +10,7 @@ mod exposition;
 mod footprint;
 mod formats;
 mod generate;
+mod imports;
 mod job_limits;
 mod large_families;
 mod mixed_types;
@@ -82,7 +83,8 @@ impl Change {
     }
 
     fn into_import(self, replace: bool, aggregated: bool) -> Change {
-        Push { kind: PushKind::Import { replace, aggregated }, ..self.into_push() }.into()
+        Push { kind: PushKind::Import { replace, aggregated, times: None }, ..self.into_push() }
+            .into()
     }
 
     fn into_run(self) -> Change {

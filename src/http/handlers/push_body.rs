@@ -17,7 +17,7 @@ use crate::group::{
     is_run_result, is_valid_key, shorten,
 };
 use crate::http::options::Options;
-use crate::http::request::{protocol, warnings};
+use crate::http::request::{import, protocol, warnings};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::spans;
 use crate::limits::{BODY_BYTES_SMALL, BODY_BYTES_SMALL_VALID, ENTRY_BYTES_MAX, Limits};
@@ -111,8 +111,9 @@ impl BodyParser for PendingPush {
 
     fn parse(self, bytes: Bytes, reserve: ReserveMemory<'_>) -> ApiResult<(Change, Notes)> {
         let copies = Copies::default();
+        let (times_line, metrics) = import::split_body(&self.kind, &bytes);
         let mut body =
-            parse_push(self.format, &bytes, &self.rules, self.options, reserve, &copies)?;
+            parse_push(self.format, metrics, &self.rules, self.options, reserve, &copies)?;
         if matches!(self.action, Action::ResultOnly)
             && !body.families.iter().all(|family| is_run_result(family.name.as_bytes()))
         {
@@ -156,6 +157,10 @@ impl BodyParser for PendingPush {
                     && alterations.has(Alteration::SplitName)
                 {
                     *reason = format!("{reason}\ncause: {}", Alteration::SplitName);
+                }
+                if let Change::Push(push) = &mut change {
+                    push.kind = self.kind.clone();
+                    import::set_times(push, times_line)?;
                 }
                 check_entry_size(&change)?;
                 if matches!(self.kind, PushKind::Run { .. }) {

@@ -90,7 +90,6 @@ impl PushRequest {
     /// Adds what the headers say to the change that the body gave.
     pub(super) fn complete(&self, mut change: Change) -> ApiResult<Change> {
         match (&mut change, &self.kind) {
-            (Change::Push(push), kind) => push.kind = kind.clone(),
             (Change::Addition(addition), PushKind::Run { age_ms, .. }) => addition.age_ms = *age_ms,
             (Change::FailedPush { reason, .. }, kind) if !kind.records_failure() => {
                 return Err(ApiError::Rejected(std::mem::take(reason)));

@@ -1,0 +1,172 @@
+//! Imports that keep their times, and are merged with existing groups.
+
+use std::time::Duration;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::group::{Deletion, Group, ImportTimes, Schedule, Selection, Selector};
+
+/// The timed import of a stored group, after a round trip through the log.
+pub(super) fn import_of(group: &Group, replace: bool) -> Change {
+    let families = group.pushed_families().map(|it| it.decode(group.key())).collect();
+    let push = prepare_push(group.key().clone(), PushMode::Replace, families, &RULES).into_push();
+    let times = Some(Box::new(ImportTimes::of(group)));
+    let kind = PushKind::Import { replace, aggregated: group.is_aggregated(), times };
+    let mutations = vec![Mutation { id: id(0), change: Push { kind, ..push }.into() }];
+    let entry = Batch::new(UnixNanos(0), StateLimits::default(), mutations).encode();
+    Batch::decode(entry).unwrap().mutations.remove(0).change
+}
+
+fn failure() -> Change {
+    Change::FailedPush { key: key("j"), reason: "bad".to_owned(), schedule: None }
+}
+
+/// The old gateway, the new one, and one that gets the pushes of both. They share a clock.
+struct Migration([Fixture; 3]);
+
+const OLD: usize = 0;
+const NEW: usize = 1;
+const BOTH: usize = 2;
+
+impl Migration {
+    fn new() -> Self {
+        Migration(std::array::from_fn(|_| Fixture::new()))
+    }
+
+    fn apply(&mut self, at: &[usize], change: &Change) -> Outcome {
+        let next = self.0[0].next + 1;
+        let mut outcomes: Vec<_> = at.iter().map(|at| self.0[*at].apply(change.clone())).collect();
+        self.0.iter_mut().for_each(|it| it.next = next);
+        outcomes.remove(0)
+    }
+
+    fn old_group(&self, replace: bool) -> Change {
+        import_of(self.0[OLD].store.view().group(&key("j")).unwrap(), replace)
+    }
+
+    fn import(&mut self) -> Outcome {
+        self.apply(&[NEW], &self.old_group(false))
+    }
+}
+
+#[test]
+fn a_migration_ends_as_if_one_gateway_had_all_pushes() {
+    for story in [
+        "old put ab, old post c, old fail",
+        "old fail, import, old put a",
+        "old put ab, import, old put a",
+        "old put ab, import, old put",
+        "old put ab, import, old post b, new post a",
+        "old put ab, import, new post a, old post b",
+        "old put ab, import, new put a",
+        "old put ab, import, old put abc, new put a",
+        "old put ab, import, new put",
+        "old put ab, new post a",
+        "old put ab, new fail",
+        "old put ab, new post a, import, new put a",
+        "old put a, new put a, old fail",
+        "new post b, old post a",
+    ] {
+        let mut migration = Migration::new();
+        for (n, step) in story.split(", ").chain(["import"]).enumerate() {
+            let words: Vec<_> = step.split(' ').chain(["", ""]).collect();
+            let body = words[2].chars().map(|name| format!("{name} {n}\n")).collect::<Vec<_>>();
+            let at = [if words[0] == "old" { OLD } else { NEW }, BOTH];
+            match words[1] {
+                "put" => migration.apply(&at, &put("j", &body.concat())),
+                "post" => migration.apply(&at, &post("j", &body.concat())),
+                "fail" => migration.apply(&at, &failure()),
+                _ => migration.import(),
+            };
+        }
+        assert_eq!(migration.0[NEW].text(), migration.0[BOTH].text(), "{story}");
+        assert!(migration.import().is_group_exists(), "{story}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn no_import_changes_what_is_newer_than_its_source(
+        steps in prop::collection::vec((0..3_usize, any::<bool>(), 0..8_u8), 1..12),
+    ) {
+        let mut migration = Migration::new();
+        migration.apply(&[OLD], &put("j", "m0 0\n"));
+        for (n, (at, replaces, names)) in steps.into_iter().enumerate() {
+            if at != BOTH {
+                let lines = (0..3).filter(|it| names >> it & 1 == 1).map(|it| format!("m{it} {n}\n"));
+                let body = lines.collect::<Vec<_>>().concat();
+                migration.apply(&[at], &if replaces { put("j", &body) } else { post("j", &body) });
+                continue;
+            }
+            let [source, before] = [OLD, NEW].map(|at| migration.0[at].store.view());
+            migration.import();
+            let after = migration.0[NEW].store.view();
+            let [source, after] = [&source, &after].map(|it| it.group(&key("j")).unwrap());
+            for old in before.groups().flat_map(Group::pushed_families) {
+                match after.family(old.name().as_bytes()) {
+                    Some(new) => prop_assert!(new.pushed_at() >= old.pushed_at()),
+                    None => prop_assert!(Some(old.pushed_at()) < source.push_time()),
+                }
+            }
+            prop_assert!(migration.import().is_group_exists());
+        }
+    }
+}
+
+#[test]
+fn a_replacing_import_turns_the_times_back() {
+    let mut migration = Migration::new();
+    migration.apply(&[OLD], &put("j", "a 1\n"));
+    migration.apply(&[NEW], &put("j", "b 2\n"));
+    migration.apply(&[NEW], &failure());
+    assert_eq!(migration.apply(&[NEW], &migration.old_group(true)), Outcome::Applied);
+    assert_eq!(migration.0[NEW].text(), migration.0[OLD].text());
+}
+
+#[test]
+fn totals_are_not_merged() {
+    for at in [OLD, NEW] {
+        let mut migration = Migration::new();
+        for gateway in [NEW, OLD] {
+            migration.apply(&[gateway], &put("j", "a 1\n").into_import(false, gateway == at));
+        }
+        assert!(migration.import().is_group_exists());
+    }
+}
+
+#[test]
+fn a_push_is_due_by_the_old_time_and_the_ttl_starts_again() {
+    let source = Fixture::with([put("j", "a 1\n")]).store.view();
+    let (ttl, expect_every) = (Some(Duration::from_secs(20)), Some(Duration::from_secs(10)));
+    let schedule = Schedule { ttl, expect_every, ..Schedule::default() };
+    let mut target = Fixture { next: 100, ..Fixture::new() };
+    target.apply(import_of(source.groups().next().unwrap(), false).scheduled(schedule));
+    let deadlines = target.store.view().groups().next().unwrap().deadlines();
+    assert_eq!(deadlines.expected.unwrap().by, UnixNanos(11 * SECOND));
+    assert_eq!(deadlines.expires_at, Some(UnixNanos(120 * SECOND)));
+}
+
+#[test]
+fn future_times_and_older_formats_are_rejected() {
+    let mut source = Fixture { next: 100, ..Fixture::new() };
+    source.apply(put("j", "a 1\n"));
+    let mut import = import_of(source.store.view().groups().next().unwrap(), false);
+    assert!(!import.downgrade(BatchFormat::V5, true) && !import.downgrade(BatchFormat::V3, true));
+    let mut target = Fixture::new();
+    assert!(matches!(target.apply(import), Outcome::Rejected(why) if why.contains("future")));
+    assert_eq!(target.store.view().group_count(), 0);
+}
+
+#[test]
+fn an_old_creation_time_does_not_evade_the_budget_of_a_deletion() {
+    let mut migration = Migration::new();
+    migration.apply(&[OLD], &put("j", "a 1\n"));
+    migration.apply(&[NEW], &put("k", "a 1\n"));
+    let selectors = Selector::parse_all(&[r#"{job=~"[j-k]+"}"#]).unwrap();
+    let tried =
+        Deletion::new(Selection { selectors, before: None }, &migration.0[NEW].store.view());
+    let deletion = Change::DeleteGroups(Deletion { untried_bytes_max: 0, ..tried }.into());
+    migration.import();
+    assert!(matches!(migration.apply(&[NEW], &deletion), Outcome::OverLimit(_)));
+}
