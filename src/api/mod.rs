@@ -52,6 +52,11 @@ impl ServerStatus {
         self.flags.get("push.enable-utf8-names").is_some_and(|value| value == "true")
     }
 
+    /// Whether the server knows timed imports. They and this flag came with log format 6.
+    pub(crate) fn imports_times(&self) -> bool {
+        self.flags.contains_key("push.mixed-types")
+    }
+
     /// The path at which the pushed metrics are scraped.
     pub(crate) fn telemetry_path(&self) -> &str {
         self.flags.get("web.telemetry-path").map_or("/metrics", String::as_str)

@@ -21,7 +21,7 @@ pub(crate) const VARIABLES_HELP: &str = "Environment:
 
 /// The environment variables of the process.
 #[derive(Default)]
-pub struct Environment(BTreeMap<OsString, OsString>);
+pub struct Environment(pub(super) BTreeMap<OsString, OsString>);
 
 impl FromIterator<(OsString, OsString)> for Environment {
     fn from_iter<I: IntoIterator<Item = (OsString, OsString)>>(variables: I) -> Self {
@@ -46,16 +46,16 @@ const HEADING: &str = "Credentials";
 pub(crate) struct ClientCredentials {
     /// CA certificates for https endpoints. Default: the system's
     #[arg(long = "tls.ca-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
-    tls_ca_file: Option<String>,
+    pub(super) tls_ca_file: Option<String>,
     /// Client certificate for https endpoints
     #[arg(long = "tls.cert-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
-    tls_cert_file: Option<String>,
+    pub(super) tls_cert_file: Option<String>,
     /// Private key of --tls.cert-file
     #[arg(long = "tls.key-file", value_name = "FILE", value_parser = non_empty::<String>, help_heading = HEADING)]
-    tls_key_file: Option<String>,
+    pub(super) tls_key_file: Option<String>,
     /// Name expected in the server certificate. Default: the host
     #[arg(long = "tls.server-name", value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
-    tls_server_name: Option<String>,
+    pub(super) tls_server_name: Option<String>,
     /// User name for basic authentication
     #[arg(long, value_name = "NAME", value_parser = non_empty::<String>, help_heading = HEADING)]
     pub(super) user: Option<String>,

@@ -16,6 +16,7 @@ mod proxy;
 mod request;
 mod response;
 pub(crate) mod selection;
+pub(crate) mod source;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transport;

@@ -165,8 +165,8 @@ impl Response {
             },
             StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => format!(
                 "HTTP {status}: the URL lacks its route prefix, or points to the internal listener or a \
-                 server other than quorumgate; to migrate from a Pushgateway, pass its \
-                 --persistence.file to `ctl snapshot restore`"
+                 server other than quorumgate; to migrate from a Pushgateway, pass its URL to \
+                 `ctl group import`, or its --persistence.file to `ctl snapshot restore`"
             ),
             _ => format!("returned {status}: {}", self.first_line()),
         }))

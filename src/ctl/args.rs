@@ -12,6 +12,7 @@ use rustls::pki_types::{DnsName, ServerName};
 use super::remote::flags::Remote;
 use super::usage::non_empty;
 use crate::client::document::DocumentUrl;
+use crate::client::source::SourceCredentials;
 use crate::settings::parse_timeout;
 use crate::time::period;
 use crate::tls::issue::CA_DAYS;
@@ -250,13 +251,17 @@ pub(super) struct Groups {
 /// `ctl group import`.
 #[derive(Debug, Args)]
 pub(super) struct Import {
-    /// The data directory of a stopped replica, a file from `ctl snapshot save`, or a Pushgateway
-    /// persistence file; `-` is standard input. It is not modified
+    /// The URL of a running Pushgateway, with its route prefix if it has one; a Pushgateway
+    /// persistence file; a file from `ctl snapshot save`; or the data directory of a stopped replica.
+    /// `-` is standard input. It is not modified
     #[arg(value_name = "SOURCE", value_parser = non_empty::<String>)]
     pub(super) source: String,
-    /// Replace groups that already exist in the cluster instead of skipping them
+    /// Replace groups that already exist in the cluster, even if they are newer
     #[arg(long)]
     pub(super) replace: bool,
+    /// Import a file or directory like a URL: keep the push times, and merge existing groups
+    #[arg(long)]
+    pub(super) keep_times: bool,
     /// Print what would be imported, and push nothing
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -264,6 +269,8 @@ pub(super) struct Import {
     pub(super) output: Format,
     #[command(flatten)]
     pub(super) remote: Remote,
+    #[command(flatten)]
+    pub(super) source_credentials: SourceCredentials,
 }
 
 /// `ctl snapshot save`.

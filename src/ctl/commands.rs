@@ -290,12 +290,16 @@ pub(super) enum Group {
     },
     /// Import the groups of another gateway into the cluster.
     ///
-    /// Groups that already exist are skipped. Groups keep their TTL and expected interval, both
-    /// counted from the import. `push_time_seconds` becomes the time of the import, and
-    /// `push_failure_time_seconds` starts at 0.
+    /// Groups from a URL keep their push times. If both gateways have a metric, the newer push wins,
+    /// so the command can be repeated while jobs switch over.
+    ///
+    /// From a file or directory, groups that already exist are skipped. The others keep their TTL and
+    /// expected interval, both counted from the import. `push_time_seconds` becomes the time of the
+    /// import, and `push_failure_time_seconds` starts at 0.
     #[command(after_help = online(
         &[
-            "ctl group import /var/lib/quorumgate --endpoint http://gate-1:9091",
+            "ctl group import http://old:9091 --endpoint http://gate-1:9091",
+            "ctl group import /var/lib/quorumgate --keep-times",
             "ctl group import backup.snapshot --dry-run",
         ],
         &[(3, "some groups were rejected; the others were imported")],

@@ -5,16 +5,20 @@ use std::path::Path;
 
 use super::Failure;
 
+/// Whether an operand names a server instead of a file.
+pub(super) fn is_url(operand: &str) -> bool {
+    !Path::new(operand).exists() && (has_scheme(operand) || is_host_and_port(operand))
+}
+
 /// Returns the path of a file or directory to read.
 pub(super) fn source(operand: &str) -> Result<&Path, Failure> {
-    let path = Path::new(operand);
-    if path.exists() || !(has_scheme(operand) || is_host_and_port(operand)) {
-        return Ok(path);
+    if !is_url(operand) {
+        return Ok(Path::new(operand));
     }
     Err(Failure::Local(
         "cannot read from a URL: pass a local file. For a running quorumgate, create one with \
-         `quorumgate ctl snapshot save FILE --endpoint URL`; for a Pushgateway, copy its \
-         --persistence.file; download any other file first"
+         `quorumgate ctl snapshot save FILE --endpoint URL`; for a Pushgateway, use \
+         `quorumgate ctl group import URL`, or copy its --persistence.file; download any other file first"
             .to_owned(),
     ))
 }

@@ -139,7 +139,7 @@ fn execute(
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(Failure::local)?;
-        let result = runtime.block_on(dispatch(&ctl, out));
+        let result = runtime.block_on(dispatch(&ctl, environment, out));
         // Dropping the runtime would wait for abandoned DNS lookups.
         runtime.shutdown_background();
         result
@@ -152,7 +152,11 @@ fn execute(
     }
 }
 
-async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Answer, Failure> {
+async fn dispatch(
+    ctl: &Ctl,
+    environment: &Environment,
+    out: &mut dyn Write,
+) -> Result<Answer, Failure> {
     match ctl {
         Ctl::Status(args) => cluster::status(args).await,
         Ctl::Healthy(remote) => probes::health(remote, "/-/healthy").await,
@@ -179,7 +183,7 @@ async fn dispatch(ctl: &Ctl, out: &mut dyn Write) -> Result<Answer, Failure> {
         Ctl::Recover(args) => recover::recover_running(args).await,
         Ctl::Group(Group::List(args)) => manage::list(args).await,
         Ctl::Group(Group::Delete { args, dry_run }) => manage::delete(args, *dry_run).await,
-        Ctl::Group(Group::Import(args)) => import::import(args).await,
+        Ctl::Group(Group::Import(args)) => import::import(args, environment).await,
         Ctl::Snapshot(Snapshot::Save(args)) => save::save(args, out).await,
         Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
         Ctl::Snapshot(Snapshot::Report(args)) => report::report(&args.remote, &args.name).await,

@@ -164,11 +164,7 @@ fn a_url_in_place_of_a_file_is_explained() {
     let home = tempfile::tempdir().unwrap();
     let data = format!("--storage.path={}", home.path().join("data").display());
     for url in ["http://user:secret@127.0.0.1:1/metrics", "127.0.0.1:1", "s3://bucket/file"] {
-        for words in [
-            &["group", "import", url][..],
-            &["snapshot", "inspect", url],
-            &["snapshot", "restore", url, &data],
-        ] {
+        for words in [&["snapshot", "inspect", url][..], &["snapshot", "restore", url, &data]] {
             let err = ctl_fails(1, words);
             assert!(err.contains("snapshot save FILE --endpoint URL"), "{err}");
             assert!(err.contains("--persistence.file") && !err.contains("secret"), "{err}");

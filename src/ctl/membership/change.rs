@@ -8,14 +8,11 @@ use tokio::time::{Instant, sleep};
 
 use crate::client::Endpoint;
 use crate::ctl::Failure;
-use crate::ctl::remote::failover::{admin_failure, send_once};
+use crate::ctl::remote::failover::{RETRY_PAUSE, admin_failure, send_once};
 use crate::ctl::remote::peers::Cluster;
 use crate::pb::internal::v1;
 use crate::pb::internal::v1::change_members_request::Change as MemberChange;
 use crate::raft::{Lane, Peer as _};
-
-/// The delay before retrying a request that was rejected temporarily.
-pub(in crate::ctl) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// A change to the cluster. Its operand is an address for `Add`, and otherwise a member's name or id.
 #[derive(Debug, Clone, Copy)]

@@ -8,11 +8,12 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::change::{RETRY_PAUSE, remove, submit, submit_request};
+use super::change::{remove, submit, submit_request};
 use super::removal::RemovalPlan;
 use crate::api::cluster::Member;
 use crate::ctl::args::Keep;
 use crate::ctl::progress::{CONNECTING, Progress};
+use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure};
 use crate::pb::internal::v1;

@@ -5,10 +5,11 @@ use std::io::Write;
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::change::{Change, RETRY_PAUSE};
+use super::change::Change;
 use super::removal::RemovalPlan;
 use crate::ctl::args::{Online, Remove};
 use crate::ctl::progress::{CONNECTING, Progress};
+use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure};
 

@@ -6,9 +6,9 @@ use std::io::Write;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::change::RETRY_PAUSE;
 use crate::api::cluster::Member;
 use crate::ctl::args::Format;
+use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, table};
 use crate::quorum::{ALIVE_FOR, Ability, Quorum, majority};

@@ -8,10 +8,10 @@ use futures_util::future::join_all;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::change::RETRY_PAUSE;
 use crate::api::cluster::{ClusterInfo, Member};
 use crate::ctl::args::Rollout;
 use crate::ctl::progress::Progress;
+use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::status::cluster::describe_unsteady;
 use crate::ctl::status::survey::{STRAGGLER_WAIT, Survey, survey};
 use crate::ctl::table::cell;

@@ -4,10 +4,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, StatusCode};
+use tokio::time::{Instant, sleep};
 
 use super::flags::Remote;
 use crate::client::{Endpoint, Headers, NoResponse, RequestError, Response, ResponseStream, open};
 use crate::ctl::Failure;
+
+/// The delay before retrying a request that was rejected temporarily.
+pub(in crate::ctl) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 impl Remote {
     /// Sends a GET request to each endpoint until one responds. Skips a 503, except from the last one.
@@ -31,6 +35,20 @@ impl Remote {
             }
         }
         Err(Failure::NoResponse(errors.join("; ")))
+    }
+
+    /// Repeats a read until it succeeds, or until `--timeout`.
+    pub(in crate::ctl) async fn retry<T>(
+        &self,
+        mut read: impl AsyncFnMut() -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            match read().await {
+                Err(_) if Instant::now() + RETRY_PAUSE < deadline => sleep(RETRY_PAUSE).await,
+                result => return result,
+            }
+        }
     }
 
     /// Like [`Self::get`], but also reads the body.

@@ -1,6 +1,7 @@
 //! `ctl group import`: copying the groups of one gateway into another cluster.
 
 mod conflicts;
+mod running;
 mod totals;
 
 use std::path::Path;
@@ -38,12 +39,12 @@ const NATIVE: &str = r#"name:"native" type:HISTOGRAM metric:{label:{name:"a" val
 fn push_all(server: &Server) {
     for (path, body) in PUSHES {
         let response = server.send("PUT", path, body);
-        assert_eq!(response.status, 200, "{path}: {}", response.text());
+        assert!([200, 202].contains(&response.status), "{path}: {}", response.text());
     }
     let body = proto::delimited(NATIVE);
     let push =
         http::request("POST", "/metrics/job/all/instance/i", &[("Content-Type", PROTOBUF)], &body);
-    assert_eq!(http::exchange(server.addr(), &push).unwrap().status, 200);
+    assert!([200, 202].contains(&http::exchange(server.addr(), &push).unwrap().status));
 }
 
 fn url(server: &Server) -> String {

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::ACCEPT;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::api::ServerStatus;
 use crate::ctl::Failure;
-use crate::ctl::membership::change::RETRY_PAUSE;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::exposition::name::Escaping;
@@ -50,22 +49,11 @@ impl MissingGroups {
         if Instant::now() < self.fresh_until {
             return Ok(());
         }
-        let deadline = Instant::now() + remote.timeout;
-        loop {
-            let start = Instant::now();
-            match self.scrape(remote, server).await {
-                Ok(()) => {
-                    let reuse = SCRAPE_INTERVAL_MIN.max(start.elapsed() * SCRAPE_INTERVAL_FACTOR);
-                    self.fresh_until = Instant::now() + reuse;
-                    return Ok(());
-                }
-                Err(failure) if Instant::now() + RETRY_PAUSE >= deadline => return Err(failure),
-                Err(_) => sleep(RETRY_PAUSE).await,
-            }
-        }
+        remote.retry(async || self.scrape(remote, server).await).await
     }
 
     async fn scrape(&mut self, remote: &Remote, server: &ServerStatus) -> Result<(), Failure> {
+        let start = Instant::now();
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
         let stream = remote.get(&path, &[(ACCEPT, &TEXT.content_type())]).await?;
         let mut stream = check_status(stream).await?;
@@ -81,6 +69,8 @@ impl MissingGroups {
             false
         });
         end.await?;
+        let reuse = SCRAPE_INTERVAL_MIN.max(start.elapsed() * SCRAPE_INTERVAL_FACTOR);
+        self.fresh_until = Instant::now() + reuse;
         Ok(())
     }
 }

@@ -11,19 +11,19 @@ use super::Outcome;
 use crate::client::{Client, EXPECT_EVERY, IDEMPOTENCY_KEY, Response, TTL};
 use crate::ctl::Failure;
 use crate::ctl::args::Import;
-use crate::ctl::membership::change::RETRY_PAUSE;
+use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::protobuf::write_delimited;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
-use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
+use crate::group::{Deadlines, Group, ImportTimes, drop_repeated_bounds};
 use crate::time::clock::Clock;
 use crate::time::period;
 
 pub(in crate::ctl) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 /// The only format that preserves all stored data: the text format has no native histograms.
-const PROTOBUF: Format =
+pub(super) const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
 
 /// One import worker. Pushes to the first endpoint until that fails, then to the next.
@@ -35,8 +35,8 @@ pub(super) struct Pusher {
     /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
     /// run would get this run's cached responses and not restore a group deleted in between.
     key: String,
-    /// The value of [`IMPORT`] for an ordinary group.
-    mode: &'static str,
+    replace: bool,
+    keeps_times: bool,
     /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
     is_upgrading: bool,
     /// Whether an older replica handled an import as an ordinary push.
@@ -44,15 +44,28 @@ pub(super) struct Pusher {
 }
 
 impl Pusher {
-    pub(super) fn new(args: &Import) -> Pusher {
+    pub(super) fn new(args: &Import, keeps_times: bool) -> Pusher {
         Pusher {
             clients: args.remote.endpoints.iter().cloned().map(Client::new).collect(),
             timeout: args.remote.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
-            mode: if args.replace { "replace" } else { "if-absent" },
+            replace: args.replace,
+            keeps_times,
             is_upgrading: false,
             used_older_replica: false,
         }
+    }
+
+    /// The value of [`IMPORT`].
+    fn mode(&self, group: &Group) -> String {
+        // A group that has had only failed pushes has nothing to replace another with.
+        let mode = match (self.keeps_times, self.replace && group.push_time().is_some()) {
+            (false, false) => "if-absent",
+            (false, true) => "replace",
+            (true, false) => "timed-merge",
+            (true, true) => "timed-replace",
+        };
+        [mode, if group.is_aggregated() { ";aggregated" } else { "" }].concat()
     }
 
     /// Pushes a group. Fails only if no endpoint accepts pushes within the timeout.
@@ -62,9 +75,9 @@ impl Pusher {
         utf8_names: bool,
     ) -> Result<Outcome, Failure> {
         let path = format!("/{}", group.key().push_path(utf8_names));
-        let body = Bytes::from(encode_body(group));
+        let body = Bytes::from(encode_body(group, self.keeps_times));
         let content_type = PROTOBUF.content_type();
-        let mode = [self.mode, if group.is_aggregated() { ";aggregated" } else { "" }].concat();
+        let mode = self.mode(group);
         let mut headers =
             vec![(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key), (IMPORT, &*mode)];
         let Deadlines { ttl, expected, .. } = group.deadlines();
@@ -129,10 +142,13 @@ fn is_permanent_rejection(response: &Response) -> bool {
 }
 
 /// Encodes all pushed metrics of a group as one push body.
-pub(super) fn encode_body(group: &Group) -> Vec<u8> {
+pub(super) fn encode_body(group: &Group, with_times: bool) -> Vec<u8> {
     let mut body = Vec::new();
-    let pushed = |name: &str| ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&name);
-    for family in group.families.iter().filter(|family| pushed(family.name())) {
+    if with_times {
+        let times: Vec<_> = ImportTimes::of(group).numbers().map(|it| it.to_string()).collect();
+        body = (times.join(" ") + "\n").into_bytes();
+    }
+    for family in group.pushed_families() {
         let header = FamilyHeader { name: family.name(), help: family.help(), kind: family.kind() };
         let stored = family.metrics(group.key());
         let mut metrics: Vec<_> = MetricsIter::new(&stored).filter_map(|m| m.decode()).collect();

@@ -37,7 +37,7 @@ fn an_encoded_group_equals_the_original_push() {
     let parsed = parse_text(TEXT.as_bytes(), &ParseRules::UNLIMITED).unwrap();
     let change = pushed(&key, parsed);
     let view = view_after(change.clone());
-    let body = encode_body(view.group(&key).unwrap());
+    let body = encode_body(view.group(&key).unwrap(), false);
     let again = pushed(&key, parse_protobuf(&body, &ParseRules::UNLIMITED).unwrap());
     assert!(matches!(&again, Change::Push(push) if push.unpack().len() == 5));
     assert_eq!(again, change);
@@ -62,7 +62,6 @@ fn groups_are_identified_by_their_scraped_labels() {
 #[test]
 fn some_groups_are_skipped_or_rejected_without_a_push() {
     let (plain, utf8) = (key(&[("job", "a")]), key(&[("job", "a"), ("x.y", "")]));
-    let failed = Change::FailedPush { key: plain.clone(), reason: String::new(), schedule: None };
     let outcome = |change, exists, utf8_names| {
         outcome_without_push(view_after(change).groups().next().unwrap(), exists, utf8_names)
     };
@@ -71,5 +70,4 @@ fn some_groups_are_skipped_or_rejected_without_a_push() {
     assert_eq!(outcome(valid(&utf8), false, true), None);
     assert!(matches!(outcome(valid(&utf8), false, false), Some(Outcome::Rejected(_))));
     assert!(matches!(outcome(valid(&plain), true, false), Some(Outcome::Skipped(_))));
-    assert!(matches!(outcome(failed, false, false), Some(Outcome::Skipped(_))));
 }

@@ -1,0 +1,131 @@
+//! Reads all groups of a running Pushgateway. Nothing is imported before that has succeeded.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, CONTENT_TYPE, DATE};
+use http::{Method, StatusCode};
+use jiff::fmt::rfc2822::DateTimeParser;
+
+use super::join::Scrape;
+use super::listing::{self, ListedGroup};
+use super::pusher::PROTOBUF;
+use super::{Outcome, Source};
+use crate::api::ServerStatus;
+use crate::client::credentials::Environment;
+use crate::client::{self, Endpoint, Response};
+use crate::ctl::Failure;
+use crate::ctl::args::Import;
+use crate::group::change::{Batch, Change, Mutation};
+use crate::group::{self, GroupStore, RequestId, StateLimits};
+use crate::time::clock::UnixNanos;
+
+/// The limit of each response: about ten million series.
+const BODY_BYTES_MAX: usize = 2 << 30;
+/// How often the source is read while native histograms change meanwhile.
+const ATTEMPTS: usize = 3;
+/// `Date` headers have whole seconds, and servers cache them.
+const CLOCK_AHEAD_SECONDS_MAX: i64 = 2;
+const STATUS_PATH: &str = "/api/v1/status";
+const JSON: &str = "application/json";
+const WRONG_URL: &str = "the source must be a Pushgateway 1.2 or later, and its URL must have its \
+                         route prefix, but not /metrics";
+
+struct Pushgateway<'a> {
+    endpoint: Endpoint,
+    args: &'a Import,
+}
+
+pub(super) async fn read(args: &Import, environment: &Environment) -> Result<Source, Failure> {
+    let endpoint = args.source_credentials.endpoint(&args.source, environment).map_err(failure)?;
+    let source = Pushgateway { endpoint, args };
+    let status = source.identify().await?;
+    let (mut store, mut unusable) = (GroupStore::new([0; 16]), BTreeMap::new());
+    let is_postponed = |it: &Outcome| matches!(it, Outcome::Postponed(_));
+    for attempt in 0..ATTEMPTS {
+        let list = source.get(listing::PATH, JSON).await?;
+        let scrape = source.get(status.telemetry_path(), &PROTOBUF.content_type()).await?;
+        let scrape =
+            Scrape::parse(&scrape.body).ok_or_else(|| failure("its scrape is truncated"))?;
+        let retried: BTreeMap<_, _> = unusable.extract_if(.., |_, it| is_postponed(it)).collect();
+        let mut visit = |group: ListedGroup| {
+            let key = group.key.clone();
+            if (attempt == 0 || retried.contains_key(&key))
+                && let Err(outcome) = scrape.join(group).and_then(|it| apply(&mut store, it))
+            {
+                unusable.insert(key, outcome);
+            }
+        };
+        listing::parse(&*list.body, &mut visit)
+            .map_err(|err| failure(format!("{} is truncated or invalid: {err}", listing::PATH)))?;
+        if !unusable.values().any(is_postponed) {
+            break;
+        }
+    }
+    Ok(Source { view: store.view(), unusable, keeps_times: true })
+}
+
+/// A store holds the groups in little memory, and in the form that a file gives them.
+fn apply(store: &mut GroupStore, change: Change) -> Result<(), Outcome> {
+    let index = store.view().applied_index() + 1;
+    let mutations = vec![Mutation { id: RequestId(u128::from(index).to_be_bytes()), change }];
+    // The cluster's clock decides which times are in the future.
+    let batch = Batch::new(UnixNanos(i64::MAX), StateLimits::default(), mutations);
+    match store.apply_entry(index, &batch).pop() {
+        Some(group::Outcome::Rejected(why)) => Err(Outcome::Rejected(why)),
+        _ => Ok(()),
+    }
+}
+
+impl Pushgateway<'_> {
+    /// Checks that the source is a Pushgateway, and that its old pushes cannot pass for new ones.
+    async fn identify(&self) -> Result<ServerStatus, Failure> {
+        let response = self.get(STATUS_PATH, JSON).await?;
+        let status: ServerStatus = response.data().map_err(|_| failure(WRONG_URL))?;
+        if status.flags.contains_key("storage.path") {
+            return Err(failure(
+                "it is a quorumgate, whose totals and TTLs only a snapshot has: run `quorumgate \
+                 ctl snapshot save FILE --endpoint URL`, and import that with --keep-times",
+            ));
+        }
+        let cluster = self.args.remote.read(STATUS_PATH).await?;
+        let ahead = date(&response).zip(date(&cluster)).map_or(0, |(ours, later)| ours - later);
+        if ahead > CLOCK_AHEAD_SECONDS_MAX && !self.args.replace {
+            return Err(failure(format!(
+                "its clock is {ahead}s ahead of the cluster's, so its pushes could overwrite newer \
+                 ones: correct the clocks, and wait that long"
+            )));
+        }
+        Ok(status)
+    }
+
+    /// Reads a complete response of the media type that it accepts.
+    async fn get(&self, path: &str, accept: &str) -> Result<Response, Failure> {
+        let (headers, wait) = ([(ACCEPT, accept)], self.args.remote.timeout);
+        let stream = client::open(&self.endpoint, &Method::GET, path, &headers, Bytes::new(), wait);
+        let stream = stream.await.map_err(failure)?;
+        let response = stream.read_up_to(BODY_BYTES_MAX).await.map_err(failure)?;
+        let media = response.headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
+        let media = media.and_then(|it| it.split(';').next()).unwrap_or("no media type");
+        let why = match response.status {
+            StatusCode::OK if accept.split(';').next() == Some(media) => return Ok(response),
+            StatusCode::OK => format!("returned {media}: {WRONG_URL}"),
+            it if it == StatusCode::NOT_FOUND || it.is_redirection() => {
+                format!("returned {it}: {WRONG_URL}")
+            }
+            _ => response.summary(),
+        };
+        Err(failure(format!("{}{path} {why}", self.endpoint.url.trim_end_matches('/'))))
+    }
+}
+
+fn date(response: &Response) -> Option<i64> {
+    let time = DateTimeParser::new().parse_timestamp(response.headers.get(DATE)?.as_bytes());
+    time.ok().map(jiff::Timestamp::as_second)
+}
+
+fn failure(why: impl Display) -> Failure {
+    let why = client::source::rename_flags(&why.to_string());
+    Failure::Local(format!("cannot read the source: {why}; nothing was imported"))
+}
