@@ -68,6 +68,8 @@ RCLONE = """
 rclone() { RCLONE_CONFIG_REMOTE_TYPE=local "$("$REPOSITORY/scripts/conda-tool" rclone rclone)" "$@"; }
 """
 UPLOADED = "test -s piped.snapshot; rclone cat remote:bucket/gate | quorumgate ctl snapshot inspect -"
+# A recovery ends with the steps of a restore that start the replicas.
+END_OF_RESTORE = "".join(block.code for block in blocks("docs/backup.md") if "start_replicas" in block.code)
 
 RUN = {
     "README.md": Page(MAKE, before={"/-/quit": MAKE_CLUSTER}),
@@ -103,7 +105,7 @@ RUN = {
     ),
     "docs/operations.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
     "docs/otlp.md": Page(f"cat >job.py <<'END'\n{OTLP_PY}END", before={"python job.py": AWAIT_READY}),
-    "docs/recovery.md": Page(EXAMPLE_CLUSTER, verify=HAS_EXAMPLE_PUSH),
+    "docs/recovery.md": Page(EXAMPLE_CLUSTER, verify=END_OF_RESTORE + HAS_EXAMPLE_PUSH),
     "docs/security.md": Page(),
     "docs/security/replicas.md": Page(),
     "docs/security/tools.md": Page(),
@@ -124,6 +126,6 @@ NOT_RUN = {
     "docs/setups/kfuse.md": (4, SYSTEMS_TEST),
     "docs/setups/kube-prometheus.md": (8, SYSTEMS_TEST),
     "docs/setups/profiles.md": (6, SYSTEMS_TEST),
-    "docs/systemd.md": (8, SYSTEMD),
-    "helm/pushgateway/README.md": (17, KUBERNETES),
+    "docs/systemd.md": (5, SYSTEMD),
+    "helm/pushgateway/README.md": (12, KUBERNETES),
 }
