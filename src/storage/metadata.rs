@@ -2,6 +2,9 @@
 //!
 //! The file records its owner's identity, because an older version leaves it behind when it resets
 //! the directory. It is not needed to read the data: a missing or corrupt file yields the defaults.
+//!
+//! The lineage records where a cluster comes from, and whether a client has changed it. Members merge
+//! their lineages at each probe, which also spreads `ctl unfence`.
 
 use super::codec::{self, FieldReader};
 use super::data_dir::DataDir;

@@ -2,6 +2,8 @@
 //!
 //! Guarantees: a pod is marked only if a leader with a quorum reports it as silent, both before and after
 //! a failed request to the pod's own address. At most a minority is marked. Only a kubelet removes a mark.
+//!
+//! No other module changes Kubernetes objects.
 
 mod api;
 

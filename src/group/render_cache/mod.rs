@@ -1,4 +1,8 @@
 //! Caches of rendered and compressed scrape output, per chunk of a `Chunked` list.
+//!
+//! A chunk caches its text in parts of about 24 lines, each with a hash of what it shows. A part is
+//! rendered again when that hash differs. Chunk boundaries depend on content, not on history, so all
+//! replicas compress to the same bytes. Uncompressed protobuf is not cached.
 
 pub(super) mod deflate;
 

@@ -1,4 +1,6 @@
 //! PUT and POST of a group: parse and authorize the request, prepare the change, propose it, respond.
+//!
+//! A push acquires a concurrency slot only once its body, or 64 KiB of it, has arrived.
 
 use axum::Extension;
 use axum::extract::State;

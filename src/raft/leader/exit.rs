@@ -4,6 +4,9 @@
 //! follower then opens a new connection: only a refusal, or a response from another process, is
 //! evidence. It is stored only for the status, and it only makes an election earlier.
 //! A firewall that closes the leader's connections and refuses new ones looks like an exit.
+//!
+//! Each voter checks the exit itself before it grants a pre-vote, so one follower's false evidence
+//! changes no term.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! Delays the shutdown of a voter while the quorum needs it.
+//!
+//! Voters exit in the order in which they began to stop.
 
 use std::time::Duration;
 

@@ -1,6 +1,8 @@
 //! Keeps changes out of the log for which a voter would have no memory.
 //!
 //! Only the leader decides, and the log does not record why: applying never depends on memory.
+//!
+//! Near the limit, the leader plans the change on its own state to find out whether it fits.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

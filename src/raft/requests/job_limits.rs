@@ -1,4 +1,6 @@
 //! Adds the leader's limits on single jobs to each log entry, so that all replicas enforce the same ones.
+//!
+//! They are the entry's last mutation, and cover only the jobs that the entry changes.
 
 use std::sync::Arc;
 

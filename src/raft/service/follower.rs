@@ -3,6 +3,9 @@
 //! openraft responds to nothing while it saves a vote or truncates the log. A slow disk would then look
 //! like a lost leader or a lost quorum. Heartbeats and pre-votes promise nothing about the disk, so they
 //! get their responses here.
+//!
+//! The leader's lease that they check only prevents needless elections: openraft still grants and counts
+//! every vote.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,11 @@
 //! The server side of the peer protocol.
+//!
+//! Every call names its sender, receiver and cluster, and is rejected unless the sending process has
+//! identified itself as a replica of that cluster. A delayed call may be outdated, so a running replica
+//! accepts that identification only from a caller that it has responded to before.
+//!
+//! Replicas whose committed memberships conflict reject each other's calls. A majority of the newer
+//! membership decides which side rejoins.
 
 pub(super) mod follower;
 

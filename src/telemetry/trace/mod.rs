@@ -3,6 +3,8 @@
 //! Sampling is decided once, where a trace starts; an unsampled request creates no span on any
 //! replica. Requests never wait for the collector. Trace data is never stored on disk and never
 //! affects behaviour. While tracing is off, no clock or random number is read.
+//!
+//! No other module uses the OpenTelemetry SDK.
 
 mod client;
 mod context;

@@ -1,4 +1,6 @@
 //! Decides which requests are traced, before any span exists.
+//!
+//! A ratio selects traces by the low 64 bits of their id, as the Go, Python and Rust SDKs do.
 
 use opentelemetry::trace::{SpanContext, SpanId, SpanKind, TraceId};
 use opentelemetry_sdk::trace::{
