@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::group::Restore;
+use crate::group::state::{RecentEntry, Remembered};
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 
 /// Entries above the minimum count are evicted by age in log time, a few at a time.
@@ -38,4 +39,19 @@ fn the_window_is_bounded_by_count_and_by_age() {
     assert_eq!(apply(102 + span, min / 2), (4, 5));
     assert_eq!(apply(110 + span, 1), (4, 6));
     assert_eq!(apply(200 + span, min), (6, 5));
+}
+
+#[test]
+#[ignore = "slow"]
+fn evictions_do_not_grow_a_full_window() {
+    let mut store = GroupStore::new(HASH_KEY);
+    let mut sizes = (1..1200).map(|index: u64| {
+        let request = |n| Remembered::new(id(index << 32 | n), &Outcome::Applied, &[]).unwrap();
+        let stamp = (BatchFormat::NEWEST, UnixNanos(index.cast_signed() * SECOND / 3));
+        let entry = RecentEntry::new(&store.hashes, index, stamp, (0..1024).map(request).collect());
+        store.recent.add_and_evict(&store.hashes, entry);
+        store.footprint().window
+    });
+    let full = sizes.nth(100).unwrap();
+    assert_eq!(sizes.max(), Some(full));
 }
