@@ -145,9 +145,15 @@ impl Response {
         is_html(&self.headers) && !self.body.is_empty()
     }
 
-    /// The status code and the first line of the body, for an error message.
+    /// The status code and the first line of the body, for an error message. If that line only announces
+    /// a list, its first item follows.
     pub(crate) fn summary(&self) -> String {
-        format!("returned {}: {}", self.status.as_u16(), self.first_line())
+        let (mut line, text) = (self.first_line(), String::from_utf8_lossy(&self.body));
+        if line.ends_with(':') && !self.is_web_page() {
+            let item = text.lines().find(|it| !it.is_empty() && !it.ends_with(':'));
+            line.extend(item.into_iter().flat_map(|it| [" ", it]));
+        }
+        format!("returned {}: {line}", self.status.as_u16())
     }
 
     /// The log index of the state that the response shows.

@@ -8,8 +8,8 @@ use crate::group::apply::{overdue, push::malformed};
 use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, StateLimits};
 use crate::group::check::Plan;
 use crate::group::model::{
-    BatchFormat, Deadlines, FamilyRef, GROUP_EXISTS, Group, GroupGauge, ImportTimes, Outcome,
-    PUSH_OVERDUE, RequestId, Timeline, encode_time,
+    BatchFormat, Deadlines, FamilyRef, GROUP_EXISTS, Group, GroupGauge, ImportTimes, Origin,
+    Outcome, PUSH_OVERDUE, RequestId, Timeline, encode_time,
 };
 use crate::group::state::GroupStore;
 use crate::limits::CLOCK_BEHIND_MAX;
@@ -30,11 +30,18 @@ impl GroupStore {
             Ok(plan) => plan,
             Err(outcome) => return outcome,
         };
-        let replaced = plan.group.iter().filter(|_| self.protected_from(import).is_none());
+        let is_merge = self.protected_from(import).is_some();
+        let replaced = plan.group.iter().filter(|_| !is_merge);
         let writers: Vec<_> = replaced.flat_map(|it| it.writers()).cloned().collect();
         match times {
-            None => self.store_push(plan, header.at, deadlines.0, aggregated),
+            None => self.store_push(plan, header, deadlines.0, aggregated),
             Some(source) => self.write(plan, header.at, |group| {
+                let is_copy = !is_merge || Timeline::of(group).is_copy_of(source.group);
+                group.origin = if is_copy {
+                    Origin::Copied
+                } else {
+                    group.origin.after_push(header.format, false)
+                };
                 let times = if replace { source.group } else { group.times.merged(source.group) };
                 group.failure.take_if(|_| times.failed != group.times.failed);
                 (group.times, group.deadlines) = (times, deadlines.0.into_stored());
@@ -138,23 +145,22 @@ impl GroupStore {
         let names = families.iter().map(|it| it.shape.name);
         let source = Timeline::new(times.group, names.zip(times.families.iter().copied()));
         let time_of = |name| source.families.get(name).copied().or(pushed).unwrap_or(header.at);
-        let group = self.protected_from(import);
-        if let Some(stored) = group.map(Timeline::of) {
+        let stored = self.protected_from(import).map(Timeline::of);
+        if let Some(stored) = &stored {
             if !stored.is_behind(&source) {
                 return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
             }
             families.retain(|it| match it.shape.name {
                 name if name == PUSH_OVERDUE.as_bytes() => stored.times.succeeded < pushed,
-                name => !stored.supersedes(name, time_of(name)),
+                name => !stored.supersedes(&source, name, time_of(name)),
             });
         }
         let families = overdue::add_to_push(families, gauge).into_iter();
         let timed = families.map(|it| (it, time_of(it.shape.name)));
         let mut plan = self.plan_timed(import, timed).ok_or_else(malformed)?;
-        plan.removed.retain(|at| {
-            let family = group.and_then(|it| it.families.get(*at));
-            family.is_none_or(|it| source.has_removed(it.name().as_bytes(), it.last_pushed_at()))
-        });
+        if stored.is_some_and(|it| !it.is_copy_of(source.times) || it.times.succeeded >= pushed) {
+            plan.removed.clear();
+        }
         Ok(plan)
     }
 }

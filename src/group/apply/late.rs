@@ -61,7 +61,9 @@ impl GroupStore {
         if let Err(outcome) = self.check_plan(header, &mut plan, deadlines) {
             return Some(outcome);
         }
+        let replaces = plan.replaces;
         self.write(plan, header.at, |group| {
+            group.origin = group.origin.after_push(header.format, replaces);
             group.times.succeeded = group.times.succeeded.max(Some(ended));
             group.deadlines = deadlines.into_stored();
         });

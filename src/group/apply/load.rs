@@ -87,6 +87,7 @@ impl GroupStore {
                 let mut group = self.new_group(key, &hasher, item.times.created);
                 (group.times, group.deadlines) = (item.times, item.deadlines.into_stored());
                 (group.is_aggregated, group.failure) = (item.is_aggregated, failure);
+                group.origin = item.origin;
                 group.digest = group.own_digest(&hasher);
                 self.totals.aggregated += u64::from(group.is_aggregated);
                 self.deadline_queue.insert(&group);

@@ -131,7 +131,7 @@ impl GroupStore {
     ) -> Outcome {
         let key = plan.key;
         let Err(outcome) = self.check_plan(header, &mut plan, deadlines) else {
-            self.store_push(plan, header.at, deadlines, is_aggregated);
+            self.store_push(plan, header, deadlines, is_aggregated);
             return Outcome::Applied;
         };
         drop(plan);
@@ -263,11 +263,13 @@ impl GroupStore {
     pub(super) fn store_push(
         &mut self,
         plan: Plan<'_>,
-        at: UnixNanos,
+        BatchHeader { at, format, .. }: BatchHeader,
         deadlines: Deadlines,
         is_aggregated: bool,
     ) {
+        let replaces = plan.replaces;
         self.write(plan, at, |group| {
+            group.origin = group.origin.after_push(format, replaces);
             group.times = group.times.clamp_future(at);
             group.times.succeeded = Some(at.max(group.times.failed.unwrap_or(at)));
             group.deadlines = deadlines.into_stored();

@@ -6,7 +6,7 @@ use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
 use crate::group::model::{
     Digest, Fingerprint, Group, GroupFamily, GroupGauge, GroupHasher, GroupTimes, GroupingKey,
-    ShareableVec, TIME_FAMILIES, is_time_family,
+    Origin, ShareableVec, TIME_FAMILIES, is_time_family,
 };
 use crate::group::state::{GroupStore, Owner, weight};
 use crate::time::clock::UnixNanos;
@@ -64,6 +64,7 @@ impl GroupStore {
             times: GroupTimes { created: now, succeeded: None, failed: None },
             deadlines: None,
             is_aggregated: false,
+            origin: Origin::Unknown,
             writers: None,
             failure: None,
             slot: self.free_slots.pop().unwrap_or_else(next),

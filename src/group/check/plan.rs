@@ -24,6 +24,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) pushed: Vec<PlannedFamily<'a>>,
     /// The positions of the group's families that are removed without replacement, ascending.
     pub(crate) removed: Vec<usize>,
+    /// Whether the push is a `PUT`.
+    pub(crate) replaces: bool,
     /// How the accounted size of the group's cumulative writers changes.
     pub(crate) writer_bytes: Delta,
     pub(crate) mixed_types: &'a MixedTypes,
@@ -74,7 +76,8 @@ impl<'a> Plan<'a> {
             }
             plan.pushed.push(planner.plan(plan.group.as_deref(), family, at)?);
         }
-        if mode == PushMode::Replace {
+        plan.replaces = mode == PushMode::Replace;
+        if plan.replaces {
             plan.remove_others(|_| true);
         }
         Some(plan)
@@ -90,6 +93,7 @@ impl<'a> Plan<'a> {
             group,
             pushed: Vec::new(),
             removed: Vec::new(),
+            replaces: false,
             writer_bytes: Delta::default(),
             mixed_types: &MixedTypes(None),
         }

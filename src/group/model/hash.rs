@@ -10,9 +10,9 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 use super::labels::merge;
 use super::packed::{series_len, unpack_series};
 use super::{
-    Baseline, BatchFormat, Deadlines, FamilyRef, GroupTimes, GroupingKey, HashKey, Note, Outcome,
-    RequestId, SeriesRun, SeriesTime, ShapeRef, TimedSeries, Writer, WriterId, encode_time,
-    kind_number,
+    Baseline, BatchFormat, Deadlines, FamilyRef, GroupTimes, GroupingKey, HashKey, Note, Origin,
+    Outcome, RequestId, SeriesRun, SeriesTime, ShapeRef, TimedSeries, Writer, WriterId,
+    encode_time, kind_number,
 };
 use crate::exposition::wire::put_delimited;
 use crate::time::clock::UnixNanos;
@@ -237,13 +237,14 @@ pub(crate) struct GroupHasher {
 }
 
 impl GroupHasher {
-    /// The digest contribution of the group's creation, success and failure times, its deadlines, and
-    /// whether it has been added to.
+    /// The digest contribution of the group's creation, success and failure times, its deadlines, its
+    /// origin, and whether it has been added to.
     pub(crate) fn group(
         &self,
         times: GroupTimes,
         deadlines: Option<&Deadlines>,
         is_aggregated: bool,
+        origin: Origin,
     ) -> Digest {
         let mut writer = self.group;
         for time in [Some(times.created), times.succeeded, times.failed] {
@@ -255,6 +256,9 @@ impl GroupHasher {
         }
         if is_aggregated {
             writer.number(AGGREGATED);
+        }
+        if origin != Origin::Unknown {
+            writer.number(AGGREGATED - origin as u64);
         }
         writer.finish()
     }

@@ -54,7 +54,7 @@ pub(crate) use stored::{GroupFamily, Slot, family_bytes};
 pub(crate) use time_families::{GroupGauge, time_bytes};
 pub(crate) use timed::{SeriesRun, SeriesTime, TimedSeries, decode_time, encode_time};
 pub(crate) use timeline::{ImportTimes, Timeline};
-pub(crate) use times::{GroupTimes, TIME_FAMILIES, clamp_future, is_time_family};
+pub(crate) use times::{GroupTimes, Origin, TIME_FAMILIES, clamp_future, is_time_family};
 pub use times::{PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME};
 pub(crate) use writer::{Baseline, Writer, WriterId, stable_hash};
 pub(crate) use writers::Writers;

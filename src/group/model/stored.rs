@@ -8,8 +8,8 @@ use super::labels::compare_series;
 use super::packed::{series_len, unpack_series};
 use super::{
     Content, Deadlines, Delimited, Digest, FamilyRef, GroupHasher, GroupTimes, GroupingKey,
-    INDEX_STRIDE, Note, SeriesRun, SeriesTime, Shape, ShapeRef, ShareableVec, Writer, Writers,
-    decode_time, is_time_family,
+    INDEX_STRIDE, Note, Origin, SeriesRun, SeriesTime, Shape, ShapeRef, ShareableVec, Writer,
+    Writers, decode_time, is_time_family,
 };
 use crate::exposition::wire::MetricsIter;
 use crate::pb::client::{MetricFamily, MetricType};
@@ -190,6 +190,7 @@ pub struct Group {
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) is_aggregated: bool,
+    pub(crate) origin: Origin,
     /// `None` unless the group has had cumulative writers.
     pub(crate) writers: Option<Box<Writers>>,
     /// The reason of the last failed push. Not persisted.
@@ -267,9 +268,9 @@ impl Group {
         self.family_bytes() + self.writers.as_ref().map_or(0, |it| it.state_bytes)
     }
 
-    /// The digest contribution of its times and deadlines, and of `is_aggregated`.
+    /// The digest contribution of its times, deadlines and origin, and of `is_aggregated`.
     pub(crate) fn own_digest(&self, hasher: &GroupHasher) -> Digest {
-        hasher.group(self.times, self.deadlines.as_deref(), self.is_aggregated)
+        hasher.group(self.times, self.deadlines.as_deref(), self.is_aggregated, self.origin)
     }
 
     /// Its memory, without its families and writers.

@@ -1,10 +1,11 @@
 //! When the parts of a group were pushed, and the rules that merge two gateways' versions of a group.
 //!
-//! The rules are part of log format 6. `ctl` uses them to report what an import does.
+//! Of a family that both have, the newer push wins. One that only one has is kept, unless the [`Origin`]
+//! shows that a push has removed it. These rules are part of log format 6.
 
 use std::collections::BTreeMap;
 
-use super::{Group, GroupFamily, GroupTimes, PUSH_OVERDUE, is_time_family};
+use super::{Group, GroupFamily, GroupTimes, Origin, PUSH_OVERDUE, is_time_family};
 use crate::time::clock::UnixNanos;
 
 /// The times that an imported group has at its source.
@@ -47,6 +48,7 @@ pub(crate) struct Timeline<'a> {
     pub(crate) families: BTreeMap<&'a [u8], UnixNanos>,
     /// The oldest successful push of which anything is left.
     oldest: Option<UnixNanos>,
+    origin: Origin,
 }
 
 impl<'a> Timeline<'a> {
@@ -60,36 +62,34 @@ impl<'a> Timeline<'a> {
             times,
             oldest: families.values().copied().chain(times.succeeded).min(),
             families,
+            origin: Origin::Unknown,
         }
     }
 
     pub(crate) fn of(group: &'a Group) -> Self {
         let families = group.families.iter().map(|it| (it.name().as_bytes(), it.last_pushed_at()));
-        Timeline::new(group.times, families)
+        Timeline { origin: group.origin, ..Timeline::new(group.times, families) }
     }
 
-    /// Whether a `PUT` has removed the family that the other gateway has from the time `at`. No gateway
-    /// records that. The evidence is that this group existed then, and has been replaced entirely since.
-    pub(crate) fn has_removed(&self, name: &[u8], at: UnixNanos) -> bool {
-        !self.families.contains_key(name) && self.times.created <= at && Some(at) < self.oldest
+    /// Whether all of this version comes from the group that has these times. A Pushgateway shows when a
+    /// group was created only until a push fails, so the time of that failure identifies it too.
+    pub(crate) fn is_copy_of(&self, source: GroupTimes) -> bool {
+        let has_same_failure = source.failed.is_some() && source.failed == self.times.failed;
+        self.origin == Origin::Copied && (source.created == self.times.created || has_same_failure)
     }
 
-    /// Whether a later push has replaced or removed that family.
-    pub(crate) fn supersedes(&self, name: &[u8], at: UnixNanos) -> bool {
-        self.families.get(name) > Some(&at) || self.has_removed(name, at)
-    }
-
-    /// The families that `other` has removed.
-    pub(crate) fn removed_by(&self, other: &Timeline<'_>) -> impl Iterator<Item = &'a [u8]> {
-        self.families.iter().filter(|(name, at)| other.has_removed(name, **at)).map(|it| *it.0)
+    /// Whether a later push has replaced or removed the family that `source` has from the time `at`.
+    pub(crate) fn supersedes(&self, source: &Timeline<'_>, name: &[u8], at: UnixNanos) -> bool {
+        let is_complete = self.origin == Origin::Replaced || self.is_copy_of(source.times);
+        self.families.get(name).map_or(is_complete && Some(at) < self.oldest, |own| *own > at)
     }
 
     /// Whether `source` has a push that this version lacks.
     pub(crate) fn is_behind(&self, source: &Timeline<'_>) -> bool {
-        let is_new = |name, at| self.families.get(name) != Some(&at) && !self.supersedes(name, at);
+        let is_new =
+            |name, at| self.families.get(name) != Some(&at) && !self.supersedes(source, name, at);
         self.times.succeeded < source.times.succeeded
             || self.times.failed < source.times.failed
             || source.families.iter().any(|(name, at)| is_new(*name, *at))
-            || self.removed_by(source).next().is_some()
     }
 }

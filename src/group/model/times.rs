@@ -1,5 +1,6 @@
-//! A group's creation and push times.
+//! A group's creation and push times, and its origin.
 
+use super::BatchFormat;
 use crate::limits::CLOCK_BEHIND_MAX;
 use crate::time::clock::UnixNanos;
 
@@ -55,5 +56,31 @@ impl GroupTimes {
     pub(crate) fn for_family(&self, name: &str) -> (Option<UnixNanos>, UnixNanos) {
         let value = if name == PUSH_TIME { self.succeeded } else { self.failed };
         (value, value.unwrap_or(self.created))
+    }
+}
+
+/// What is known about the families that a group lacks. An import needs that to merge the group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// Nothing: its pushes may all have been `POST`s. Before format 6, every group has this origin.
+    #[default]
+    Unknown = 0,
+    /// A `PUT` has removed all that was older.
+    Replaced = 1,
+    /// It is an unchanged copy of one group of another gateway.
+    Copied = 2,
+}
+
+impl Origin {
+    pub(crate) fn of_number(number: u32) -> Origin {
+        [Origin::Replaced, Origin::Copied]
+            .into_iter()
+            .find(|it| *it as u32 == number)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn after_push(self, format: BatchFormat, replaces: bool) -> Origin {
+        let is_replaced = self == Origin::Replaced || replaces && format >= BatchFormat::V6;
+        if is_replaced { Origin::Replaced } else { Origin::Unknown }
     }
 }

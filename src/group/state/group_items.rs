@@ -8,8 +8,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::group::model::{
-    Deadlines, Group, GroupFamily, GroupTimes, GroupingKey, PackedFamilies, Packer, decode_kind,
-    kind_number,
+    Deadlines, Group, GroupFamily, GroupTimes, GroupingKey, Origin, PackedFamilies, Packer,
+    decode_kind, kind_number,
 };
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::internal::v1;
@@ -51,6 +51,7 @@ pub(crate) struct GroupItem {
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Deadlines,
     pub(crate) is_aggregated: bool,
+    pub(crate) origin: Origin,
     pub(crate) forgotten_until: Option<UnixNanos>,
 }
 
@@ -60,6 +61,7 @@ impl GroupItem {
             times: group.times,
             deadlines: group.deadlines(),
             is_aggregated: group.is_aggregated,
+            origin: group.origin,
             forgotten_until: group.writers.as_ref().and_then(|it| it.forgotten_until),
         }
     }
@@ -120,6 +122,7 @@ pub(super) fn encode_group(group: &Group, is_packed: bool) -> v1::StoredGroup {
         failure_at_nanos: failed.map(|at| at.0),
         deadlines: group.deadlines.as_deref().copied().map(Deadlines::to_pb),
         aggregated: is_packed && group.is_aggregated,
+        origin: if is_packed { group.origin as u32 } else { 0 },
         forgotten_until_nanos: GroupItem::of(group)
             .forgotten_until
             .filter(|_| is_packed)
@@ -141,6 +144,7 @@ pub(super) fn load_group(value: v1::StoredGroup) -> GroupItem {
         times,
         deadlines: value.deadlines.map(Deadlines::from_pb).unwrap_or_default(),
         is_aggregated: value.aggregated,
+        origin: Origin::of_number(value.origin),
         forgotten_until: value.forgotten_until_nanos.map(UnixNanos),
     }
 }

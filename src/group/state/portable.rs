@@ -12,7 +12,7 @@ use prost::Message;
 use super::group_items::{Layout, group_items};
 use super::items::{meta_item, recent_key, recent_value};
 use super::{Item, RecentEntry, Totals, View};
-use crate::group::model::{BatchFormat, Digest, Group, GroupFamily, HashKey, Hashes};
+use crate::group::model::{BatchFormat, Digest, Group, GroupFamily, HashKey, Hashes, Origin};
 use crate::pb::internal::v1;
 
 /// An item is encoded and decoded in memory, so no item should carry all writers or all requests.
@@ -111,5 +111,8 @@ fn format_3_digest(view: &View, group: &Group, hashes: &Hashes) -> Digest {
         .pushed_families()
         .filter(|it| view.is_portable(it))
         .map(|it| keyed.family(&group.key, it.packed(), it.pushed_at(), &mut scratch).digest)
-        .fold(keyed.group(group.times, group.deadlines.as_deref(), false), Digest::plus)
+        .fold(
+            keyed.group(group.times, group.deadlines.as_deref(), false, Origin::Unknown),
+            Digest::plus,
+        )
 }

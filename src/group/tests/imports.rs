@@ -67,6 +67,9 @@ fn a_migration_ends_as_if_one_gateway_had_all_pushes() {
         "old put ab, new post a, import, new put a",
         "old put a, new put a, old fail",
         "new post b, old post a",
+        "old put ab, new put a, new post c",
+        "old post a, import, new post b, old post a",
+        "old post a, import, old post ab, new post a",
     ] {
         let mut migration = Migration::new();
         for (n, step) in story.split(", ").chain(["import"]).enumerate() {
@@ -87,16 +90,18 @@ fn a_migration_ends_as_if_one_gateway_had_all_pushes() {
 
 proptest! {
     #[test]
-    fn no_import_changes_what_is_newer_than_its_source(
+    fn no_import_loses_a_push_to_the_cluster(
         steps in prop::collection::vec((0..3_usize, any::<bool>(), 0..8_u8), 1..12),
     ) {
         let mut migration = Migration::new();
         migration.apply(&[OLD], &put("j", "m0 0\n"));
+        let mut has_own = false;
         for (n, (at, replaces, names)) in steps.into_iter().enumerate() {
             if at != BOTH {
                 let lines = (0..3).filter(|it| names >> it & 1 == 1).map(|it| format!("m{it} {n}\n"));
                 let body = lines.collect::<Vec<_>>().concat();
                 migration.apply(&[at], &if replaces { put("j", &body) } else { post("j", &body) });
+                has_own |= at == NEW;
                 continue;
             }
             let [source, before] = [OLD, NEW].map(|at| migration.0[at].store.view());
@@ -106,7 +111,7 @@ proptest! {
             for old in before.groups().flat_map(Group::pushed_families) {
                 match after.family(old.name().as_bytes()) {
                     Some(new) => prop_assert!(new.pushed_at() >= old.pushed_at()),
-                    None => prop_assert!(Some(old.pushed_at()) < source.push_time()),
+                    None => prop_assert!(!has_own && Some(old.pushed_at()) < source.push_time()),
                 }
             }
             prop_assert!(migration.import().is_group_exists());
@@ -169,4 +174,19 @@ fn an_old_creation_time_does_not_evade_the_budget_of_a_deletion() {
     let deletion = Change::DeleteGroups(Deletion { untried_bytes_max: 0, ..tried }.into());
     migration.import();
     assert!(matches!(migration.apply(&[NEW], &deletion), Outcome::OverLimit(_)));
+}
+
+#[test]
+fn the_groups_of_two_gateways_lose_nothing() {
+    let mut migration = Migration::new();
+    for (at, body) in [(OLD, "a 1\n"), (BOTH, "b 2\n"), (OLD, "a 3\n")] {
+        migration.apply(&[at], &post("j", body));
+    }
+    let other = import_of(migration.0[BOTH].store.view().groups().next().unwrap(), false);
+    migration.apply(&[NEW], &other);
+    for _ in 0..2 {
+        assert_eq!(migration.import(), Outcome::Applied);
+        assert_eq!(samples(&migration.0[NEW].store.view()).len(), 2);
+        migration.apply(&[OLD], &post("j", "a 4\n"));
+    }
 }

@@ -192,6 +192,8 @@ fn a_source_that_fails_or_is_no_pushgateway_changes_nothing() {
         assert!(!err.contains("secret") && series(&new).is_empty(), "{err}");
     }
     assert!(ctl_fails(1, &import(&url(&old), &url(&old))).contains("check --endpoint"));
+    assert_eq!(old.send("PUT", "/metrics/job/j/instance@base64/=", "").status, 400);
+    assert!(ctl_fails(1, &import(&url(&old), &url(&new))).contains("was collected before"));
 
     let (Some(library), home) = (faketime(), tempfile::tempdir().unwrap()) else { return };
     let clock = [
@@ -207,7 +209,7 @@ fn a_source_that_fails_or_is_no_pushgateway_changes_nothing() {
 #[ignore = "needs the Pushgateway"]
 fn the_source_has_its_own_credentials_and_paths() {
     let site = WebConfigDir::new(&format!("{TLS}{}", users(&["old"])));
-    let flags = [&*site.flag("web"), "--web.route-prefix=/p", "--web.telemetry-path=/all"];
+    let flags = [&*site.flag("web"), "--web.route-prefix=/p", "--web.telemetry-path=all/"];
     let Some(old) = Server::start_pushgateway(&flags) else { return };
     assert_eq!(site.curl(&old, &format!("-u old:{PASSWORD} -X PUT"), "/p/metrics/job/j").0, 200);
     let new = Server::start(&[]);
@@ -258,10 +260,10 @@ fn a_metric_that_only_the_source_has_is_imported_or_named() {
     old.wait();
     let data = home.path().join("data").display().to_string();
     for (method, flags, note, is_stored) in [
-        ("POST", &[][..], "left out", false),
-        ("POST", &["--keep-times", "--dry-run"], "added to a newer push", false),
-        ("POST", &["--keep-times"], "added to a newer push", true),
-        ("PUT", &["--keep-times"], "left out", false),
+        ("POST", &[][..], "only in the source", false),
+        ("POST", &["--keep-times", "--dry-run"], "only in the source", false),
+        ("POST", &["--keep-times"], "added", true),
+        ("PUT", &["--keep-times"], "only in the source", false),
     ] {
         push(&new, method, "j", "ok 0\n");
         let report = ctl_ok(&[&import(&data, &url(&new))[..], flags].concat());

@@ -12,37 +12,41 @@ use crate::ctl::Failure;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
 use crate::group::{GroupingKey, Timeline, View};
+use crate::time::clock::UnixNanos;
 
 /// How the cluster's version of a group differs from the source's.
 #[derive(Debug, Default)]
 pub(super) struct Difference {
-    /// Whether a merge would change the group.
+    /// Whether a merge may change the group. Only the cluster knows what a `PUT` has removed.
     pub(super) is_behind: bool,
-    /// The metrics that only the source has.
-    pub(super) missing: Vec<String>,
-    pub(super) after_merge: Metrics,
+    pub(super) metrics: Metrics,
 }
 
-/// The metrics of a group that the operator should check after an import.
+/// The metrics that only one gateway's group has, or had before the import. Each list is sorted.
 #[derive(Debug, Default, serde::Serialize)]
 pub(super) struct Metrics {
-    /// They are imported although a newer push lacks them.
-    pub(super) added: Vec<String>,
-    /// A newer push to the source lacks them, so the cluster loses them.
-    pub(super) removed: Vec<String>,
-    /// A newer push to the source lacks them too, but the cluster keeps them.
-    pub(super) kept: Vec<String>,
-    /// The source has them, and the cluster does not.
-    pub(super) left_out: Vec<String>,
+    added: Vec<String>,
+    removed: Vec<String>,
+    only_in_source: Vec<String>,
+    /// Without those that are newer than the source's group.
+    only_in_cluster: Vec<String>,
 }
 
 impl Metrics {
+    /// Replaces the lists from before an import with those from afterwards, and records the changes.
+    pub(super) fn update(&mut self, after: Metrics) {
+        let before = std::mem::replace(self, after);
+        (self.added, self.removed) = (before.only_in_source, before.only_in_cluster);
+        self.added.retain(|it| self.only_in_source.binary_search(it).is_err());
+        self.removed.retain(|it| self.only_in_cluster.binary_search(it).is_err());
+    }
+
     pub(super) fn describe(&self) -> impl Iterator<Item = String> {
         let lists = [
-            ("added to a newer push", &self.added),
-            ("removed, as at the source", &self.removed),
-            ("only in the cluster", &self.kept),
-            ("left out", &self.left_out),
+            ("added", &self.added),
+            ("removed", &self.removed),
+            ("only in the source", &self.only_in_source),
+            ("only in the cluster", &self.only_in_cluster),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
         lists.map(|(what, names)| format!("{what}: {}", names.join(", ")))
@@ -51,24 +55,17 @@ impl Metrics {
 
 impl Difference {
     fn new(source: &Timeline<'_>, stored: &Timeline<'_>) -> Difference {
-        let text = |name| String::from_utf8_lossy(name).into_owned();
-        let (mut missing, mut metrics) = (Vec::new(), Metrics::default());
-        for (name, at) in source.families.iter().filter(|it| !stored.families.contains_key(it.0)) {
-            missing.push(text(name));
-            if stored.has_removed(name, *at) {
-                metrics.left_out.push(text(name));
-            } else if Some(*at) < stored.times.succeeded {
-                metrics.added.push(text(name));
-            }
-        }
-        for (name, at) in stored.families.iter().filter(|it| !source.families.contains_key(it.0)) {
-            if source.has_removed(name, *at) {
-                metrics.removed.push(text(name));
-            } else if Some(*at) < source.times.succeeded {
-                metrics.kept.push(text(name));
-            }
-        }
-        Difference { is_behind: stored.is_behind(source), missing, after_merge: metrics }
+        let only = |one: &Timeline<'_>, other: &Timeline<'_>, until| {
+            let all = one.families.iter().filter(|(_, at)| **at <= until);
+            let own = all.filter(|(name, _)| !other.families.contains_key(**name));
+            own.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect()
+        };
+        let metrics = Metrics {
+            only_in_source: only(source, stored, UnixNanos(i64::MAX)),
+            only_in_cluster: only(stored, source, source.times.succeeded.unwrap_or_default()),
+            ..Metrics::default()
+        };
+        Difference { is_behind: stored.is_behind(source), metrics }
     }
 }
 

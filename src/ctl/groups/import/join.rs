@@ -48,10 +48,14 @@ impl<'a> Scrape<'a> {
     /// The import of a listed group, or why there is none.
     pub(super) fn join(&self, group: ListedGroup) -> Result<Change, Outcome> {
         let pushed = group.families.get(PUSH_TIME).and_then(|it| it.metrics.first());
-        let is_unchanged = pushed.is_some_and(|Series(listed)| {
-            let scraped = self.find(PUSH_TIME, listed).and_then(|it| it.gauge?.value);
-            scraped == listed.untyped.and_then(|it| it.value)
-        });
+        let changed = |name: &str| {
+            Outcome::Postponed(format!("{name} differs between the source's API and its scrape"))
+        };
+        let is_unchanged = pushed
+            .and_then(|Series(it)| {
+                Some(self.find(PUSH_TIME, it)?.gauge?.value == it.untyped?.value)
+            })
+            .ok_or_else(|| changed(PUSH_TIME))?;
         let mut times = ImportTimes { group: group.times, families: Vec::new() };
         let mut families = Vec::new();
         for (name, family) in group.families {
@@ -61,13 +65,12 @@ impl<'a> Scrape<'a> {
             let unknown = || Outcome::Rejected(format!("the metric {name} has an unknown type"));
             let kind = MetricType::from_str_name(&family.kind).ok_or_else(unknown)?;
             let choose = |Series(listed)| match self.find(&name, &listed) {
-                Some(scraped) if is_unchanged => Some(scraped),
+                scraped if is_unchanged => scraped,
                 Some(Metric { histogram: Some(it), .. }) if it.schema.is_some() => None,
                 _ => with_type(listed, kind),
             };
-            let changed = || Outcome::Postponed(format!("{name} changed while it was being read"));
             let metric: Option<Vec<_>> = family.metrics.into_iter().map(choose).collect();
-            let mut metric = metric.ok_or_else(changed)?;
+            let mut metric = metric.ok_or_else(|| changed(&name))?;
             metric.iter_mut().for_each(drop_repeated_bounds);
             times.families.push(family.pushed_at);
             let (name, r#type) = (Some(name), Some(kind.into()));

@@ -112,7 +112,8 @@ impl ListedGroup {
         let time = |name| {
             let family = families.get(name)?;
             let seconds = family.metrics.first()?.0.untyped?.value?;
-            (seconds > 0.0).then_some(family.pushed_at)
+            // Any other value is 0 for never, or has been pushed by a client.
+            ((seconds - family.pushed_at.as_seconds()).abs() < 1.0).then_some(family.pushed_at)
         };
         let created = families.values().map(|it| it.pushed_at).min()?;
         let times =

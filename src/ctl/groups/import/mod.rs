@@ -156,7 +156,7 @@ impl Run<'_> {
             for (group, item) in &mut *block {
                 let mut exists = !missing.contains(&item.series);
                 if let Some(difference) = existing.remove(item.key) {
-                    (exists, item.metrics) = (!difference.is_behind, difference.after_merge);
+                    (exists, item.metrics) = (!difference.is_behind, difference.metrics);
                 }
                 item.outcome = if group.push_time().is_none() && !keeps_times {
                     Some(Outcome::Skipped("no push of it has ever succeeded"))
@@ -173,9 +173,6 @@ impl Run<'_> {
             try_join_all(pushers.iter_mut().map(|pusher| async {
                 while let Some((group, item)) = next() {
                     item.outcome = Some(pusher.push(group, utf8_names).await?);
-                    if item.outcome != Some(Outcome::Imported) {
-                        item.metrics = Metrics::default();
-                    }
                     progress.advance(1);
                 }
                 Ok::<_, Failure>(())
@@ -198,9 +195,9 @@ impl Run<'_> {
         if items.iter().any(may_lack) {
             let mut differences = compare(&args.remote, &source.view).await?;
             for item in items.iter_mut().filter(|it| may_lack(it)) {
-                let missing = differences.remove(item.key).unwrap_or_default().missing;
-                item.metrics.added.retain(|name| missing.binary_search(name).is_err());
-                item.metrics.left_out = missing;
+                if let Some(difference) = differences.remove(item.key) {
+                    item.metrics.update(difference.metrics);
+                }
             }
         }
         Ok(())

@@ -41,11 +41,13 @@ pub(super) async fn read(args: &Import, environment: &Environment) -> Result<Sou
     let endpoint = args.source_credentials.endpoint(&args.source, environment).map_err(failure)?;
     let source = Pushgateway { endpoint, args };
     let status = source.identify().await?;
+    // A Pushgateway reports the flag as it was typed.
+    let scrape_path = format!("/{}", status.telemetry_path().trim_matches('/'));
     let (mut store, mut unusable) = (GroupStore::new([0; 16]), BTreeMap::new());
     let is_postponed = |it: &Outcome| matches!(it, Outcome::Postponed(_));
     for attempt in 0..ATTEMPTS {
         let list = source.get(listing::PATH, JSON).await?;
-        let scrape = source.get(status.telemetry_path(), &PROTOBUF.content_type()).await?;
+        let scrape = source.get(&scrape_path, &PROTOBUF.content_type()).await?;
         let scrape =
             Scrape::parse(&scrape.body).ok_or_else(|| failure("its scrape is truncated"))?;
         let retried: BTreeMap<_, _> = unusable.extract_if(.., |_, it| is_postponed(it)).collect();
@@ -113,6 +115,9 @@ impl Pushgateway<'_> {
             StatusCode::OK => format!("returned {media}: {WRONG_URL}"),
             it if it == StatusCode::NOT_FOUND || it.is_redirection() => {
                 format!("returned {it}: {WRONG_URL}")
+            }
+            StatusCode::INTERNAL_SERVER_ERROR => {
+                format!("{}; delete any inconsistent group there", response.summary())
             }
             _ => response.summary(),
         };
