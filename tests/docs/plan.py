@@ -70,6 +70,15 @@ rclone() { RCLONE_CONFIG_REMOTE_TYPE=local "$("$REPOSITORY/scripts/conda-tool" r
 UPLOADED = "test -s piped.snapshot; rclone cat remote:bucket/gate | quorumgate ctl snapshot inspect -"
 # A recovery ends with the steps of a restore that start the replicas.
 END_OF_RESTORE = "".join(block.code for block in blocks("docs/backup.md") if "start_replicas" in block.code)
+# A Pushgateway that the proxy variable makes reachable as old:9091, and the file of another.
+OLD_GATEWAY = """
+usr=$(realpath "$CARGO_TARGET_DIR"/test-deps/pushgateway-1.*/usr)
+[[ $usr != *1.11* ]] || assets=--web.local-assets=$usr/share/prometheus/pushgateway
+"$usr/bin/prometheus-pushgateway" --web.listen-address=:9191 --persistence.file= ${assets:+"$assets"} 2>old.log &
+echo 'only_in_memory 1' | curl --retry 9 --retry-connrefused --data-binary @- http://localhost:9191/metrics/job/old
+export http_proxy=http://localhost:9191 no_proxy=localhost
+cp "$REPOSITORY/tests/data/persistence/pushgateway-1.11.2.data" pushgateway.data
+"""
 
 RUN = {
     "README.md": Page(MAKE, before={"/-/quit": MAKE_CLUSTER}),
@@ -88,16 +97,9 @@ RUN = {
     "docs/installation.md": Page(skip={"cargo install": CARGO}),
     "docs/jobs.md": Page(REPLICA + JOB_PROGRAMS, verify=SCHEDULED),
     "docs/migration.md": Page(
-        f'{REPLICA}cp "$REPOSITORY/tests/data/persistence/pushgateway-1.11.2.data" pushgateway.data',
-        skip={
-            "systemctl": SYSTEMD,
-            'helm upgrade "$OLD"': KUBERNETES,
-            "kubectl label": KUBERNETES,
-            "helm uninstall": KUBERNETES,
-            "helm install": KUBERNETES,
-            "helm upgrade pushgateway": KUBERNETES,
-        },
-        verify="scraped push_time_seconds",
+        REPLICA + OLD_GATEWAY,
+        skip=dict.fromkeys(["kubectl exec", "kubectl set", "kubectl expose", "kubectl wait", "kubectl label"], KUBERNETES),
+        verify='scraped only_in_memory; test "$(scraped push_time_seconds | wc -l)" -gt 3',
     ),
     "docs/openmetrics.md": Page(
         f"quorumgate --push.openmetrics 2>replica.log &\n{AWAIT_READY}",

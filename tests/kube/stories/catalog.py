@@ -62,6 +62,7 @@ STANDALONE: dict[str, Callable[[Gate, Loads], str]] = {
     "emptydirs-lost": losses.emptydirs_lost,
     "bucket": bucket.bucket,
     "migration": migration.migration,
+    "migration-file": migration.migration_file,
     "argo-cd": argo_cd.argo_cd,
     "two-namespaces": namespaces.two_namespaces,
     "identity": identity.identity,

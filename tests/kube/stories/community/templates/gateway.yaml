@@ -4,7 +4,9 @@ apiVersion: v1
 kind: Service
 metadata: {name: {{ $name }}, labels: {{ $labels }}}
 spec:
+  {{- if .Values.runAsStatefulSet }}
   clusterIP: None
+  {{- end }}
   selector: {{ $labels }}
   ports: [{name: http, port: 9091}]
 ---
@@ -23,9 +25,11 @@ spec:
           image: quay.io/prometheus/pushgateway
           args: {{ toJson .Values.extraArgs }}
           readinessProbe: {httpGet: {path: /-/ready, port: 9091}, periodSeconds: 1}
+  {{- if (.Values.persistentVolume).enabled }}
           volumeMounts: [{name: storage-volume, mountPath: /data}]
   volumeClaimTemplates:
     - metadata: {name: storage-volume, labels: {{ $labels }}}
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 2Gi}}
+  {{- end }}
