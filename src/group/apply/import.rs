@@ -70,6 +70,9 @@ impl GroupStore {
         if group.is_none_or(|it| it.push_time() < pushed) {
             let pushed = pushed.unwrap_or(now);
             deadlines = deadlines.after_success(schedule, pushed).renewed(schedule, now);
+            if let Some(expected) = deadlines.expected.as_mut().filter(|_| pushed < now) {
+                expected.overdue = expected.by <= now;
+            }
         }
         (deadlines, deadlines.expected.map(|it| overdue::gauge(it.overdue)))
     }
@@ -156,8 +159,8 @@ impl GroupStore {
             });
         }
         let families = overdue::add_to_push(families, gauge).into_iter();
-        let timed = families.map(|it| (it, time_of(it.shape.name)));
-        let mut plan = self.plan_timed(import, timed).ok_or_else(malformed)?;
+        let dated = families.map(|it| (it, time_of(it.shape.name)));
+        let mut plan = self.plan_timed(import, dated).ok_or_else(malformed)?;
         if stored.is_some_and(|it| !it.is_copy_of(source.times) || it.times.succeeded >= pushed) {
             plan.removed.clear();
         }

@@ -81,7 +81,8 @@ impl<'a> Timeline<'a> {
     /// Whether a later push has replaced or removed the family that `source` has from the time `at`.
     pub(crate) fn supersedes(&self, source: &Timeline<'_>, name: &[u8], at: UnixNanos) -> bool {
         let is_complete = self.origin == Origin::Replaced || self.is_copy_of(source.times);
-        self.families.get(name).map_or(is_complete && Some(at) < self.oldest, |own| *own > at)
+        let removed_at = self.oldest.filter(|_| is_complete);
+        self.families.get(name).copied().or(removed_at) > Some(at)
     }
 
     /// Whether `source` has a push that this version lacks.

@@ -149,6 +149,7 @@ fn a_push_is_due_by_the_old_time_and_the_ttl_starts_again() {
     target.apply(import_of(source.groups().next().unwrap(), false).scheduled(schedule));
     let deadlines = target.store.view().groups().next().unwrap().deadlines();
     assert_eq!(deadlines.expected.unwrap().by, UnixNanos(11 * SECOND));
+    assert!(target.text().contains("push_overdue{instance=\"\",job=\"j\"} 1\n"));
     assert_eq!(deadlines.expires_at, Some(UnixNanos(120 * SECOND)));
 }
 

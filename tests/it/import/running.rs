@@ -272,6 +272,9 @@ fn a_metric_that_only_the_source_has_is_imported_or_named() {
         assert!(scrape.contains("ok{instance=\"\",job=\"j\"} 0\n"), "{scrape}");
         assert_eq!(scrape.contains("last_success{"), is_stored, "{flags:?}");
     }
+    assert_eq!(new.send("POST", "/add/metrics/job/j", "# TYPE c counter\nc 1\n").status, 200);
+    let report = ctl_ok(&[&import(&data, &url(&new))[..], &["--keep-times"]].concat());
+    assert!(report.contains("totals are not merged"), "{report}");
 }
 
 #[test]

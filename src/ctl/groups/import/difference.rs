@@ -11,7 +11,7 @@ use crate::client::ResponseStream;
 use crate::ctl::Failure;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
-use crate::group::{GroupingKey, Timeline, View};
+use crate::group::{Group, GroupingKey, Timeline, View};
 use crate::time::clock::UnixNanos;
 
 /// How the cluster's version of a group differs from the source's.
@@ -19,6 +19,8 @@ use crate::time::clock::UnixNanos;
 pub(super) struct Difference {
     /// Whether a merge may change the group. Only the cluster knows what a `PUT` has removed.
     pub(super) is_behind: bool,
+    /// Whether they have had different pushes, and one has been added to.
+    pub(super) has_other_totals: bool,
     pub(super) metrics: Metrics,
 }
 
@@ -54,7 +56,10 @@ impl Metrics {
 }
 
 impl Difference {
-    fn new(source: &Timeline<'_>, stored: &Timeline<'_>) -> Difference {
+    fn new(group: &Group, listed: &ListedGroup) -> Difference {
+        let (source, stored) = (&Timeline::of(group), &listed.timeline());
+        let has_other_totals = (group.is_aggregated() || listed.is_aggregated)
+            && stored.times.succeeded.is_some_and(|at| Some(at) != source.times.succeeded);
         let only = |one: &Timeline<'_>, other: &Timeline<'_>, until| {
             let all = one.families.iter().filter(|(_, at)| **at <= until);
             let own = all.filter(|(name, _)| !other.families.contains_key(**name));
@@ -65,7 +70,7 @@ impl Difference {
             only_in_cluster: only(stored, source, source.times.succeeded.unwrap_or_default()),
             ..Metrics::default()
         };
-        Difference { is_behind: stored.is_behind(source), metrics }
+        Difference { is_behind: stored.is_behind(source), has_other_totals, metrics }
     }
 }
 
@@ -80,7 +85,7 @@ pub(super) async fn compare(
         let mut found = BTreeMap::new();
         let mut visit = |listed: ListedGroup| {
             if let Some(group) = source.group(&listed.key) {
-                let difference = Difference::new(&Timeline::of(group), &listed.timeline());
+                let difference = Difference::new(group, &listed);
                 found.insert(listed.key, difference);
             }
         };

@@ -18,6 +18,7 @@ pub(super) struct ListedGroup {
     pub(super) key: GroupingKey,
     /// The creation time is the oldest time stamp, which is exact unless a push has failed.
     pub(super) times: GroupTimes,
+    pub(super) is_aggregated: bool,
     /// With the push time families.
     pub(super) families: BTreeMap<String, ListedFamily>,
 }
@@ -108,7 +109,11 @@ fn time_stamp<'de, D: Deserializer<'de>>(json: D) -> Result<UnixNanos, D::Error>
 
 impl ListedGroup {
     /// `None` if it has no push time.
-    fn new(key: Option<GroupingKey>, families: BTreeMap<String, ListedFamily>) -> Option<Self> {
+    fn new(
+        key: Option<GroupingKey>,
+        families: BTreeMap<String, ListedFamily>,
+        is_aggregated: bool,
+    ) -> Option<Self> {
         let time = |name| {
             let family = families.get(name)?;
             let seconds = family.metrics.first()?.0.untyped?.value?;
@@ -121,7 +126,12 @@ impl ListedGroup {
         let implied = families.get(PUSH_TIME)?.metrics.first()?.0.label.iter();
         let labels = implied.filter(|it| (it.name(), it.value()) != (INSTANCE, ""));
         let labels = labels.map(|it| (it.name().to_owned(), it.value().to_owned()));
-        Some(ListedGroup { key: key.unwrap_or_else(|| GroupingKey::new(labels)), times, families })
+        Some(ListedGroup {
+            key: key.unwrap_or_else(|| GroupingKey::new(labels)),
+            times,
+            is_aggregated,
+            families,
+        })
     }
 
     pub(super) fn timeline(&self) -> Timeline<'_> {
@@ -159,7 +169,7 @@ impl<'de> Visitor<'de> for GroupVisitor {
     }
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<ListedGroup, M::Error> {
-        let (mut key, mut families) = (None, BTreeMap::new());
+        let (mut key, mut families, mut is_aggregated) = (None, BTreeMap::new(), false);
         while let Some(name) = map.next_key::<String>()? {
             let value = if FIELDS.contains(&&*name) {
                 map.next_value()?
@@ -169,10 +179,11 @@ impl<'de> Visitor<'de> for GroupVisitor {
             match value {
                 FieldOrFamily::Family(family) => drop(families.insert(name, family)),
                 FieldOrFamily::Labels(labels) => key = Some(GroupingKey::new(labels)),
-                FieldOrFamily::Other(IgnoredAny) => {}
+                FieldOrFamily::Other(IgnoredAny) => is_aggregated |= name == "aggregated",
             }
         }
-        ListedGroup::new(key, families).ok_or_else(|| Error::missing_field(PUSH_TIME))
+        ListedGroup::new(key, families, is_aggregated)
+            .ok_or_else(|| Error::missing_field(PUSH_TIME))
     }
 }
 

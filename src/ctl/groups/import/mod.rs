@@ -54,6 +54,7 @@ enum Outcome {
 
 impl Outcome {
     const EXISTS: Outcome = Outcome::Skipped("the cluster has it");
+    const TOTALS: Outcome = Outcome::Skipped("totals are not merged; --replace overwrites them");
 }
 
 /// The groups to import.
@@ -123,7 +124,8 @@ pub(in crate::ctl) async fn import(
     if abort_reason.is_none()
         && let Err(err) = run.find_left_out().await
     {
-        run.notice.get_or_insert(format!("cannot check whether metrics were left out: {err}"));
+        run.notice
+            .get_or_insert_with(|| format!("cannot check whether metrics were left out: {err}"));
     }
     Ok(report::report(args, &run.items, abort_reason, run.notice))
 }
@@ -157,6 +159,10 @@ impl Run<'_> {
                 let mut exists = !missing.contains(&item.series);
                 if let Some(difference) = existing.remove(item.key) {
                     (exists, item.metrics) = (!difference.is_behind, difference.metrics);
+                    if difference.has_other_totals {
+                        item.outcome = Some(Outcome::TOTALS);
+                        continue;
+                    }
                 }
                 item.outcome = if group.push_time().is_none() && !keeps_times {
                     Some(Outcome::Skipped("no push of it has ever succeeded"))

@@ -27,7 +27,7 @@ pub(super) const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
 
 /// One import worker. Pushes to the first endpoint until that fails, then to the next.
-pub(super) struct Pusher {
+pub(super) struct Pusher<'a> {
     /// The first is the one in use.
     clients: Vec<Client>,
     /// The time limit for one group, including retries.
@@ -35,7 +35,7 @@ pub(super) struct Pusher {
     /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
     /// run would get this run's cached responses and not restore a group deleted in between.
     key: String,
-    replace: bool,
+    args: &'a Import,
     keeps_times: bool,
     /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
     is_upgrading: bool,
@@ -43,13 +43,13 @@ pub(super) struct Pusher {
     pub(super) used_older_replica: bool,
 }
 
-impl Pusher {
-    pub(super) fn new(args: &Import, keeps_times: bool) -> Pusher {
+impl<'a> Pusher<'a> {
+    pub(super) fn new(args: &'a Import, keeps_times: bool) -> Self {
         Pusher {
             clients: args.remote.endpoints.iter().cloned().map(Client::new).collect(),
             timeout: args.remote.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
-            replace: args.replace,
+            args,
             keeps_times,
             is_upgrading: false,
             used_older_replica: false,
@@ -59,7 +59,7 @@ impl Pusher {
     /// The value of [`IMPORT`].
     fn mode(&self, group: &Group) -> String {
         // A group that has had only failed pushes has nothing to replace another with.
-        let mode = match (self.keeps_times, self.replace && group.push_time().is_some()) {
+        let mode = match (self.keeps_times, self.args.replace && group.push_time().is_some()) {
             (false, false) => "if-absent",
             (false, true) => "replace",
             (true, false) => "timed-merge",

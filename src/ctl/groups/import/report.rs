@@ -108,6 +108,7 @@ fn summary(items: &[Item<'_>], imported: &str, totals: &str, remaining: usize) -
             *skipped.entry(why).or_default() += 1;
         }
         let is_ordinary = matches!(item.outcome, Some(Outcome::Imported | Outcome::Skipped(_)))
+            && item.outcome != Some(Outcome::TOTALS)
             && item.metrics.describe().next().is_none();
         if let Some(result) = describe(item, imported).filter(|_| !is_ordinary) {
             listed.entry(result).or_default().push(&item.series);
