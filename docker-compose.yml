@@ -76,6 +76,7 @@ services:
   gateway:
     <<: *confined
     image: ${HAPROXY_IMAGE:-haproxy:3.2-alpine}
+    # QUORUMGATE_PORT=127.0.0.1:9091 restricts the port to this machine.
     ports: ["${QUORUMGATE_PORT:-9091}:9091"]
     environment: {READY_PORT: 9093, PUSH_TIMEOUT: "${PUSH_TIMEOUT:-8s}"}
     volumes: ["./deploy/compose/haproxy${GATE_WEB_CA:+-tls}.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]

@@ -781,7 +781,7 @@ paths:
   /api/v1/admin/member/crash:
     put:
       operationId: crashMember
-      summary: Make a member exit without a handover
+      summary: Make a member exit with code 137, without a handover
       description: &fault >-
         The member needs `--cluster.enable-faults`, and the cluster must be able to spare it.
         The fault begins 250 ms after it is accepted.

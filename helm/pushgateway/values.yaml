@@ -29,6 +29,7 @@ namespaceOverride: ""
 replicaCount: 3
 
 # Additional server flags. They override the chart's flags of the same name.
+# Helm does not merge lists, so the last values file that sets this one replaces it.
 extraArgs: []
 extraVars: []
 
@@ -52,6 +53,7 @@ resizeHook:
 # A hook that rejects an upgrade or rollback whose restarts would lose the quorum. Disable it for an upgrade that
 # repairs the replica that is down. It also checks a migration under Argo CD. resizeHook.enabled=false also disables it.
 # The migration check needs image 0.4.0, and finds only a Service called NAME or RELEASE-prometheus-pushgateway.
+# If most links or disks are slow, it also rejects the upgrade that raises the election timeout.
 # The hook allows the upgrade if it cannot read the cluster's status, or if the quorum is already lost.
 # With persistent volumes, an upgrade skips it if it raises the memory limit and all pods that are down were OOMKilled.
 # An image without `ctl rollout check` has neither this check nor the wait in terminationGracePeriodSeconds.
@@ -74,7 +76,7 @@ persistentVolume:
   enabled: true
   accessModes: [ReadWriteOnce]
   annotations: {}
-  # For one replica only.
+  # For one replica only. With a Pushgateway's claim and its old extraArgs, the replica imports the persistence file.
   existingClaim: ""
   mountPath: /data
   # Allow 1 GiB plus 8 times the stored data.
@@ -376,6 +378,7 @@ serviceMonitor:
   # The default follows the route prefix and --web.telemetry-path in extraArgs.
   telemetryPath: /metrics
   # Scrapes only the groups that match one of these selectors, such as '{namespace="billing"}', and the results of backups and drills.
+  # Alerts on jobs see only these groups.
   match: []
   # Divides the scrape into this many targets, up to 1024. Their `instance` labels end in /shard-0, /shard-1 and so on.
   shards: 1
@@ -491,6 +494,7 @@ readiness:
     failureThreshold: 2
 
 # Keeps surviving replicas in the Service while the cluster has no quorum, so that scrapes continue.
+# Enable it before an outage: it restarts the pods, which then need a quorum to become ready.
 # README.md describes the trade-offs.
 staleReads:
   enabled: false

@@ -7,7 +7,7 @@
 //! | `BALLAST` | space for the log and metadata on a full disk | while there is space | not needed | recreated |
 //! | `IDENTITY` | cluster id, node id, name, format version | at first start | before serving | startup fails |
 //! | `raft-log/` | entries, vote, purge marker (raft-engine) | each batch | before each acknowledgement | no voting, or repaired from newer verified state |
-//! | `high-water` | how far the Raft log was durable | each batch | 100 ms later | no voting |
+//! | `high-water` | how far the Raft log was durable | each batch | 100 ms later | no voting, unless one of its two copies is intact |
 //! | `state/` | the applied state (sled) | asynchronously after apply | at checkpoints | quarantined, rebuilt |
 //! | `state-mark` | the last write that a checkpoint covered | each checkpoint | with the checkpoint | `state/` is quarantined, rebuilt |
 //! | `state.opening` | marker: the state database is being opened | at start | not needed | – |

@@ -1,4 +1,6 @@
 //! The JSON report. Its keys and enumerated values are a stable interface.
+//!
+//! The verdict uses `pushes_at_survivors`, the balancers' `endpoints`, and the gaps in `faults`.
 
 use std::time::Duration;
 

@@ -2,6 +2,9 @@
 //!
 //! They follow the layout of the state, and `tests/footprint.rs` compares them with real allocations.
 //! The leader uses them before it proposes a change. No outcome of applying depends on them.
+//!
+//! In the reserve for the largest push, a metric that additions built counts as one push, and the largest
+//! group of such metrics up to twice. A writer's baselines count as one push of 19 bytes per counter.
 
 /// For a group: its two allocations, and its entries in the lists and the state database.
 pub(crate) const GROUP_BYTES: u64 = 340;

@@ -4,6 +4,9 @@
 //! replica. Requests never wait for the collector. Trace data is never stored on disk and never
 //! affects behaviour. While tracing is off, no clock or random number is read.
 //!
+//! Cluster events have the spans `election`, `hand over lead`, `change members`, `build snapshot`,
+//! `send snapshot` and `install snapshot`. An election is `won`, `lost`, or `undecided` after 5 s.
+//!
 //! No other module uses the OpenTelemetry SDK.
 
 mod client;
