@@ -3,6 +3,7 @@
 mod fetching;
 mod files;
 mod issuer;
+mod recipes;
 mod tokens;
 
 use std::path::Path;
