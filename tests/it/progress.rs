@@ -113,7 +113,9 @@ fn an_import_lists_only_the_groups_that_need_attention() {
     assert!(raw.contains("Importing groups") && raw.contains("] 0/3"), "{raw:?}");
     let (reason, rest) = screen.split_once('\n').unwrap();
     assert!(reason.starts_with("refused: "), "{screen}");
-    let expected = "  {instance=\"\",job=\"bad\\u001b\"}\n\n1 taken, 1 skipped, 1 refused\n  \
+    let expected = "  {instance=\"\",job=\"bad\\u001b\"}\n\n\
+                    skipped: the cluster has it; only in the source: m\n  \
+                    {instance=\"\",job=\"both\"}\n\n1 taken, 1 skipped, 1 refused\n  \
                     1 skipped: the cluster has it\nquorumgate: 1 of 3 groups were refused\n";
     assert_eq!(rest, expected);
 }
