@@ -1,7 +1,5 @@
 //! Pushes imported groups one at a time, with retries and failover.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
 use http::{Method, StatusCode};
@@ -30,8 +28,6 @@ pub(super) const PROTOBUF: Format =
 pub(super) struct Pusher<'a> {
     /// The first is the one in use.
     clients: Vec<Client>,
-    /// The time limit for one group, including retries.
-    timeout: Duration,
     /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
     /// run would get this run's cached responses and not restore a group deleted in between.
     key: String,
@@ -47,7 +43,6 @@ impl<'a> Pusher<'a> {
     pub(super) fn new(args: &'a Import, keeps_times: bool) -> Self {
         Pusher {
             clients: args.remote.endpoints.iter().cloned().map(Client::new).collect(),
-            timeout: args.remote.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
             args,
             keeps_times,
@@ -85,10 +80,10 @@ impl<'a> Pusher<'a> {
         let every = expected.map(|push| period::format(push.every));
         headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
         headers.extend(every.as_deref().map(|every| (EXPECT_EVERY, every)));
-        let deadline = Instant::now() + self.timeout;
+        let deadline = Instant::now() + self.args.remote.timeout;
         // Split the timeout, so that a hanging endpoint leaves time for the others.
         let attempt_timeout =
-            self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
+            self.args.remote.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
         loop {
             let client = self.clients.first_mut().ok_or_else(|| Failure::local("no endpoint"))?;
             let until = deadline.min(Instant::now() + attempt_timeout);
