@@ -10,8 +10,8 @@ use prost::Message as _;
 
 use crate::group::change::{self as inner, Change as Inner, Push, PushKind, codec};
 use crate::group::{
-    Addition, BatchFormat, BatchHeader, DecodeError, Deletion, GroupingKey, HashKey, ImportTimes,
-    JobLimits, PackedFamilies, PushMode, PushedFamily, RequestId, Schedule, Selection, StateLimits,
+    Addition, BatchFormat, BatchHeader, DecodeError, Deletion, GroupingKey, HashKey, JobLimits,
+    PackedFamilies, PushMode, PushedFamily, RequestId, Schedule, Selection, StateLimits,
 };
 use crate::pb::internal::v1::{self, mutation::Change as Encoded};
 use crate::time::clock::UnixNanos;
@@ -57,7 +57,7 @@ pub enum Change {
     EvictWriters(UnixNanos, u32),
     #[doc(hidden)]
     #[non_exhaustive]
-    TimedImport(Box<Import>, Vec<i64>),
+    OpaquePush(OpaquePush),
     #[doc(hidden)]
     #[non_exhaustive]
     SharedPush {
@@ -69,6 +69,10 @@ pub enum Change {
         age_ms: u64,
     },
 }
+
+/// A push with settings of log format 6, for which the released variants have no fields.
+#[derive(Debug, Clone, PartialEq)]
+pub struct OpaquePush(Box<Push>);
 
 /// A change with the id of the request that submitted it.
 #[derive(Debug, Clone, PartialEq)]
@@ -94,15 +98,6 @@ pub struct Import {
     pub aggregated: bool,
 }
 
-impl Import {
-    fn into_push(self, times: &[i64]) -> Push {
-        let Import { key, families, replace, aggregated, .. } = self;
-        let times = ImportTimes::from_numbers(times).map(Box::new);
-        let kind = PushKind::Import { replace, aggregated, times };
-        Push { kind, ..Push::pack(key, PushMode::Replace, &families) }
-    }
-}
-
 impl Change {
     pub(super) fn inner(&self) -> Inner {
         let push = match self.clone() {
@@ -112,8 +107,12 @@ impl Change {
                 kind: PushKind::Run { delay: delay.map(|it| *it), age_ms },
                 ..Push::new(key, mode, families)
             },
-            Change::Import(it) => it.into_push(&[]),
-            Change::TimedImport(it, times) => it.into_push(&times),
+            Change::Import(it) => {
+                let Import { key, families, replace, aggregated, .. } = *it;
+                let kind = PushKind::Import { replace, aggregated, times: None };
+                Push { kind, ..Push::pack(key, PushMode::Replace, &families) }
+            }
+            Change::OpaquePush(it) => *it.0,
             Change::FailedPush { key, reason, schedule } => {
                 return Inner::FailedPush { key, reason, schedule };
             }
@@ -148,6 +147,9 @@ impl Change {
             Inner::AnnounceHashKey(it) => return Change::AnnounceHashKey(it),
             Inner::Addition(it) => return Change::Addition(it),
         };
+        if push.kind.import_times().is_some() || push.mixed_types.0.is_some() {
+            return Change::OpaquePush(OpaquePush(push.into()));
+        }
         let Push { key, mode, families, kind, .. } = push.clone();
         let schedule = push.schedule.if_set().copied().map(Box::new);
         match kind {
@@ -157,13 +159,9 @@ impl Change {
                 let delay = delay.map(Box::new);
                 Change::SharedPush { key, mode, families, schedule, delay, age_ms }
             }
-            PushKind::Import { replace, aggregated, times } => {
+            PushKind::Import { replace, aggregated, .. } => {
                 let (families, schedule) = (push.unpack(), push.schedule);
-                let import = Import { key, families, schedule, replace, aggregated }.into();
-                match times {
-                    Some(times) => Change::TimedImport(import, times.numbers().collect()),
-                    None => Change::Import(import),
-                }
+                Change::Import(Import { key, families, schedule, replace, aggregated }.into())
             }
         }
     }
@@ -187,7 +185,8 @@ impl Change {
             | Change::PackedPush { schedule, .. }
             | Change::SharedPush { schedule, .. }
             | Change::FailedPush { schedule, .. } => schedule.as_deref(),
-            Change::Import(import) | Change::TimedImport(import, _) => import.schedule.if_set(),
+            Change::Import(import) => import.schedule.if_set(),
+            Change::OpaquePush(push) => push.0.schedule.if_set(),
             Change::Addition(addition) => addition.schedule.if_set(),
             _ => None,
         }
@@ -200,7 +199,8 @@ impl Change {
             | Change::SharedPush { key, .. }
             | Change::FailedPush { key, .. }
             | Change::Delete { key } => Some(key),
-            Change::Import(import) | Change::TimedImport(import, _) => Some(&import.key),
+            Change::Import(import) => Some(&import.key),
+            Change::OpaquePush(push) => Some(&push.0.key),
             Change::Addition(addition) => Some(&addition.key),
             _ => None,
         }
@@ -216,7 +216,11 @@ impl Change {
     }
 
     pub fn format(&self) -> BatchFormat {
-        if self.is_packed() { BatchFormat::V4 } else { self.inner().format() }
+        match self {
+            Change::PackedPush { .. } => BatchFormat::V4,
+            Change::OpaquePush(_) => BatchFormat::V6,
+            _ => self.inner().format(),
+        }
     }
 
     pub fn encoded_len(&self) -> usize {
