@@ -20,7 +20,8 @@ use crate::harness::http;
 use crate::harness::process::{Server, quorumgate_command};
 use crate::support::root;
 
-const FORMATS: &[&str] = &["format-1", "format-3", "format-4", "format-5", "format-5-0.4.0"];
+const FORMATS: &[&str] =
+    &["format-1", "format-3", "format-4", "format-5", "format-5-0.4.0", "format-6"];
 /// A push sets the retention of all writers, so the default would forget the others.
 const SUMMING: &[&str] = &["--otlp.enable", "--otlp.cumulative=sum", "--add.writer-retention=0"];
 
@@ -154,9 +155,10 @@ fn send_export(server: &Server, export: &Value) {
 
 #[test]
 fn cumulative_writers_continue_from_their_released_baselines() {
-    let dir = unpacked("format-5");
-    restore_backup(dir.path());
-    for path in ["--storage.path=one", "--storage.path=new"] {
+    let paths = ["--storage.path=one", "--storage.path=new"];
+    for (format, path) in paths.into_iter().flat_map(|it| [("format-5", it), ("format-6", it)]) {
+        let dir = unpacked(format);
+        restore_backup(dir.path());
         let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
         let server = Server::start_bare(dir.path(), &flags);
         for job in ["in-snapshot", "in-tail"] {
@@ -164,7 +166,10 @@ fn cumulative_writers_continue_from_their_released_baselines() {
             for (total, sum) in [(5, 10), (6, 12)] {
                 push_as_stored_writers(&server, job, total);
                 let line = format!(r#"tasks_total{{instance="",job="{job}",kind="a"}} {sum}"#);
-                assert!(server.get("/metrics").lines().any(|it| it == line), "{path}: {line}");
+                assert!(
+                    server.get("/metrics").lines().any(|it| it == line),
+                    "{format} {path}: {line}"
+                );
             }
         }
     }

@@ -6,7 +6,7 @@
 //! a new format (see `model/format.rs`).
 //!
 //! `entries-5.txt` also has entries of format 4, because format 5 has rules for the data that they leave,
-//! and for an older entry that follows the upgrade.
+//! and for an older entry that follows the upgrade. In `entries-6.txt`, an empty line starts a new store.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -19,6 +19,7 @@ const RELEASED: &[(BatchFormat, &str)] = &[
     (BatchFormat::V3, include_str!("../../../tests/data/released/entries-3.txt")),
     (BatchFormat::V4, include_str!("../../../tests/data/released/entries-4.txt")),
     (BatchFormat::V5, include_str!("../../../tests/data/released/entries-5.txt")),
+    (BatchFormat::V6, include_str!("../../../tests/data/released/entries-6.txt")),
 ];
 
 #[test]
@@ -33,19 +34,23 @@ fn released_entries_produce_the_recorded_digests() {
     for (format, entries) in RELEASED {
         let mut store = GroupStore::new(HASH_KEY);
         let mut newest = None;
-        for (line, index) in entries.lines().zip(1..) {
+        for (line, number) in entries.lines().zip(1..) {
+            if line.is_empty() {
+                assert_index(&std::mem::replace(&mut store, GroupStore::new(HASH_KEY)));
+                continue;
+            }
             let (digest, entry) = line.split_once(' ').unwrap();
             let entry = STANDARD_NO_PAD.decode(entry).unwrap();
             let entry = snap::raw::Decoder::new().decompress_vec(&entry).unwrap();
             let batch = Batch::decode(entry.clone().into()).unwrap();
             newest = newest.max(Some(batch.terms.format));
             let public = crate::compat::change::Batch::decode(entry.clone().into()).unwrap();
-            assert_eq!(public.encode(), entry, "entry {index} is written as it was");
-            store.apply_entry(index, &batch);
-            assert_eq!(format!("{:032x}", store.view().digest()), digest, "{format:?}, {index}");
+            assert_eq!(public.encode(), entry, "entry {number} is written as it was");
+            store.apply_entry(store.view().applied_index() + 1, &batch);
+            assert_eq!(format!("{:032x}", store.view().digest()), digest, "{format:?}, {number}");
         }
         assert_eq!(newest, Some(*format));
-        assert!(store.view().applied_index() > 15);
+        assert!(entries.lines().count() > 15);
         assert_index(&store);
     }
 }

@@ -259,3 +259,26 @@ fn an_older_entry_after_the_upgrade_follows_the_new_rules() {
     fixture.format = BatchFormat::V4;
     assert_eq!(fixture.step(add("j", &counter(1))), "c 101");
 }
+
+#[test]
+fn from_format_6_an_overtaken_success_that_keeps_metrics_is_late() {
+    let success = post("j", "batch_job_success 1\nbatch_job_last_success_timestamp_seconds 7\n");
+    let kind = PushKind::Run { delay: None, age_ms: 1500 };
+    let success = Change::from(Push { kind, ..success.into_push() });
+    for (format, expected) in [(BatchFormat::V5, "success 1"), (BatchFormat::V6, "success 0")] {
+        let mut fixture = Fixture { format, ..Fixture::new() };
+        fixture.step(post("j", "batch_job_success 0\n").into_run());
+        let shown = fixture.step(success.clone());
+        assert!(shown.ends_with(expected) && shown.contains("seconds 7"), "{shown}");
+    }
+}
+
+#[test]
+fn from_format_6_a_run_warns_if_it_removes_what_its_command_pushed() {
+    for (format, warns) in [(BatchFormat::V5, false), (BatchFormat::V6, true)] {
+        let mut fixture = Fixture { format, next: 100, ..Fixture::new() };
+        fixture.step(post("j", "rows 5\n"));
+        let shown = fixture.step(put("j", "batch_job_duration_seconds 3\n").into_run());
+        assert_eq!(shown.ends_with("(Other 1)"), warns, "{shown}");
+    }
+}
