@@ -13,7 +13,11 @@ pub(in crate::raft) const LAST_APPLIED_KEY: &[u8] = b"position";
 /// those fragments the heap.
 const PIECE_CHANGES: usize = 512;
 /// Bytes per write, so that only a small part of the state is encoded at once.
-const PIECE_BYTES: usize = 1 << 20;
+pub(super) const PIECE_BYTES: usize = 1 << 20;
+/// sled holds up to 20 times the size of a piece, so a rebuild splits even a small state into this many, down
+/// to this size. Other writes prefer few pieces, because a crash between two invalidates the database.
+const REBUILD_PIECES: u64 = 256;
+const REBUILD_PIECE_BYTES_MIN: usize = 128 << 10;
 /// How often sled copies what is written.
 const COPIES: usize = 6;
 
@@ -35,12 +39,15 @@ pub(in crate::raft) fn write_all(
 ) -> Result<(), WriteError> {
     let changes = view.items().map(|item| (item.key.into(), Some(item.value.into())));
     let _eager = memory::EagerRelease::begin();
-    write_changes(db, changes, last_applied, is_cancelled)
+    let share = usize::try_from(view.state_bytes() / REBUILD_PIECES).unwrap_or(usize::MAX);
+    let piece_bytes = share.clamp(REBUILD_PIECE_BYTES_MIN, PIECE_BYTES);
+    write_changes(db, changes, piece_bytes, last_applied, is_cancelled)
 }
 
 pub(super) fn write_changes(
     db: &mut StateDb,
     changes: impl Iterator<Item = storage::Change>,
+    piece_bytes: usize,
     last_applied: &LastApplied,
     mut is_cancelled: impl FnMut() -> bool,
 ) -> Result<(), WriteError> {
@@ -52,7 +59,8 @@ pub(super) fn write_changes(
         {
             count /= 2;
         }
-        let Some((piece, bytes)) = pieces.next(count) else { return Ok(()) };
+        let bytes_max = memory::limit().share(512, piece_bytes);
+        let Some((piece, bytes)) = pieces.next(count, bytes_max) else { return Ok(()) };
         if is_cancelled() {
             return Err(WriteError::Cancelled);
         }
@@ -85,11 +93,10 @@ impl<I: Iterator<Item = storage::Change>> Pieces<I> {
         }
     }
 
-    /// The next piece of up to `count` changes, and its size.
-    fn next(&mut self, count: usize) -> Option<(Vec<storage::Change>, usize)> {
+    /// The next piece of up to `count` changes, and its size. It ends once it has `bytes_max`.
+    fn next(&mut self, count: usize, bytes_max: usize) -> Option<(Vec<storage::Change>, usize)> {
         self.position.as_ref()?;
         let (mut piece, mut bytes) = (Vec::new(), 0);
-        let bytes_max = memory::limit().share(512, PIECE_BYTES);
         while let Some((key, value)) =
             self.changes.next_if(|_| piece.len() < count && bytes < bytes_max)
         {
@@ -119,7 +126,7 @@ mod tests {
             let items = (0..count).map(|i| (format!("z{i:05}").into_bytes(), Some(vec![3; len])));
             let mut pieces = Pieces::new(items.clone(), &LastApplied::default());
             let pieces: Vec<_> =
-                std::iter::from_fn(|| Some(pieces.next(PIECE_CHANGES)?.0)).collect();
+                std::iter::from_fn(|| Some(pieces.next(PIECE_CHANGES, PIECE_BYTES)?.0)).collect();
             assert_eq!(
                 pieces.len(),
                 if len == 1 { count.div_ceil(PIECE_CHANGES).max(1) } else { 3 }

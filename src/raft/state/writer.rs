@@ -18,7 +18,7 @@ use crate::memory::{self, Limit};
 use crate::storage::{self, DataDir, StateDb};
 
 use super::machine::Machine;
-use super::pieces::{WriteError, write_all, write_changes};
+use super::pieces::{PIECE_BYTES, WriteError, write_all, write_changes};
 use super::snapshots::Snapshots;
 
 /// How long changes are collected before they are written: at least, and at most.
@@ -267,7 +267,7 @@ impl Thread {
             }
             let Some(db) = &mut self.db else { return };
             self.written_index = last_applied.index();
-            let written = write_changes(db, dirty.encode(), &last_applied, || false);
+            let written = write_changes(db, dirty.encode(), PIECE_BYTES, &last_applied, || false);
             drop(dirty);
             let cache = CACHE_BYTES_MIN.max(self.machine.footprint().groups / CACHE_PARTS);
             written.and_then(|()| db.drop_cache_above(cache).map_err(WriteError::Failed))
