@@ -77,7 +77,7 @@ impl Checker<'_> {
     /// Whether a new group's push time series would duplicate another group's. This happens when two
     /// keys differ only in that one has an empty `instance` and the other has none.
     pub(crate) fn has_time_collision(&self, key: &GroupingKey) -> bool {
-        self.index.owner(self.hashes.bare_series(key, PUSH_TIME)).is_some()
+        self.index.owner(self.hashes.time_series(key)).is_some()
     }
 
     /// Whether the pushed family `name` has a series of another group, or a type that no flag can allow.
@@ -109,7 +109,7 @@ impl Checker<'_> {
         if plan.group.is_some() || !self.has_time_collision(plan.key) {
             return;
         }
-        let (gauge, series) = (GroupGauge::time(name, at), self.hashes.bare_series(plan.key, name));
+        let (gauge, series) = (GroupGauge::time(name, at), self.hashes.time_series(plan.key));
         self.check_series(plan, (name, gauge.packed()), &[series], &mut findings.reasons);
     }
 

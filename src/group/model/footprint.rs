@@ -6,8 +6,9 @@
 //! In the reserve for the largest push, a metric that additions built counts as one push, and the largest
 //! group of such metrics up to twice. A writer's baselines count as one push of 19 bytes per counter.
 
-/// For a group: its two allocations, and its entries in the lists and the state database.
-pub(crate) const GROUP_BYTES: u64 = 340;
+/// For a group: its two allocations, and its entries in the lists and the state database. Its failure time
+/// counts as a series, but is not in the index.
+pub(crate) const GROUP_BYTES: u64 = 340 - SERIES_BYTES;
 /// For the deadlines of a group: their allocation, and their entry in the queue.
 pub(crate) const DEADLINES_BYTES: u64 = 128;
 /// For a metric name: its entry, and its list of members if it has had several.

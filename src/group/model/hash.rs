@@ -11,8 +11,8 @@ use super::labels::merge;
 use super::packed::{series_len, unpack_series};
 use super::{
     Baseline, BatchFormat, Deadlines, FamilyRef, GroupTimes, GroupingKey, HashKey, Note, Origin,
-    Outcome, RequestId, SeriesRun, SeriesTime, ShapeRef, TimedSeries, Writer, WriterId,
-    encode_time, kind_number,
+    Outcome, PUSH_FAILURE_TIME, PUSH_TIME, RequestId, SeriesRun, SeriesTime, ShapeRef, TimedSeries,
+    Writer, WriterId, encode_time, kind_number,
 };
 use crate::exposition::wire::put_delimited;
 use crate::time::clock::UnixNanos;
@@ -110,7 +110,8 @@ impl Hashes {
         writer
     }
 
-    /// The fingerprints of the series that a family of this shape has in the group `key`.
+    /// The fingerprints of the series that a family of this shape has in the group `key`. The failure time
+    /// needs none: no client can push it, and it has a duplicate only if the push time has one.
     pub(crate) fn series<'a>(
         &self,
         key: &'a GroupingKey,
@@ -119,7 +120,8 @@ impl Hashes {
     ) -> impl Iterator<Item = Fingerprint> + use<'a> {
         let mut family = self.start(Domain::Series);
         family.bytes(shape.name);
-        shape.series().map(move |own| {
+        let count = if shape.name == PUSH_FAILURE_TIME.as_bytes() { 0 } else { usize::MAX };
+        shape.series().take(count).map(move |own| {
             let mut writer = family;
             if own.is_empty() {
                 writer.bytes(shape.implied(key));
@@ -132,10 +134,10 @@ impl Hashes {
         })
     }
 
-    /// The fingerprint of the series `name` that has only the labels which the group `key` implies.
-    pub(crate) fn bare_series(&self, key: &GroupingKey, name: &str) -> Fingerprint {
+    /// The fingerprint of the push time of the group `key`. It stands for the failure time too.
+    pub(crate) fn time_series(&self, key: &GroupingKey) -> Fingerprint {
         let mut writer = self.start(Domain::Series);
-        writer.bytes(name.as_bytes());
+        writer.bytes(PUSH_TIME.as_bytes());
         writer.bytes(key.implied_labels());
         Fingerprint(writer.0.finish128().as_bytes())
     }

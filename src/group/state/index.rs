@@ -141,7 +141,8 @@ impl SeriesIndex {
         hashes: &Hashes,
         groups: &[Arc<Group>],
     ) -> Result<(), String> {
-        let count: u64 = groups.iter().map(|group| group.series()).sum();
+        // The failure time has no fingerprint.
+        let count: u64 = groups.iter().map(|group| group.series().saturating_sub(1)).sum();
         let share = usize::try_from(count).unwrap_or(0) / SHARDS;
         self.shards.iter_mut().for_each(|shard| shard.reserve(share));
         let (mut batch, mut scratch) = (Vec::with_capacity(BATCH_SERIES), Vec::new());

@@ -10,7 +10,7 @@ use super::{
 use crate::group::change::JobLimits;
 use crate::group::chunked::Chunked;
 use crate::group::model::footprint::{self, Footprint};
-use crate::group::model::{BatchFormat, Group, GroupingKey, HashKey, Hashes, PUSH_TIME, Slot};
+use crate::group::model::{BatchFormat, Group, GroupingKey, HashKey, Hashes, Slot};
 
 /// The replicated state: all groups, their indexes and the deduplication window.
 #[derive(Debug, Clone)]
@@ -69,7 +69,7 @@ impl GroupStore {
     /// The group with this key. It is the owner of its push time series, so this needs no search, whose
     /// every step would miss the CPU's cache in a large state.
     pub(crate) fn group(&self, key: &GroupingKey) -> Option<&Arc<Group>> {
-        let slot = self.index.owner(self.hashes.bare_series(key, PUSH_TIME))?;
+        let slot = self.index.owner(self.hashes.time_series(key))?;
         self.groups.at(slot).filter(|group| group.key() == key)
     }
 

@@ -134,7 +134,7 @@ fn a_restore_rejects_groups_that_conflict() {
     let conflicts = [
         (BatchFormat::V5, "# TYPE a counter\na 1\n", "k", "a"),
         (BatchFormat::V6, "a 1\n", "j/instance=", "a"),
-        (BatchFormat::V6, "b 1\n", "j/instance=", "push_failure_time_seconds"),
+        (BatchFormat::V6, "b 1\n", "j/instance=", "push_time_seconds"),
     ];
     for (format, body, path, name) in conflicts {
         let [first, second] = [put("j", "a 1\n"), put(path, body)].map(|change| {

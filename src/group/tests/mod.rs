@@ -247,7 +247,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
     );
     assert_eq!(store.deadline_queue, DeadlineQueue::from_groups(store.groups.iter()));
     assert_eq!((store.index.len(), store.shapes.counts()), (series, (shapes.len(), families)));
-    assert_eq!(view.series_count(), series as u64);
+    assert_eq!(view.series_count(), series as u64 + view.group_count(), "with the failure times");
     assert_eq!(view.state_bytes(), bytes);
     assert_eq!(view.group_count(), store.groups.len() as u64);
     assert_eq!(store.families.list().iter().map(|f| f.members.len()).sum::<usize>(), families);

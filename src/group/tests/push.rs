@@ -132,6 +132,15 @@ fn assert_rejected(before: Vec<Change>, change: Change, expected: &str) {
     assert_eq!(view.group_count(), groups + u64::from(!existed));
 }
 
+/// The digest of format 1 covers this text.
+#[test]
+fn a_key_with_the_labels_of_another_group_is_rejected_for_both_time_series() {
+    let mut fixture = Fixture::with(vec![put("j", "a 1\n")]);
+    let Outcome::Rejected(text) = fixture.apply(put("j/instance=", "b 1\n")) else { panic!() };
+    let names: Vec<_> = text.lines().filter_map(|line| line.split('"').nth(1)).collect();
+    assert_eq!(names, ["push_failure_time_seconds", "push_time_seconds"], "{text}");
+}
+
 #[test]
 fn rejections_that_depend_on_the_state() {
     let a = |labels: &str, value: &str| format!(r#"collected metric "a" {{ {labels}  {value}}}"#);
