@@ -84,7 +84,7 @@ impl ResponseStream {
         let (head, _) = self.response.into_parts();
         let hint = match head.status {
             StatusCode::UNAUTHORIZED => Some(self.auth_hint),
-            _ => body.starts_with(NEEDS_TLS).then_some("use https:// in the endpoint"),
+            _ => body.starts_with(NEEDS_TLS).then_some("use https:// in the URL"),
         };
         if let Some(hint) = hint {
             let text = String::from_utf8_lossy(&body);

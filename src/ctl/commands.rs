@@ -293,9 +293,9 @@ pub(super) enum Group {
     /// Groups from a URL keep their push times. If both gateways have a metric, the newer push wins,
     /// so the command can be repeated while jobs switch over.
     ///
-    /// From a file or directory, groups that already exist are skipped. The others keep their TTL and
-    /// expected interval, both counted from the import. `push_time_seconds` becomes the time of the
-    /// import, and `push_failure_time_seconds` starts at 0.
+    /// From a file or directory, groups that already exist are skipped. The others keep the TTL and
+    /// expected interval that their clients set, both counted from the import. `push_time_seconds`
+    /// becomes the time of the import, and `push_failure_time_seconds` starts at 0.
     #[command(after_help = online(
         &[
             "ctl group import http://old:9091 --endpoint http://gate-1:9091",

@@ -239,6 +239,30 @@ fn the_source_has_its_own_credentials_and_paths() {
     let seen = requests.lock().unwrap().to_lowercase();
     assert!(seen.contains("put /metrics/job") && seen.contains("get /metrics "), "{seen}");
     assert!(!seen.contains("authorization") && !seen.contains("x-key"), "{seen}");
+
+    requests.lock().unwrap().clear();
+    site.write("token", "\u{feff}old-token\r\n");
+    let token = &*format!("--source.token-file={}", site.path("token"));
+    assert_eq!(run(&source, &target, &[token], "QUORUMGATE_TOKEN"), "");
+    // The source gets three requests: for its status, its groups and its scrape.
+    assert_eq!(requests.lock().unwrap().matches("Bearer old-token\r\n").count(), 3);
+}
+
+#[test]
+#[ignore = "needs the Pushgateway"]
+fn the_source_has_its_own_client_certificate() {
+    let strict = "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.crt\n";
+    let site = WebConfigDir::new(&format!("{TLS}{strict}"));
+    let Some(old) = Server::start_pushgateway(&[&site.flag("web")]) else { return };
+    assert_eq!(site.curl(&old, "--cert gate.crt --key gate.key -X PUT", "/metrics/job/j").0, 200);
+    let new = Server::start(&[]);
+    let (source, target) = (format!("https://{}", old.addr()), url(&new));
+    let [ca, cert, key] = [("ca", "ca.crt"), ("cert", "gate.crt"), ("key", "gate.key")]
+        .map(|(flag, file)| format!("--source.tls.{flag}-file={}", site.path(file)));
+    let err = ctl_fails(1, &[&import(&source, &target)[..], &[&ca]].concat());
+    assert!(err.contains("--source.tls.cert-file"), "{err}");
+    ctl_ok(&[&import(&source, &target)[..], &[&ca, &cert, &key]].concat());
+    assert!(new.get("/metrics").contains("job=\"j\""));
 }
 
 #[test]
@@ -275,6 +299,22 @@ fn a_metric_that_only_the_source_has_is_imported_or_named() {
     assert_eq!(new.send("POST", "/add/metrics/job/j", "# TYPE c counter\nc 1\n").status, 200);
     let report = ctl_ok(&[&import(&data, &url(&new))[..], &["--keep-times"]].concat());
     assert!(report.contains("totals are not merged"), "{report}");
+    assert!(!report.contains("--replace"), "it would undo newer pushes: {report}");
+}
+
+#[test]
+fn a_dry_run_knows_that_totals_take_no_failure_time() {
+    let home = tempfile::tempdir().unwrap();
+    let (mut old, new) = (Server::start_in(home.path(), &[]), Server::start(&[]));
+    assert_eq!(new.send("POST", "/add/metrics/job/j", "# TYPE c counter\nc 1\n").status, 200);
+    assert_eq!(old.send("PUT", "/metrics/job/j", "twice 1\ntwice 2\n").status, 400);
+    old.signal("TERM");
+    old.wait();
+    let data = home.path().join("data").display().to_string();
+    for flags in [&["--keep-times", "--dry-run"][..], &["--keep-times"]] {
+        let report = ctl_ok(&[&import(&data, &url(&new))[..], flags].concat());
+        assert!(report.contains("totals are not merged"), "{report}");
+    }
 }
 
 #[test]

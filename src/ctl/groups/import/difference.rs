@@ -58,8 +58,10 @@ impl Metrics {
 impl Difference {
     fn new(group: &Group, listed: &ListedGroup) -> Difference {
         let (source, stored) = (&Timeline::of(group), &listed.timeline());
+        let is_behind = stored.is_behind(source);
+        let differs = |at| is_behind || source.times.succeeded.is_some_and(|it| it != at);
         let has_other_totals = (group.is_aggregated() || listed.is_aggregated)
-            && stored.times.succeeded.is_some_and(|at| Some(at) != source.times.succeeded);
+            && stored.times.succeeded.is_some_and(differs);
         let only = |one: &Timeline<'_>, other: &Timeline<'_>, until| {
             let all = one.families.iter().filter(|(_, at)| **at <= until);
             let own = all.filter(|(name, _)| !other.families.contains_key(**name));
@@ -70,7 +72,7 @@ impl Difference {
             only_in_cluster: only(stored, source, source.times.succeeded.unwrap_or_default()),
             ..Metrics::default()
         };
-        Difference { is_behind: stored.is_behind(source), has_other_totals, metrics }
+        Difference { is_behind, has_other_totals, metrics }
     }
 }
 

@@ -54,7 +54,7 @@ enum Outcome {
 
 impl Outcome {
     const EXISTS: Outcome = Outcome::Skipped("the cluster has it");
-    const TOTALS: Outcome = Outcome::Skipped("totals are not merged; --replace overwrites them");
+    const TOTALS: Outcome = Outcome::Skipped("totals are not merged, so the cluster keeps its own");
 }
 
 /// The groups to import.

@@ -31,6 +31,7 @@ const STATUS_PATH: &str = "/api/v1/status";
 const JSON: &str = "application/json";
 const WRONG_URL: &str = "the source must be a Pushgateway 1.2 or later, and its URL must have its \
                          route prefix, but not /metrics";
+const LOGIN: &str = "a login proxy needs --token-file or --header";
 
 struct Pushgateway<'a> {
     endpoint: Endpoint,
@@ -112,10 +113,9 @@ impl Pushgateway<'_> {
         let media = media.and_then(|it| it.split(';').next()).unwrap_or("no media type");
         let why = match response.status {
             StatusCode::OK if accept.split(';').next() == Some(media) => return Ok(response),
-            StatusCode::OK => format!("returned {media}: {WRONG_URL}"),
-            it if it == StatusCode::NOT_FOUND || it.is_redirection() => {
-                format!("returned {it}: {WRONG_URL}")
-            }
+            StatusCode::OK => format!("returned {media}: {WRONG_URL}; {LOGIN}"),
+            it @ StatusCode::NOT_FOUND => format!("returned {it}: {WRONG_URL}"),
+            it if it.is_redirection() => format!("returned {it}: {WRONG_URL}; {LOGIN}"),
             StatusCode::INTERNAL_SERVER_ERROR => {
                 format!("{}; delete any inconsistent group there", response.summary())
             }
