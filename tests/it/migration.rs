@@ -163,3 +163,18 @@ fn an_empty_persistence_file_logs_a_warning() {
     let log = Server::start_bare(dir.path(), &flags).stderr();
     assert!(log.contains("level=warn") && log.contains("the persistence file is empty"), "{log}");
 }
+
+#[test]
+fn a_unit_with_a_read_only_working_directory_needs_only_the_storage_path() {
+    // Unlike `/`, where such a unit starts, this directory is read-only for root too.
+    let (read_only, state) = (Path::new("/proc"), tempfile::tempdir().unwrap());
+    let flags = ["--web.listen-address=127.0.0.1:0", "--web.telemetry-path=/metrics"];
+    let failed = quorumgate_command().args(flags).current_dir(read_only).output().unwrap();
+    let log = String::from_utf8_lossy(&failed.stderr);
+    assert_eq!(failed.status.code(), Some(1), "{log}");
+    assert!(log.contains("/proc/data") && log.contains("--storage.path"), "{log}");
+
+    let path = format!("--storage.path={}", state.path().display());
+    let gate = Server::start_bare(read_only, &[&flags[..], &[&path]].concat());
+    assert_eq!(gate.send("PUT", "/metrics/job/j", "m 1\n").status, 200);
+}
