@@ -1,7 +1,8 @@
 //! Maps each series to its group, to detect duplicates across groups.
 //!
 //! A shard is a hash table with linear probing whose entries stay sorted. It grows in small steps: tables
-//! that double would all do so at once, which the memory budget could not foresee.
+//! that double would all do so at once, which the memory budget could not foresee. A loaded table has the
+//! size of one that has grown, or else a restarted replica could need more memory than its peers.
 
 use std::sync::Arc;
 
@@ -29,9 +30,13 @@ struct Shard {
 
 #[expect(clippy::indexing_slicing, reason = "each position comes from a search of `entries`")]
 impl Shard {
-    /// A table that these sorted entries fill to three quarters.
+    /// A table that `len` entries fill to between three quarters and seven eighths.
     fn new(sorted: impl Iterator<Item = Entry>, len: usize) -> Shard {
-        let homes = len + len.div_ceil(3);
+        let mut homes = 0;
+        while 8 * len > 7 * homes {
+            let too_many: usize = 7 * homes / 8 + 1;
+            homes = too_many + too_many.div_ceil(3);
+        }
         let (mut shard, mut next) = (Shard { entries: vec![EMPTY; homes], homes, len }, 0);
         for entry in sorted {
             let at = shard.free_from(shard.home(entry).max(next));
@@ -144,7 +149,9 @@ impl SeriesIndex {
         // The failure time has no fingerprint.
         let count: u64 = groups.iter().map(|group| group.series().saturating_sub(1)).sum();
         let share = usize::try_from(count).unwrap_or(0) / SHARDS;
-        self.shards.iter_mut().for_each(|shard| shard.reserve(share));
+        // Nearly every shard gets at least this many.
+        let least = share.saturating_sub(4 * share.isqrt());
+        self.shards.iter_mut().for_each(|shard| shard.reserve(least));
         let (mut batch, mut scratch) = (Vec::with_capacity(BATCH_SERIES), Vec::new());
         for group in groups {
             for family in group.families.iter() {
@@ -218,6 +225,17 @@ mod tests {
         for n in 1..20_000_usize {
             shard.insert(series((n as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15), 0), 0);
             assert!(shard.entries.capacity() * size_of::<Entry>() <= 22 * n + 200, "{n}");
+        }
+    }
+
+    #[test]
+    fn a_loaded_table_is_as_large_as_a_grown_one() {
+        let mut grown = Shard::default();
+        for n in 1..3000_usize {
+            grown.insert(series((n as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15), 0), 0);
+            let mut loaded = Shard::default();
+            loaded.reserve(n);
+            assert_eq!(loaded.homes, grown.homes, "{n}");
         }
     }
 
