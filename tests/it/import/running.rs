@@ -303,6 +303,40 @@ fn a_metric_that_only_the_source_has_is_imported_or_named() {
 }
 
 #[test]
+#[ignore = "needs the Pushgateway"]
+fn a_push_overdue_that_only_the_source_has_is_named() {
+    let Some(old) = Server::start_pushgateway(&[]) else { return };
+    let new = Server::start(&[]);
+    push(&old, "POST", "j", "push_overdue 1\nok 1\n");
+    push(&new, "POST", "j", "ok 2\n");
+    let report = ctl_ok(&import(&url(&old), &url(&new)));
+    assert!(report.contains("only in the source: push_overdue\n"), "{report}");
+}
+
+#[test]
+#[ignore = "needs the Pushgateway"]
+fn a_repeated_import_follows_series_that_moved_to_another_group() {
+    let Some(old) = Server::start_pushgateway(&[]) else { return };
+    let new = Server::start(&[]);
+    // Some move to a group that is imported earlier, and some to a later one.
+    let groups = |n: usize| {
+        let mut pair = [format!("j{n}"), format!("j{n}/instance/x")];
+        pair.rotate_left(n % 2);
+        pair
+    };
+    let moving = "m{instance=\"x\"} 1\n";
+    (0..40).for_each(|n| push(&old, "PUT", &groups(n)[0], moving));
+    ctl_ok(&import(&url(&old), &url(&new)));
+    for [from, to] in (0..40).map(groups) {
+        push(&old, "PUT", &from, "other 1\n");
+        push(&old, "PUT", &to, moving);
+    }
+    let report = ctl_ok(&import(&url(&old), &url(&new)));
+    assert!(report.contains("80 taken, 0 skipped, 0 refused"), "{report}");
+    assert_equal(&series(&old), &series(&new));
+}
+
+#[test]
 fn a_dry_run_knows_that_totals_take_no_failure_time() {
     let home = tempfile::tempdir().unwrap();
     let (mut old, new) = (Server::start_in(home.path(), &[]), Server::start(&[]));

@@ -11,8 +11,7 @@ use crate::client::ResponseStream;
 use crate::ctl::Failure;
 use crate::ctl::remote::failover::check_status;
 use crate::ctl::remote::flags::Remote;
-use crate::group::{Group, GroupingKey, Timeline, View};
-use crate::time::clock::UnixNanos;
+use crate::group::{Group, GroupFamily, GroupingKey, Timeline, View};
 
 /// How the cluster's version of a group differs from the source's.
 #[derive(Debug, Default)]
@@ -62,14 +61,19 @@ impl Difference {
         let differs = |at| is_behind || source.times.succeeded.is_some_and(|it| it != at);
         let has_other_totals = (group.is_aggregated() || listed.is_aggregated)
             && stored.times.succeeded.is_some_and(differs);
-        let only = |one: &Timeline<'_>, other: &Timeline<'_>, until| {
-            let all = one.families.iter().filter(|(_, at)| **at <= until);
-            let own = all.filter(|(name, _)| !other.families.contains_key(**name));
-            own.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect()
-        };
+        // Unlike a timeline, this includes `push_overdue`, which a job may push itself.
+        let pushed = group.pushed_families().map(GroupFamily::name);
+        let until = source.times.succeeded.unwrap_or_default();
+        let older = stored.families.iter().filter(|(_, at)| **at <= until).map(|(name, _)| *name);
         let metrics = Metrics {
-            only_in_source: only(source, stored, UnixNanos(i64::MAX)),
-            only_in_cluster: only(stored, source, source.times.succeeded.unwrap_or_default()),
+            only_in_source: pushed
+                .filter(|name| !listed.families.contains_key(*name))
+                .map(str::to_owned)
+                .collect(),
+            only_in_cluster: older
+                .filter(|name| !source.families.contains_key(name))
+                .map(|name| String::from_utf8_lossy(name).into_owned())
+                .collect(),
             ..Metrics::default()
         };
         Difference { is_behind, has_other_totals, metrics }

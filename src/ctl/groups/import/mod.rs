@@ -146,6 +146,7 @@ impl Run<'_> {
         let merges = *keeps_times && !args.replace;
         let mut existing =
             if merges { compare(&args.remote, view).await? } else { BTreeMap::new() };
+        let has_updates = existing.values().any(|it| it.is_behind);
         let utf8_names = server.allows_utf8_names();
         let mut can_scrape = true;
         for block in groups.chunks_mut(BLOCK_SIZE) {
@@ -174,16 +175,17 @@ impl Run<'_> {
                 }
             }
             progress.advance(block.iter().filter(|(_, item)| item.outcome.is_some()).count());
-            let rest = RefCell::new(block.iter_mut().filter(|(_, item)| item.outcome.is_none()));
-            let next = || rest.borrow_mut().next();
-            try_join_all(pushers.iter_mut().map(|pusher| async {
-                while let Some((group, item)) = next() {
-                    item.outcome = Some(pusher.push(group, utf8_names).await?);
-                    progress.advance(1);
-                }
-                Ok::<_, Failure>(())
-            }))
-            .await?;
+            let rest = block.iter_mut().filter(|(_, item)| item.outcome.is_none());
+            push_all(&mut pushers, rest, utf8_names, || progress.advance(1)).await?;
+        }
+        // A series that has moved to another group conflicts until its previous group is updated.
+        if has_updates && !args.dry_run {
+            pushers.iter_mut().for_each(Pusher::renew_key);
+            let rejected = groups.iter_mut().filter(|(group, item)| {
+                matches!(item.outcome, Some(Outcome::Rejected(_)))
+                    && outcome_without_push(group, false, utf8_names).is_none()
+            });
+            push_all(&mut pushers, rejected, utf8_names, || ()).await?;
         }
         self.notice =
             pushers.iter().any(|it| it.used_older_replica).then(|| OLDER_REPLICA.to_owned());
@@ -208,6 +210,25 @@ impl Run<'_> {
         }
         Ok(())
     }
+}
+
+/// Pushes the groups concurrently, and calls `done` after each.
+async fn push_all<'i, 'g: 'i, 'a: 'g>(
+    pushers: &mut [Pusher<'_>],
+    groups: impl Iterator<Item = &'i mut (&'g Group, &'g mut Item<'a>)>,
+    utf8_names: bool,
+    done: impl Fn(),
+) -> Result<(), Failure> {
+    let groups = RefCell::new(groups);
+    let next = || groups.borrow_mut().next();
+    let workers = pushers.iter_mut().map(|pusher| async {
+        while let Some((group, item)) = next() {
+            item.outcome = Some(pusher.push(group, utf8_names).await?);
+            done();
+        }
+        Ok(())
+    });
+    try_join_all(workers).await.map(drop)
 }
 
 /// Returns the outcome for a group that is skipped or rejected without a push.

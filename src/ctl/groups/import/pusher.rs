@@ -43,12 +43,17 @@ impl<'a> Pusher<'a> {
     pub(super) fn new(args: &'a Import, keeps_times: bool) -> Self {
         Pusher {
             clients: args.remote.endpoints.iter().cloned().map(Client::new).collect(),
-            key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
+            key: new_key(),
             args,
             keeps_times,
             is_upgrading: false,
             used_older_replica: false,
         }
+    }
+
+    /// Makes the cluster decide again on the groups that it has rejected.
+    pub(super) fn renew_key(&mut self) {
+        self.key = new_key();
     }
 
     /// The value of [`IMPORT`].
@@ -120,6 +125,10 @@ impl<'a> Pusher<'a> {
             sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+fn new_key() -> String {
+    format!("import-{}-{}", std::process::id(), Clock::System.now().0)
 }
 
 /// Whether an error is permanent and specific to the group, so that a retry cannot help.
