@@ -102,8 +102,10 @@ def back_up(old: Path, through_admin_api: bool) -> None:
             site.replica(name, restored, launcher=[program])
             await_ready(restored)
             differences = set(samples(restored)) ^ set(samples(web))
-            # Releases before 0.5.0 keep only one type of a metric. The data has `go_x` in two.
-            assert all(name == "old" and it.startswith("go_x{") for it in differences), (name, differences)
+            # Releases before 0.5.0 keep only one type of a metric. The data has `go_x` in two, and
+            # `mixed_count` beside a summary. Only those releases give these metrics a TYPE line.
+            mixed = ("go_x{", "# TYPE go_x ", "# TYPE mixed ", "# TYPE mixed_count ")
+            assert all(name == "old" and it.startswith(mixed) for it in differences), (name, differences)
         assert request(restored, "POST", "/sum/1700000000-0/metrics/job/summed", COUNTER) == (200, "")
         assert 'runs_total{instance="",job="summed"} 5500' in samples(restored)
 
