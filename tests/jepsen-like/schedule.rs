@@ -50,6 +50,8 @@ const CALM_MS: u64 = 2500;
 /// The operations per second and replica of an audited run; few, because each may wait for 10 s.
 const AUDITED_RATE: u32 = 10;
 const AUDITED_CLIENTS: u32 = 10;
+/// Entries between snapshots, so that even rare writes compact the log before a replica needs it.
+const RARE_SNAPSHOT_ENTRIES: u32 = 5;
 const RUNAWAY_SECONDS: u64 = 40;
 /// Operations per second and clients; few, so that the workload fits beside the runaway job.
 const RUNAWAY_LOAD: (u32, u32) = (20, 8);
@@ -70,7 +72,7 @@ impl Schedule {
         // An audited plan has a fixed number of rounds, and needs frequent operations of every kind.
         let audited = plan.audits > 0;
         // Large bodies alone can delay heartbeats, and rare writes would miss most failovers.
-        let is_unsuitable = plan.guarantee.is_some() && matches!(kind, Kind::Large | Kind::Reads);
+        let is_unsuitable = plan.guarantee.is_some() && kind.writes_rarely();
         let kind = if audited || is_unsuitable { Kind::Mix } else { kind };
         let seconds =
             if audited { plan.audits * (plan.hold_ms.0 + plan.gap_ms.0) / 1000 } else { seconds };
@@ -110,7 +112,8 @@ impl Schedule {
             clients,
             steps,
             bug: None,
-            snapshot_entries: None,
+            snapshot_entries: (plan.sends_snapshot && kind.writes_rarely())
+                .then_some(RARE_SNAPSHOT_ENTRIES),
             audited,
             // With any seed, one of the two cluster sizes uses TLS.
             mutual_tls: audited && (seed ^ name).is_multiple_of(2) == (replicas > 3),

@@ -368,14 +368,17 @@ impl Trial<'_> {
         // Half of the faults must take effect, or a quarter if they overlap.
         let faults = injected.possible().div_ceil(if plan.lanes == 1 { 2 } else { 4 }).max(1);
         RequiredCoverage {
-            written_after: if plan.stays_available && self.is_small() { LONG } else { 0 },
+            written_after: if plan.stays_available && !self.kind.writes_rarely() {
+                LONG
+            } else {
+                0
+            },
             scraped_after: if plan.stays_available && self.is_read_often() { LONG } else { 0 },
             faults: faults as u64,
             leader_changes: u64::from(plan.changes_leader),
             // On a busy machine, large bodies alone can delay heartbeats.
             leader_changes_max: plan.leader_changes_max.filter(|_| self.kind != Kind::Large),
-            // With few writes, the log may still hold all entries.
-            snapshots_installed: u64::from(plan.sends_snapshot && self.kind != Kind::Reads),
+            snapshots_installed: u64::from(plan.sends_snapshot),
             failpoints: if self.must_reach_failpoints(plan) {
                 self.schedule.failpoints()
             } else {
@@ -388,12 +391,7 @@ impl Trial<'_> {
     /// Whether every scheduled failpoint must be reached. Large or rare pushes may not reach one in
     /// time, and overlapping faults may leave no replica to crash.
     fn must_reach_failpoints(&self, plan: &Plan) -> bool {
-        self.is_small() && plan.lanes == 1
-    }
-
-    /// Whether the workload pushes small bodies continuously.
-    fn is_small(&self) -> bool {
-        !matches!(self.kind, Kind::Large | Kind::Reads)
+        !self.kind.writes_rarely() && plan.lanes == 1
     }
 
     /// Whether there are many scrapes a second.

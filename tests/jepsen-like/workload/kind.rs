@@ -59,6 +59,11 @@ impl Kind {
         self != Kind::Reads || (now / SECOND).is_multiple_of(READS_PERIOD)
     }
 
+    /// Whether clients write only a few times a second, or in bursts.
+    pub(crate) fn writes_rarely(self) -> bool {
+        matches!(self, Kind::Large | Kind::Reads)
+    }
+
     /// The workload's name.
     pub(crate) fn name(self) -> &'static str {
         NAMES.iter().find(|(_, kind, _)| *kind == self).map_or("", |(_, _, word)| word)
