@@ -18,11 +18,13 @@ pub(super) struct DeleteDataDir {
     hit: Targets,
     /// The length of the replica's log output before the fault.
     log_offset: usize,
+    /// The process that lost its data directory.
+    pid: Option<u32>,
 }
 
 impl DeleteDataDir {
     pub(super) fn new(hit: Targets) -> DeleteDataDir {
-        DeleteDataDir { hit, log_offset: 0 }
+        DeleteDataDir { hit, log_offset: 0, pid: None }
     }
 }
 
@@ -33,6 +35,7 @@ impl Nemesis for DeleteDataDir {
         world.await_full_redundancy()?;
         world.excuse(self.hit.holder, &[number]);
         self.log_offset = world.replicas[number].log_output().len();
+        self.pid = world.replicas[number].pid();
         let disk = &world.replicas[number].disk;
         eventually(DELETE_LIMIT, || disk.wipe().ok())
             .ok_or_else(|| "cannot delete the data directory".to_owned())?;
@@ -46,6 +49,11 @@ impl Nemesis for DeleteDataDir {
         world.replicas[number].disk.unfreeze();
         if !world.replicas[number].paused.is_empty() {
             return Err(format!("{name} is paused"));
+        }
+        let replica = &world.replicas[number];
+        let is_restarted = replica.is_running() && replica.pid() != self.pid;
+        if is_restarted || !replica.down.is_empty() {
+            return Err(format!("another fault stopped {name}"));
         }
         let exited = eventually(EXIT_LIMIT, || {
             world.poll();
