@@ -13,6 +13,8 @@ pub(super) const NAME: &str = "health_signals";
 const SECOND: u64 = 1_000_000_000;
 /// An outage must be reported within 2 s for an election plus 3 s.
 const REPORTED_WITHIN: u64 = 5 * SECOND;
+/// The reporting limit if a disk hangs, which may be merely slow for its first 5 s.
+const STALL_REPORTED_WITHIN: u64 = 8 * SECOND;
 /// The reporting limit for `/-/ready`, which allows 5 s for an election.
 const UNREADY_WITHIN: u64 = 7 * SECOND;
 /// How long a signal may still report an outage after pushes succeed again.
@@ -154,7 +156,11 @@ fn check_signal<'a>(
             if sample.signal == HealthSignal::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
         if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
             checked += 1;
-            if sample.level != HealthLevel::Red && sample.called >= last_red + grace {
+            if sample.level != HealthLevel::Red
+                && sample.called >= last_red + grace
+                && !reports_local_outage(case, sample)
+                && (within(&clients.failing, STALL_REPORTED_WITHIN) || !disk_hangs(case, sample))
+            {
                 return Err(describe("pushes fail", sample));
             }
         } else if within(&clients.working, CLEARED_WITHIN) {
@@ -179,15 +185,38 @@ fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
     if sample.signal != HealthSignal::Ready {
         return false;
     }
-    let is_recent =
-        |op: &&Op| op.returned + RECENT >= sample.called && op.called <= sample.returned;
-    let ops: Vec<&Op> = case.history.ops.iter().filter(is_recent).collect();
-    let is_accepted =
-        |op: &&Op| op.replica != sample.replica && is_push(op) && op.position().is_some();
-    let is_scrape = |op: &&&Op| op.replica == sample.replica && op.action == Action::Scrape;
-    let mut scrapes = ops.iter().filter(is_scrape).peekable();
+    let is_scrape = |op: &&Op| op.replica == sample.replica && op.action == Action::Scrape;
+    let mut scrapes = recent_ops(case, sample).filter(is_scrape).peekable();
     let scrapes_fail = scrapes.peek().is_some() && scrapes.all(|op| op.position().is_none());
-    !scrapes_fail && !ops.iter().any(is_accepted)
+    !scrapes_fail && !others_accept(case, sample)
+}
+
+/// Whether the alert or the status names an issue of this replica while the others accept pushes.
+/// That is only a warning, because `/-/ready` diverts the clients.
+fn reports_local_outage(case: &Case<'_>, sample: &HealthSample) -> bool {
+    sample.signal != HealthSignal::Ready && has_local_issue(sample) && others_accept(case, sample)
+}
+
+/// Whether any replica reports a hung disk at about the time of the sample.
+fn disk_hangs(case: &Case<'_>, sample: &HealthSample) -> bool {
+    case.evidence.health_samples.iter().any(|other| {
+        other.called.abs_diff(sample.called) <= RECENT
+            && other.reasons.iter().any(|reason| reason == "disk_stalled")
+    })
+}
+
+fn others_accept(case: &Case<'_>, sample: &HealthSample) -> bool {
+    recent_ops(case, sample)
+        .any(|op| op.replica != sample.replica && is_push(op) && op.position().is_some())
+}
+
+fn recent_ops<'a>(case: &'a Case<'_>, sample: &'a HealthSample) -> impl Iterator<Item = &'a Op> {
+    let ops = case.history.ops.iter();
+    ops.filter(|op| op.returned + RECENT >= sample.called && op.called <= sample.returned)
+}
+
+fn has_local_issue(sample: &HealthSample) -> bool {
+    sample.reasons.iter().any(|reason| LOCAL_ISSUES.contains(&reason.as_str()))
 }
 
 fn is_diverting(sample: &HealthSample) -> bool {
@@ -197,8 +226,6 @@ fn is_diverting(sample: &HealthSample) -> bool {
 
 /// Finds a replica that stays ready while it reports lagging, or a full disk while others have space.
 fn ready_despite_local_issue(samples: &[&HealthSample]) -> Option<String> {
-    let has_local_issue =
-        |sample: &HealthSample| sample.reasons.iter().any(|r| LOCAL_ISSUES.contains(&r.as_str()));
     let status = samples.iter().filter(|sample| sample.signal == HealthSignal::Status);
     let spans = true_spans(status.map(|sample| {
         (Span { from: sample.called, to: sample.returned }, has_local_issue(sample))

@@ -61,7 +61,8 @@ pub(super) fn is_within(op: &Op, cut: &CutOff) -> bool {
 fn check_failure(case: &Case<'_>, op: &Op, status: Option<u16>) -> Option<Finding> {
     let name = op.name();
     match status {
-        None | Some(503) => {}
+        // A cut-off leader whose disk is nearly full rejects a push before it needs a majority.
+        None | Some(503 | 507) => {}
         Some(status) => return Some(Finding::Fail(format!("unexpected status {status}: {name}"))),
     }
     let (deadline, waited) = (case.evidence.deadline, op.returned - op.called);

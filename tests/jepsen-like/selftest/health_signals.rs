@@ -77,7 +77,7 @@ impl Scenario<'_> {
 }
 
 /// Scenarios that the checker must accept.
-const VALID: [Scenario<'static>; 8] = [
+const VALID: [Scenario<'static>; 10] = [
     Scenario { signals: &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")], ..DEFAULT },
     // Signals may lag behind the clients within their grace periods, or be slightly ahead.
     Scenario {
@@ -118,6 +118,21 @@ const VALID: [Scenario<'static>; 8] = [
         ..DEFAULT
     },
     Scenario { signals: &[all(HealthSignal::Ready, HealthLevel::Red, "stopping")], ..DEFAULT },
+    // Only this replica fails, and it says why.
+    Scenario {
+        fail: (5, 20),
+        signals: &[(HealthSignal::Alert, (5, 20), HealthLevel::Green, "behind")],
+        ..DEFAULT
+    },
+    // A hung disk is taken for a slow one at first.
+    Scenario {
+        fail: (5, 20),
+        signals: &[
+            (HealthSignal::Alert, (12, 20), HealthLevel::Red, "no_quorum"),
+            (HealthSignal::Status, (10, 20), HealthLevel::Red, "disk_stalled"),
+        ],
+        ..DEFAULT
+    },
     // A new process does not know for how long pushes have failed.
     Scenario {
         fail: (10, 25),
@@ -142,6 +157,18 @@ pub(super) fn valid() -> Result<(), Failed> {
 pub(super) fn silent_alert(run: &Run) -> Option<Run> {
     let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")];
     Some(Scenario { fail: (5, 20), signals, ..DEFAULT }.append_to(run))
+}
+
+/// Pushes fail everywhere, and the alert only warns about this replica.
+pub(super) fn outage_taken_for_local(run: &Run) -> Option<Run> {
+    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "behind")];
+    Some(Scenario { fail: (5, 20), others_accept: false, signals, ..DEFAULT }.append_to(run))
+}
+
+/// A hung disk stops all pushes, and the alert remains a warning.
+pub(super) fn stall_without_alert(run: &Run) -> Option<Run> {
+    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "disk_stalled")];
+    Some(Scenario { fail: (5, 20), others_accept: false, signals, ..DEFAULT }.append_to(run))
 }
 
 /// Pushes fail, and the status is unhealthy without a critical health issue.

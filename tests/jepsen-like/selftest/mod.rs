@@ -136,7 +136,7 @@ const fn broken(
 /// `zones` decides groups with only PUTs, and `linearizable` the others.
 const BLACK_BOX: &str = "zones or linearizable";
 
-static BROKEN: [Broken; 66] = [
+static BROKEN: [Broken; 68] = [
     broken("stale_read", Style::Puts, mutate::stale_read, &["order_by_index", "zones"]),
     broken("stale_read_of_a_mix", Style::Mix, mutate::stale_read, &["order_by_index", BLACK_BOX]),
     broken("old_read", Style::Puts, mutate::old_read, &["order_by_index", "zones"]),
@@ -261,6 +261,18 @@ static BROKEN: [Broken; 66] = [
     broken("unexpected_response", Style::Mix, evidence::unexpected_response, &["valid_responses"]),
     broken("idle", Style::Puts, evidence::idle, &["coverage"]),
     broken("silent_alert", Style::Puts, health_signals::silent_alert, &["health_signals"]),
+    broken(
+        "outage_taken_for_local",
+        Style::Puts,
+        health_signals::outage_taken_for_local,
+        &["health_signals"],
+    ),
+    broken(
+        "stall_without_alert",
+        Style::Puts,
+        health_signals::stall_without_alert,
+        &["health_signals"],
+    ),
     broken("silent_status", Style::Puts, health_signals::silent_status, &["health_signals"]),
     broken(
         "ready_while_pushes_fail",
