@@ -41,7 +41,7 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    /// Their memory. A writer also has entries in three lists and in the state database.
+    /// Their memory. A writer also has entries in up to three lists and in the state database.
     pub(crate) fn memory(&self) -> u64 {
         self.list.len() as u64 * 232 + self.baselines * 36 + self.value_bytes
     }

@@ -48,8 +48,9 @@ pub(crate) enum Activity {
 /// All writers, the longest idle first. Derived from the groups and not persisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct WriterQueue {
-    all: BTreeSet<Idle>,
     by_group: BTreeSet<Idle<true>>,
+    /// The first and the last writer of each group.
+    ends: BTreeSet<Idle>,
     jobs: BTreeMap<Box<str>, Job>,
     baselines: u64,
     /// The ranks of the jobs.
@@ -64,22 +65,21 @@ impl WriterQueue {
         if work >> 10 >= GroupMemory::LARGE_WRITE_KIB_MIN.into() {
             self.large.insert((work, Idle(Arc::clone(&writer))));
         }
-        self.by_group.insert(Idle(Arc::clone(&writer)));
-        self.all.insert(Idle(writer));
+        self.by_group.insert(Idle(writer));
     }
 
     pub(crate) fn remove(&mut self, writer: &Arc<Writer>) {
-        let idle = Idle(Arc::clone(writer));
         self.by_group.remove(&Idle(Arc::clone(writer)));
-        self.all.remove(&idle);
         if !self.large.is_empty() {
-            self.large.remove(&(writer.work(&[]), idle));
+            self.large.remove(&(writer.work(&[]), Idle(Arc::clone(writer))));
         }
     }
 
-    /// A group must be unranked while its writers change.
+    /// A group must be unranked while its writers change. Meanwhile, no query returns them.
     pub(crate) fn set_ranked(&mut self, group: &Group, is_ranked: bool) {
-        let Some(rank @ (Reverse(count), _)) = self.rank_of(group) else { return };
+        let Some([first, last]) = self.ends_of(group) else { return };
+        let count = group.baseline_count();
+        let rank = (Reverse(count), first.clone());
         let name = group.key.job();
         let (name, mut job) =
             self.jobs.remove_entry(name).unwrap_or_else(|| (name.into(), Job::default()));
@@ -89,12 +89,15 @@ impl WriterQueue {
         self.baselines -= job.baselines;
         if is_ranked {
             job.baselines += count;
-            job.idle.insert(rank.1.clone());
+            job.idle.insert(first.clone());
             job.largest.insert(rank);
+            self.ends.extend([first, last]);
         } else {
             job.baselines -= count;
-            job.idle.remove(&rank.1);
+            job.idle.remove(&first);
             job.largest.remove(&rank);
+            self.ends.remove(&first);
+            self.ends.remove(&last);
         }
         self.baselines += job.baselines;
         if let Some(after) = job.rank() {
@@ -103,11 +106,18 @@ impl WriterQueue {
         }
     }
 
-    fn rank_of(&self, group: &Group) -> Option<Rank> {
-        let mut start = Writer::new(Arc::clone(&group.key), group.writers().next()?.id, false);
-        start.pushed_at = UnixNanos(i64::MIN);
-        let Idle(oldest) = self.by_group.range(Idle(start.into())..).next()?;
-        Some((Reverse(group.writers.as_ref()?.baselines), Idle(Arc::clone(oldest))))
+    /// The first and the last writer of a group, which may be the same.
+    fn ends_of(&self, group: &Group) -> Option<[Idle; 2]> {
+        group.writers().next()?;
+        let [start, end] = [(i64::MIN, u64::MIN), (i64::MAX, u64::MAX)].map(|(nanos, hash)| {
+            let id = WriterId { started: UnixNanos(nanos), hash };
+            let mut bound = Writer::new(Arc::clone(&group.key), id, false);
+            bound.pushed_at = UnixNanos(nanos);
+            Idle(Arc::new(bound))
+        });
+        let mut writers = self.by_group.range(start..=end);
+        let first = writers.next()?;
+        Some([first, writers.next_back().unwrap_or(first)].map(|it| Idle(Arc::clone(&it.0))))
     }
 
     fn largest_job(&self) -> Option<&Job> {
@@ -138,11 +148,11 @@ impl WriterQueue {
     }
 
     pub(crate) fn first(&self) -> Option<&Arc<Writer>> {
-        self.all.first().map(|it| &it.0)
+        self.ends.first().map(|it| &it.0)
     }
 
     pub(crate) fn last(&self) -> Option<&Arc<Writer>> {
-        self.all.last().map(|it| &it.0)
+        self.ends.last().map(|it| &it.0)
     }
 
     pub(super) fn largest_work(&self) -> u64 {

@@ -36,7 +36,7 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
 use crate::group::change::{Batch, Change, Mutation, Push, PushKind};
-use crate::group::model::{Digest, Kinds, suffix_collision};
+use crate::group::model::{Digest, Kinds, Writer, suffix_collision};
 use crate::group::sanitize::prepare_push;
 use crate::group::state::{DeadlineQueue, WriterQueue, weight};
 use crate::group::{
@@ -237,6 +237,10 @@ pub(crate) fn assert_index(store: &GroupStore) {
     }
     view.groups().for_each(|group| writer_queue.set_ranked(group, true));
     assert_eq!(store.writer_queue, writer_queue);
+    let order = |it: &&Arc<Writer>| (it.pushed_at, it.id, Arc::clone(&it.key));
+    let all = || writers.iter().map(order);
+    let ends = [writer_queue.first(), writer_queue.last()].map(|it| it.as_ref().map(order));
+    assert_eq!(ends, [all().min(), all().max()]);
     assert_eq!(
         (view.totals.writers, view.totals.baselines),
         (writers.len() as u64, baselines().count() as u64)
