@@ -146,11 +146,12 @@ impl GroupStore {
         Ok((plan, effects))
     }
 
-    /// The accounted size of the stored families that an addition rewrites.
+    /// About the accounted size of the stored families that an addition rewrites.
     pub(super) fn rewritten_bytes(&self, addition: &Addition) -> u64 {
         let Some(group) = self.group(&addition.key) else { return 0 };
-        let stored = group.families_named(addition.families.list().unwrap_or_default());
-        stored.map(|(_, family)| family.state_bytes()).sum()
+        let mut sum = 0;
+        addition.each_rewritten(group, GroupFamily::state_bytes, |_, bytes| sum += bytes);
+        sum
     }
 }
 

@@ -290,19 +290,6 @@ impl Group {
         self.families.iter().map(|it| it.content.copy_bytes(&it.shape)).sum()
     }
 
-    /// Its families that have the names of the `pushed` ones, with their positions.
-    pub(crate) fn families_named<'a>(
-        &'a self,
-        pushed: Vec<FamilyRef<'a>>,
-    ) -> impl Iterator<Item = (usize, &'a GroupFamily)> {
-        let mut next = 0;
-        pushed.into_iter().filter_map(move |family| {
-            let at = self.position(family.shape.name, next)?;
-            next = at + 1;
-            Some((at, self.families.get(at)?))
-        })
-    }
-
     pub(crate) fn family_bytes(&self) -> u64 {
         self.families.iter().map(GroupFamily::state_bytes).sum()
     }

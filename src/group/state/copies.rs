@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use super::View;
-use crate::group::change::Change;
+use crate::group::change::{Addition, Change};
 use crate::group::model::footprint::Footprint;
-use crate::group::model::{Group, PUSH_OVERDUE, WriterId};
+use crate::group::model::{Group, GroupFamily, PUSH_OVERDUE, WriterId};
 use crate::pb::client::MetricType;
 
 /// A smaller copy is counted each time, which costs less than remembering it.
@@ -17,7 +17,8 @@ const REMEMBERED_BYTES_MIN: u64 = 1 << 10;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Part {
     List,
-    Family(usize),
+    /// The family at this position, or all of them.
+    Families(Option<usize>),
     Baselines(WriterId),
 }
 
@@ -30,6 +31,30 @@ impl Change {
 
     fn expects_pushes(&self) -> bool {
         self.schedule().is_some_and(|it| it.expect_every.is_some())
+    }
+}
+
+impl Addition {
+    /// Reports the position and the `size` of each family of its group that it names. If the whole group
+    /// is smaller than the addition, it reports only the sum, which is several times quicker.
+    pub(crate) fn each_rewritten(
+        &self,
+        group: &Group,
+        size: impl Fn(&GroupFamily) -> u64,
+        mut report: impl FnMut(Option<usize>, u64),
+    ) {
+        let own = self.families.size(&self.key);
+        let own = own.growth_alone() + own.unpacked;
+        let add = |sum, family| Some(sum + size(family)).filter(|sum| *sum <= own);
+        if let Some(all) = group.families.iter().try_fold(0, add) {
+            return report(None, all);
+        }
+        let mut next = 0;
+        for pushed in self.families.list().unwrap_or_default() {
+            let Some(at) = group.position(pushed.shape.name, next) else { continue };
+            next = at + 1;
+            report(Some(at), group.families.get(at).map_or(0, &size));
+        }
     }
 }
 
@@ -61,9 +86,8 @@ impl View {
         let Some(group) = key.and_then(|key| self.group(key)) else { return };
         copy(group, Part::List, group.list_bytes());
         let Change::Addition(addition) = change else { return };
-        for (at, family) in group.families_named(addition.families.list().unwrap_or_default()) {
-            copy(group, Part::Family(at), family.content.merge_bytes(&family.shape));
-        }
+        let size = |family: &GroupFamily| family.content.merge_bytes(&family.shape);
+        addition.each_rewritten(group, size, |at, bytes| copy(group, Part::Families(at), bytes));
         let ids = addition.sources.iter().flat_map(|it| &it.writers);
         for writer in ids.filter_map(|id| group.writers.as_ref()?.list.get(id)) {
             copy(group, Part::Baselines(writer.id), size_of_val(writer.baselines()) as u64);

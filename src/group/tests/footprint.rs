@@ -200,6 +200,20 @@ fn a_small_addition_to_many_metrics_needs_one_copy_of_them() {
 }
 
 #[test]
+fn an_addition_is_charged_for_metrics_that_it_does_not_name_only_if_they_are_small() {
+    let named = counter(0, 0..2);
+    let copies = |others: &str| {
+        let store = Fixture::with([add("j", &format!("{named}{others}"))]).store;
+        let change = add("j", &named);
+        let copies = store.view().copies([&change].into_iter())[0];
+        copies - store.view().group(&key("j")).unwrap().list_bytes()
+    };
+    let [small, large] = ["other 1\n", &counter(1, 0..100)].map(copies);
+    assert!((2000..2500).contains(&large), "{large}");
+    assert!((large + 1..large + 500).contains(&small), "{small}");
+}
+
+#[test]
 fn a_restore_remembers_a_large_push_of_which_a_few_series_were_set() {
     let mut fixture = Fixture::with([put("j", &lines(4, |n| counter(n, 0..100)))]);
     let whole = fixture.store.footprint().largest_write;
