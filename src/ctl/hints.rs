@@ -122,8 +122,12 @@ fn flag(command: &Command, invalid: &str, args: &[String]) -> Option<String> {
     };
     let with_two_dashes =
         args.iter().filter_map(|arg| arg.split('=').next()).map(|arg| format!("-{arg}"));
-    let equivalents = FLAGS.iter().filter(|(theirs, _)| theirs.contains(&invalid));
-    with_two_dashes.chain(equivalents.map(|(_, ours)| (*ours).to_owned())).find(is_accepted)
+    // The source of an import has the connection flags too.
+    let prefix = if invalid.starts_with("--source.") { "--source." } else { "--" };
+    let invalid = invalid.replacen(prefix, "--", 1);
+    let equivalents = FLAGS.iter().filter(|(theirs, _)| theirs.contains(&&*invalid));
+    let equivalents = equivalents.map(|(_, ours)| ours.replacen("--", prefix, 1));
+    with_two_dashes.chain(equivalents).find(is_accepted)
 }
 
 fn has_flag(command: &Command, name: &str) -> bool {

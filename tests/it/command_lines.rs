@@ -95,6 +95,7 @@ fn near_misses_get_a_hint() {
         ("ctl status --endpont=a", 2, "--endpoint"),
         ("ctl status -endpoint a", 2, "--endpoint"),
         ("ctl status --cacert ca.crt", 2, "--tls.ca-file"),
+        ("ctl group import file --source.cert a.crt", 2, "--source.tls.cert-file"),
         ("ctl snapshot restore file --data-dir d", 2, "--storage.path"),
         ("recover --storage-path d", 2, "--storage.path"),
         ("drill -o json", 2, "--json -"),

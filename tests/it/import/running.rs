@@ -1,6 +1,7 @@
 //! Imports from a running Pushgateway.
 
 use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
@@ -334,6 +335,58 @@ fn a_repeated_import_follows_series_that_moved_to_another_group() {
     let report = ctl_ok(&import(&url(&old), &url(&new)));
     assert!(report.contains("80 taken, 0 skipped, 0 refused"), "{report}");
     assert_equal(&series(&old), &series(&new));
+}
+
+#[test]
+#[ignore = "needs the Pushgateway"]
+fn an_import_follows_a_chain_of_moved_series() {
+    for flags in [&[][..], &["--replace"]] {
+        let Some(old) = Server::start_pushgateway(&[]) else { return };
+        let new = Server::start(&[]);
+        // Each group has one more label than the one before, and takes over the series of the next.
+        let group = |n: usize| (0..n).fold("j".to_owned(), |path, at| format!("{path}/l{at}/x"));
+        let labels = (0..6).map(|at| format!("l{at}=\"x\",")).collect::<Vec<_>>().concat();
+        let body = |n: usize| format!("m{{{labels}n=\"{n}\"}} 1\n");
+        (0..6).for_each(|n| push(&old, "PUT", &group(n), &body(n)));
+        ctl_ok(&import(&url(&old), &url(&new)));
+        (0..6).rev().for_each(|n| push(&old, "PUT", &group(n), &body(n + 1)));
+        ctl_ok(&[&import(&url(&old), &url(&new))[..], flags].concat());
+        assert_equal(&series(&old), &series(&new));
+    }
+}
+
+#[test]
+#[ignore = "needs the Pushgateway"]
+fn a_report_names_the_cause_of_a_rejection_and_no_false_replacement() {
+    let Some(old) = Server::start_pushgateway(&[]) else { return };
+    let new = Server::start(&[]);
+    push(&new, "PUT", "kept", "# TYPE m gauge\nm 1\n");
+    push(&old, "PUT", "other", "# TYPE m counter\nm 1\n");
+    assert_eq!(old.send("PUT", "/metrics/job/kept", "twice 1\ntwice 2\n").status, 400);
+    let report = |flags: &[&str]| {
+        let output = ctl(&[&import(&url(&old), &url(&new))[..], flags].concat());
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let [dry, real] = [&["--replace", "--dry-run"][..], &["--replace"]].map(report);
+    assert!(dry.contains("2 would be taken") && !dry.contains("it replaces"), "{dry}");
+    assert!(real.contains("; cause: the group {\"job\": \"kept\"} stores m as gauge"), "{real}");
+    assert!(new.get("/metrics").contains("m{instance=\"\",job=\"kept\"} 1\n"));
+}
+
+/// A mock stands for the proxy in front of the source.
+#[test]
+fn an_error_of_a_login_proxy_gets_a_fitting_hint() {
+    let new = Server::start(&[]);
+    for (status, has_hint) in [("403 Forbidden", true), ("500 Internal Server Error", false)] {
+        let at = free_port();
+        let _proxy = Proxy::start(at, move |mut client, _| {
+            let _request = client.read(&mut [0; 4096]).unwrap();
+            write!(client, "HTTP/1.1 {status}\r\nContent-Length: 2\r\n\r\nno").unwrap();
+        });
+        let err = ctl_fails(1, &import(&format!("http://{at}"), &url(&new)));
+        assert!(err.contains(&status[..3]) && !err.contains("delete"), "{err}");
+        assert_eq!(err.contains("--source.token-file"), has_hint, "{err}");
+    }
 }
 
 #[test]

@@ -146,7 +146,7 @@ impl Run<'_> {
         let merges = *keeps_times && !args.replace;
         let mut existing =
             if merges { compare(&args.remote, view).await? } else { BTreeMap::new() };
-        let has_updates = existing.values().any(|it| it.is_behind);
+        let has_updates = args.replace || existing.values().any(|it| it.is_behind);
         let utf8_names = server.allows_utf8_names();
         let mut can_scrape = true;
         for block in groups.chunks_mut(BLOCK_SIZE) {
@@ -171,21 +171,28 @@ impl Run<'_> {
                     outcome_without_push(group, exists && !args.replace, utf8_names)
                 };
                 if item.outcome.is_none() && args.dry_run {
-                    item.outcome = Some(if exists { Outcome::Replaces } else { Outcome::Imported });
+                    let replaces = exists && pusher::replaces(args, group);
+                    item.outcome =
+                        Some(if replaces { Outcome::Replaces } else { Outcome::Imported });
                 }
             }
             progress.advance(block.iter().filter(|(_, item)| item.outcome.is_some()).count());
             let rest = block.iter_mut().filter(|(_, item)| item.outcome.is_none());
             push_all(&mut pushers, rest, utf8_names, || progress.advance(1)).await?;
         }
-        // A series that has moved to another group conflicts until its previous group is updated.
-        if has_updates && !args.dry_run {
-            pushers.iter_mut().for_each(Pusher::renew_key);
-            let rejected = groups.iter_mut().filter(|(group, item)| {
+        // A series that has moved to another group conflicts until its previous group is updated. That
+        // group may wait for a third, so the rejected groups are retried while their number falls.
+        loop {
+            let before = groups.len();
+            groups.retain(|(group, item)| {
                 matches!(item.outcome, Some(Outcome::Rejected(_)))
                     && outcome_without_push(group, false, utf8_names).is_none()
             });
-            push_all(&mut pushers, rejected, utf8_names, || ()).await?;
+            if groups.len() == before || !has_updates || args.dry_run {
+                break;
+            }
+            pushers.iter_mut().for_each(Pusher::renew_key);
+            push_all(&mut pushers, groups.iter_mut(), utf8_names, || ()).await?;
         }
         self.notice =
             pushers.iter().any(|it| it.used_older_replica).then(|| OLDER_REPLICA.to_owned());

@@ -58,8 +58,7 @@ impl<'a> Pusher<'a> {
 
     /// The value of [`IMPORT`].
     fn mode(&self, group: &Group) -> String {
-        // A group that has had only failed pushes has nothing to replace another with.
-        let mode = match (self.keeps_times, self.args.replace && group.push_time().is_some()) {
+        let mode = match (self.keeps_times, replaces(self.args, group)) {
             (false, false) => "if-absent",
             (false, true) => "replace",
             (true, false) => "timed-merge",
@@ -105,7 +104,7 @@ impl<'a> Pusher<'a> {
                     return Ok(Outcome::EXISTS);
                 }
                 Ok(response) if is_permanent_rejection(&response) => {
-                    return Ok(Outcome::Rejected(response.summary()));
+                    return Ok(Outcome::Rejected(reason(&response)));
                 }
                 // Groups that need no newer log format can be imported meanwhile.
                 Ok(response)
@@ -125,6 +124,18 @@ impl<'a> Pusher<'a> {
             sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+/// Whether `--replace` applies. A group that has had only failed pushes has nothing to replace another with.
+pub(super) fn replaces(args: &Import, group: &Group) -> bool {
+    args.replace && group.push_time().is_some()
+}
+
+/// Why the cluster rejected a group, with the cause if it names one.
+fn reason(response: &Response) -> String {
+    let text = String::from_utf8_lossy(&response.body);
+    let cause = text.lines().skip(1).filter(|line| line.starts_with("cause: ")).take(1);
+    cause.fold(response.summary(), |summary, cause| format!("{summary}; {cause}"))
 }
 
 fn new_key() -> String {

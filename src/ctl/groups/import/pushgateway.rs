@@ -116,7 +116,9 @@ impl Pushgateway<'_> {
             StatusCode::OK => format!("returned {media}: {WRONG_URL}; {LOGIN}"),
             it @ StatusCode::NOT_FOUND => format!("returned {it}: {WRONG_URL}"),
             it if it.is_redirection() => format!("returned {it}: {WRONG_URL}; {LOGIN}"),
-            StatusCode::INTERNAL_SERVER_ERROR => {
+            StatusCode::FORBIDDEN => format!("{}; {LOGIN}", response.summary()),
+            // Only a scrape checks the groups.
+            StatusCode::INTERNAL_SERVER_ERROR if accept != JSON => {
                 format!("{}; delete any inconsistent group there", response.summary())
             }
             _ => response.summary(),
