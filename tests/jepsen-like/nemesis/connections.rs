@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::targets::Targets;
 use super::{Affected, InjectError, Nemesis};
+use crate::support::eventually;
 use crate::support::workers::Workers;
 use crate::world::World;
 
@@ -93,7 +94,14 @@ impl Nemesis for RefuseFollower {
         self.detections_before = self.detections(world);
         world.network.reset(leader, Some(follower), true)?;
         self.refusing = Some(leader);
-        self.resets = start_resets(world, leader, Some(follower), FOLLOWER_RESET_INTERVAL)?;
+        // Followers start elections in turns. With five replicas, the leader would usually call again
+        // before this one's turn, so it is refused too at first.
+        world.network.reset(follower, Some(leader), true)?;
+        let resets = start_resets(world, leader, Some(follower), FOLLOWER_RESET_INTERVAL);
+        let is_detected = || (self.detections(world) > self.detections_before).then_some(());
+        eventually(FOLLOWER_RESET_INTERVAL, is_detected);
+        world.network.reset(follower, None, false)?;
+        self.resets = resets?;
         Ok(Affected::on(vec![follower]))
     }
 
