@@ -14,16 +14,16 @@ const FOLLOWER_RESET_INTERVAL: Duration = Duration::from_millis(300);
 /// What a follower logs when it has evidence of the leader's exit.
 const EXIT_DETECTED: &str = "the leader appears to have exited";
 
-/// Resets the leader's established connections to one peer or all, now and after each `interval`.
+/// Resets a replica's established connections to one peer or all, now and after each `interval`.
 fn start_resets(
     world: &World,
-    leader: usize,
+    replica: usize,
     peer: Option<usize>,
     interval: Duration,
 ) -> Result<Workers<usize>, InjectError> {
     let reset =
-        world.network.connection_resetter(leader, peer).map_err(InjectError::Unsupported)?;
-    // A leader always has connections, so only missing support explains this.
+        world.network.connection_resetter(replica, peer).map_err(InjectError::Unsupported)?;
+    // A leader and its followers always have connections, so only missing support explains this.
     if reset() == 0 {
         return Err(InjectError::Unsupported("ss --kill (CONFIG_INET_DIAG_DESTROY)".to_owned()));
     }
@@ -97,7 +97,8 @@ impl Nemesis for RefuseFollower {
         // Followers start elections in turns. With five replicas, the leader would usually call again
         // before this one's turn, so it is refused too at first.
         world.network.reset(follower, Some(leader), true)?;
-        let resets = start_resets(world, leader, Some(follower), FOLLOWER_RESET_INTERVAL);
+        // That rule also drops a reset from the leader, so the follower's own sockets are closed.
+        let resets = start_resets(world, follower, Some(leader), FOLLOWER_RESET_INTERVAL);
         let is_detected = || (self.detections(world) > self.detections_before).then_some(());
         eventually(FOLLOWER_RESET_INTERVAL, is_detected);
         world.network.reset(follower, None, false)?;
