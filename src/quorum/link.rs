@@ -70,7 +70,8 @@ impl LinkHealth {
         let Progress { appended, committed, acknowledged, reported, is_alive, timeout } = progress;
         if let Some(failure) = &mut self.failure {
             failure.duration += interval;
-            if failure.latest.leaves() == Ability::Nothing && !is_alive {
+            let is_down = !is_alive || failure.duration >= LINK_TIMEOUT;
+            if failure.latest.leaves() == Ability::Nothing && is_down {
                 self.missed = committed;
             }
         }
@@ -172,5 +173,15 @@ mod tests {
             assert!(link.is_catching_up());
             assert_eq!(step(link, Ok(()), caught_up), None);
         }
+    }
+
+    #[test]
+    fn a_member_that_returns_as_soon_as_its_link_is_down_also_lags() {
+        let link = &mut LinkHealth::default();
+        let checks = [Err(Fault::Unreachable), Err(Fault::Unreachable), Ok(())];
+        let faults =
+            checks.map(|it| step(link, it, Progress { timeout: 6 * TICK, ..progress(4, 9) }));
+        assert_eq!(faults, [None, Some(Fault::Unreachable), Some(Fault::Lag)]);
+        assert_eq!(step(link, Ok(()), progress(9, 9)), None);
     }
 }
