@@ -248,6 +248,11 @@ pub(crate) struct RequiredCoverage {
 }
 
 impl Evidence {
+    /// Whether a `memory` fault has begun. The others remember its limit while that replica is down.
+    pub(super) fn may_lack_memory(&self, at: u64) -> bool {
+        self.faults.iter().any(|it| it.name.starts_with("memory ") && it.from <= at)
+    }
+
     /// Writes the evidence as JSON.
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         Ok(serde_json::to_writer_pretty(BufWriter::new(File::create(path)?), self)?)

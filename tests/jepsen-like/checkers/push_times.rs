@@ -118,10 +118,12 @@ impl Failures {
             latest = latest.max(called);
             known.insert(index, latest);
         }
-        // A push that exceeds a limit also marks its group as failed.
-        let over_limit = case.history.ops.iter().filter(|op| {
-            matches!(&op.outcome, Outcome::Rejected(it) if it.status == Some(507))
-                && op.action.group() == Some(group)
+        // A push that exceeds a limit also marks its group as failed, even if the 507 is lost.
+        let of_group = case.history.ops.iter().filter(|op| op.action.group() == Some(group));
+        let over_limit = of_group.filter(|op| match &op.outcome {
+            Outcome::Rejected(error) => error.status == Some(507),
+            Outcome::Unknown(_) => case.evidence.may_lack_memory(op.returned),
+            _ => false,
         });
         let invoked = possible.iter().map(|it| it.called).chain(over_limit.map(|op| op.called));
         Failures { known, first_possible: invoked.min() }

@@ -1,4 +1,4 @@
-//! A valid request either succeeds or gets 503 or 507. No fault excuses any other response.
+//! A valid request either succeeds or gets 503 or 507, unless a replica is too old or too small for it.
 
 use super::Finding;
 use super::case::Case;
@@ -17,10 +17,18 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         case.evidence.has_other_version && error.status.is_some_and(|it| NOT_UPGRADED.contains(&it))
     };
     let additions = case.history.additions.iter().filter(|op| !is_too_new(op));
-    match case.history.ops.iter().chain(additions).find_map(unexpected_response) {
+    let ops = case.history.ops.iter().chain(additions);
+    match ops.filter(|op| !is_too_large(case, op)).find_map(unexpected_response) {
         Some(text) => Finding::Fail(text),
         None => Finding::Pass,
     }
+}
+
+fn is_too_large(case: &Case<'_>, op: &Op) -> bool {
+    let Outcome::Rejected(error) = &op.outcome else { return false };
+    error.status == Some(413)
+        && error.detail.contains("--limits.memory")
+        && case.evidence.may_lack_memory(op.returned)
 }
 
 /// Describes an unexpected response. That includes a 200 that is unparsable or has no log position.

@@ -390,6 +390,7 @@ fn all() -> Vec<Test> {
         test("failover::terms", failover::terms),
         test("failover::writes", failover::writes),
         test("memory::reports", memory::reports),
+        test("memory::too_large", memory::too_large),
         test("health_signals::valid", health_signals::valid),
         test("operator::excused", || {
             check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)
