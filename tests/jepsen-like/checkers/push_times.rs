@@ -123,7 +123,7 @@ impl Failures {
         let over_limit = of_group.filter(|op| match &op.outcome {
             Outcome::Rejected(error) => error.status == Some(507),
             Outcome::Unknown(_) => case.evidence.may_lack_memory(op.returned),
-            _ => false,
+            Outcome::Ok(_) => false,
         });
         let invoked = possible.iter().map(|it| it.called).chain(over_limit.map(|op| op.called));
         Failures { known, first_possible: invoked.min() }
