@@ -9,7 +9,7 @@ metadata:
     app: pushgateway
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0-dev
   annotations:
     prometheus.io/probe: pushgateway
 spec:

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: pushgateway
     app.kubernetes.io/name: pushgateway
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0-dev
     app: pushgateway
 spec:
   schedule: 0 2 * * *
@@ -38,7 +38,7 @@ spec:
               type: RuntimeDefault
           containers:
           - name: ctl
-            image: quorumgate:0.5.0
+            image: quorumgate:0.6.0-dev
             imagePullPolicy: IfNotPresent
             securityContext:
               allowPrivilegeEscalation: false
