@@ -101,12 +101,8 @@ docs-test: test-deps $(if $(QUORUMGATE_BIN),,build-optimised) ## run the shell e
 	QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" $(PYTHON) tests/docs $(PAGES)
 
 .PHONY: compat-test
-compat-test: test-deps build-optimised ## check that what worked with each release still works, or only PARTS
+compat-test: test-deps build-optimised ## check that what the last release documents still works, or only PARTS
 	QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" $(PYTHON) tests/compat $(PARTS)
-
-.PHONY: rust-api-test
-rust-api-test: test-deps ## check that the public Rust items of each release still compile
-	$(PYTHON) tests/compat rust
 
 .PHONY: clients-test
 clients-test: test-deps ## push from real clients through HAProxy and nginx for MINUTES (60), with idle periods
@@ -233,13 +229,12 @@ bench-drill: test-deps ## measure what drills cost Prometheus and a gateway with
 	$(PYTHON) tests/cost/drill $(or $(PROGRAM),target/dist/quorumgate)
 
 .PHONY: bench-memory
-bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM; BASE names builds of 0.4.0
+bench-memory: test-deps ## fill three replicas under memory limits, with both allocators or PROGRAM
 ifndef PROGRAM
 	$(CARGO) build --release && install -D $(or $(CARGO_TARGET_DIR),target)/release/quorumgate target/bench/glibc
 	$(CARGO) build $(PUBLISHED) && install -D $(or $(CARGO_TARGET_DIR),target)/dist/quorumgate target/bench/jemalloc
 endif
-	$(PYTHON) tests/cost/memory $(or $(PROGRAM),target/bench/jemalloc target/bench/glibc) \
-		$(addprefix --base=,$(BASE)) $(BENCH_ARGS)
+	$(PYTHON) tests/cost/memory $(or $(PROGRAM),target/bench/jemalloc target/bench/glibc) $(BENCH_ARGS)
 
 ##@ Generated files
 

@@ -4,16 +4,17 @@
 mod revision;
 
 use std::error::Error;
-use std::path::PathBuf;
 
 /// The environment variable with the source revision: set by the packager, or else by this script.
 const REVISION: &str = "QUORUMGATE_REVISION";
 
-/// The `.proto` files whose messages are public Rust types in 0.3.0.
-const RELEASED_PROTOS: [&str; 3] =
-    ["quorumgate/v1/group.proto", "quorumgate/v1/raft.proto", "quorumgate/v1/cluster.proto"];
-/// Fields that were added to those messages later have this number or a higher one.
-const FIRST_PRIVATE_FIELD: i32 = 100;
+const PROTOS: [&str; 5] = [
+    "quorumgate/v1/group.proto",
+    "quorumgate/v1/raft.proto",
+    "quorumgate/v1/cluster.proto",
+    "quorumgate/v1/links.proto",
+    "io/prometheus/client/metrics.proto",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     compile_protos()?;
@@ -30,23 +31,11 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Compiles the `.proto` files with protox, so that `protoc` is not needed.
 fn compile_protos() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
-    let others = ["io/prometheus/client/metrics.proto", "quorumgate/v1/links.proto"];
-    let current = protox::compile(RELEASED_PROTOS.iter().chain(&others), ["proto"])?;
-    // A new field would break programs that construct a public message, so the public types omit it.
-    let mut released = current.clone();
-    released.file.retain(|file| RELEASED_PROTOS.contains(&file.name()));
-    for message in released.file.iter_mut().flat_map(|file| &mut file.message_type) {
-        message.field.retain(|field| field.number() < FIRST_PRIVATE_FIELD);
-    }
-    let out_dir = PathBuf::from(std::env::var("OUT_DIR")?);
-    for (files, directory) in [(released, out_dir.join("released")), (current, out_dir)] {
-        std::fs::create_dir_all(&directory)?;
-        // No generated `connect`: we create the connections ourselves.
-        tonic_prost_build::configure()
-            .build_transport(false)
-            .out_dir(directory)
-            .compile_fds_with_config(files, message_config())?;
-    }
+    let files = protox::compile(PROTOS, ["proto"])?;
+    // No generated `connect`: we create the connections ourselves.
+    tonic_prost_build::configure()
+        .build_transport(false)
+        .compile_fds_with_config(files, message_config())?;
     Ok(())
 }
 
@@ -62,10 +51,6 @@ fn message_config() -> prost_build::Config {
         .boxed(".io.prometheus.client.Bucket.exemplar")
         // Every encoded mutation would otherwise have room for it.
         .boxed(".quorumgate.v1.Addition.sources");
-    // `IdentifyRequest` had these traits in 0.2.0, and now contains the other two messages.
-    for name in ["IdentifyRequest", "IdentifyResponse", "Membership"] {
-        messages.message_attribute(format!(".quorumgate.v1.{name}"), "#[derive(Eq, Hash)]");
-    }
     messages
 }
 

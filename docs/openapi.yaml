@@ -940,8 +940,7 @@ components:
       in: header
       description: >-
         Set `push_overdue` to 1 after this long without a successful push. The gauge replaces a pushed `push_overdue` in
-        its group, and removes those of other groups that have another type or the same labels. Until the downgrade
-        window of an upgrade ends, such conflicts get 400 instead.
+        its group, and removes those of other groups that have another type or the same labels.
       schema: {$ref: "#/components/schemas/Period"}
       example: 25h
     X-Quorumgate-Import:
@@ -960,7 +959,7 @@ components:
       in: header
       description: >-
         Makes an ordinary push keep what additions and OTLP have stored in its group. Such a push is accepted in an
-        aggregated group. The header has no effect until an upgrade from 0.3.0 or earlier has finished.
+        aggregated group.
         With ENDED-SENT, as for a late result, a retried success does not replace a newer result; only the difference
         between the two times counts here.
         A request that is delayed in transit can still replace a newer result. A retried failure is always stored. If
@@ -1187,7 +1186,7 @@ components:
         dry_run: {type: boolean, description: Only for a deletion.}
         count: &count {$ref: "#/components/schemas/Count"}
         kept: {type: integer, minimum: 0, description: How many groups `keep_scheduled` excluded.}
-        kept_until_upgraded: {type: integer, minimum: 0, description: How many of those only an unfinished upgrade excluded.}
+        kept_until_upgraded: {type: integer, minimum: 0, description: How many of those only an unfinished upgrade excluded. Only 0.5.0 sends it.}
         groups: {type: array, items: {$ref: "#/components/schemas/Group"}}
         warning: {type: string, description: Why `groups` is missing after a successful deletion.}
     Group:
@@ -1236,7 +1235,7 @@ components:
               groups_limit: {type: integer, minimum: 1, description: Absent if the job's groups are unlimited.}
         limits_enforced:
           type: boolean
-          description: Absent unless limits per job are configured. False while the cluster writes an older log format.
+          description: True if limits per job are configured, and absent otherwise.
 
     Status:
       type: object

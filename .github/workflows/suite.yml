@@ -29,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # Some tests clone the repository, or read and build earlier releases.
+          # Some tests clone the repository, or read and build the last release.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare

@@ -3,7 +3,7 @@
 use crate::common::Effort;
 use crate::common::payload::{Body, GROUPS};
 use crate::common::table::{Cell, Table};
-use crate::state::{State, push};
+use crate::state::{State, push, with_groups};
 use crate::timing::{measure as repeat, timed};
 
 pub(crate) fn measure(effort: Effort) -> Table {
@@ -13,15 +13,15 @@ pub(crate) fn measure(effort: Effort) -> Table {
     for body in Body::realistic() {
         let mut first = None;
         for (groups, is_new) in [(1, false), (many, false), (many, true)] {
-            let mut state = State::with_groups(body, groups);
+            let mut state = with_groups(body, groups);
             let mut next = groups..;
             let seconds = repeat(effort, || {
                 let at = next.next().unwrap();
                 if is_new && at.is_multiple_of(groups) {
-                    state = State::empty();
+                    state = State::default();
                 }
-                let batch = state.batch(push(body, at % groups, at / groups));
-                let elapsed = timed(|| state.apply(&batch));
+                let entry = state.entry(push(body, at % groups, at / groups));
+                let elapsed = timed(|| state.apply(&entry));
                 state.discard_dirty();
                 elapsed
             });

@@ -2,23 +2,18 @@
 
 use std::time::Duration;
 
-use quorumgate::group::{Change, PushMode, Schedule, Selection, Selector};
-use quorumgate::time::clock::UnixNanos;
-
 use crate::common::Effort;
 use crate::common::table::{Cell, Table};
-use crate::state::{State, key};
+use crate::state::{Change, State, push_text};
 use crate::timing::{measure as repeat, timed};
 
 fn push(group: usize) -> Change {
-    let schedule = Schedule { ttl: Some(Duration::from_hours(1)), ..Schedule::default() };
-    let schedule = Some(Box::new(schedule));
-    Change::Push { key: key(group), mode: PushMode::Replace, families: Vec::new(), schedule }
+    push_text(b"", group).with_ttl(Duration::from_hours(1))
 }
 
 fn apply(state: &mut State, change: Change) -> Duration {
-    let batch = state.batch(change);
-    let elapsed = timed(|| state.apply(&batch));
+    let entry = state.entry(change);
+    let elapsed = timed(|| state.apply(&entry));
     state.discard_dirty();
     elapsed
 }
@@ -26,21 +21,19 @@ fn apply(state: &mut State, change: Change) -> Duration {
 pub(crate) fn measure(effort: Effort) -> Table {
     let columns = ["none due, us", "one expires, us", "vs first row", "selector, ms"];
     let mut table = Table::new("Applying an entry when every group has a TTL", &columns);
-    let (mut state, mut fresh, mut first) = (State::empty(), 0.., None);
-    let expire = |until| Change::Expire { until: UnixNanos(until), most: 1 };
-    let selectors = Selector::parse_all(&[r#"{instance=~".*nobody.*"}"#]).unwrap();
-    let selection = Change::DeleteSelected(Selection { selectors, before: None });
+    let (mut state, mut fresh, mut first) = (State::default(), 0.., None);
     for groups in [1000, effort.pick(10_000, 1_000_000)] {
-        while state.view().group_count() < groups {
+        while state.group_count() < groups {
             apply(&mut state, push(fresh.next().unwrap()));
         }
-        let idle = repeat(effort, || apply(&mut state, expire(0)));
+        let idle = repeat(effort, || apply(&mut state, Change::expire_one(0)));
         let one = repeat(effort, || {
             apply(&mut state, push(fresh.next().unwrap()));
-            apply(&mut state, expire(i64::MAX))
+            apply(&mut state, Change::expire_one(i64::MAX))
         });
+        let selection = state.deletion(r#"{instance=~".*none.*"}"#);
         let scan = repeat(effort, || apply(&mut state, selection.clone()));
-        assert_eq!(state.view().group_count(), groups);
+        assert_eq!(state.group_count(), groups);
         let ratio = one.median() / *first.get_or_insert_with(|| one.median());
         let [idle, one, scan] =
             [idle.scaled(1e6), one.scaled(1e6), scan.scaled(1e3)].map(Cell::Measured);

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use quorumgate::exposition::negotiate::{Format, negotiate};
-
 use crate::common::figure::Figure;
 use crate::common::payload::{Body, GROUPS};
 use crate::common::table::{Cell, Table};
 use crate::common::{Effort, MIB, is_row_selected};
-use crate::state::{State, push};
+use crate::state::{State, push, with_groups};
 use crate::timing::{measure as repeat, timed};
 
 /// Row name, `Accept` header, and whether to compress with gzip.
@@ -32,8 +30,8 @@ pub(crate) fn measure(effort: Effort) -> Table {
         if !is_row_selected(&name) {
             continue;
         }
-        let (state, format) = (State::with_groups(body, groups), negotiate(accept));
-        let mut fixture = Fixture { body, state, format, gzip, version: 0, bytes: 0 };
+        let state = with_groups(body, groups);
+        let mut fixture = Fixture { body, state, accept, gzip, version: 0, bytes: 0 };
         let changes = [("full", groups), ("1 % of groups changed", groups / 100), ("unchanged", 0)];
         let mut full: Option<f64> = None;
         for (what, changed) in changes {
@@ -51,7 +49,7 @@ pub(crate) fn measure(effort: Effort) -> Table {
 struct Fixture {
     body: &'static Body,
     state: State,
-    format: Format,
+    accept: &'static str,
     gzip: bool,
     version: usize,
     /// The size of the last scrape.
@@ -62,17 +60,17 @@ impl Fixture {
     /// Pushes to `changed` evenly spread groups, then times a scrape.
     fn render_after(&mut self, changed: usize) -> Duration {
         self.version += 1;
-        let groups = usize::try_from(self.state.view().group_count()).unwrap();
+        let groups = usize::try_from(self.state.group_count()).unwrap();
         for at in 0..changed {
             let group = at * groups / changed;
-            let batch = self.state.batch(push(self.body, group, self.version));
-            self.state.apply(&batch);
+            let entry = self.state.entry(push(self.body, group, self.version));
+            self.state.apply(&entry);
         }
         self.state.discard_dirty();
         let mut bytes = 0;
         let elapsed = timed(|| {
-            let exposition = self.state.view().exposition(&[], self.format, self.gzip);
-            bytes = exposition.len;
+            let exposition = self.state.scrape(self.accept, self.gzip);
+            bytes = exposition.bytes();
             exposition
         });
         self.bytes = bytes;
@@ -81,12 +79,12 @@ impl Fixture {
 
     /// Times one copy of the body, a lower bound for sending it.
     fn copy(&self) -> Duration {
-        let exposition = self.state.view().exposition(&[], self.format, self.gzip);
+        let exposition = self.state.scrape(self.accept, self.gzip);
         timed(|| exposition.to_vec())
     }
 
     fn cells(&self, seconds: &Figure, full: f64) -> Vec<Cell> {
-        let groups = self.state.view().group_count() as f64;
+        let groups = self.state.group_count() as f64;
         let series = groups * self.body.series as f64;
         vec![
             Cell::Measured(seconds.scaled(1e3)),

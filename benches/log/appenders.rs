@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorumgate::harness::bench::Log;
+use quorumgate::harness::log::Log;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 

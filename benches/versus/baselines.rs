@@ -1,13 +1,6 @@
 //! Counts the bytes that the state machine allocates for the baseline of a counter, in this process.
 
-use quorumgate::exposition::{ParseRules, parse_text};
-use quorumgate::group::{
-    AddLimits, AddMode, AddOptions, Batch, GroupStore, GroupingKey, Mutation, Outcome, PushRules,
-    RequestId, StateLimits, prepare_addition,
-};
-use quorumgate::harness::bench::from_writer;
-use quorumgate::limits::Limits;
-use quorumgate::time::clock::UnixNanos;
+use quorumgate::harness::state::{Change, State};
 
 use crate::additions::counters;
 use crate::common::Effort;
@@ -38,24 +31,17 @@ pub(crate) fn measure(effort: Effort, targets: &mut Targets) -> Table {
 /// The size of a store after these pushes. Its totals and its deduplication window do not depend on
 /// the number of writers.
 fn retained(series: usize, pushes: usize, writers: usize) -> usize {
-    let (text, limits) = (counters(0..series, 3), Limits::default());
-    let families = parse_text(text.as_bytes(), &ParseRules::new(&limits, false)).unwrap();
-    let key = GroupingKey::new([("job".to_owned(), "functions".to_owned())]);
-    let options =
-        AddOptions { mode: AddMode::Add, sum_gauges: false, limits: AddLimits::default() };
-    let rules = PushRules { labels_max: limits.labels_per_series, own: &[] };
-    let addition = prepare_addition(key, families, &options, &rules);
-    let (_store, usage) = peak_memory::measure(|| {
-        let mut store = GroupStore::new([7; 16]);
-        for index in 1..=pushes as u64 {
-            let id = RequestId(u128::from(index).to_le_bytes());
-            let change = from_writer(addition.clone(), index % writers as u64);
-            let at = UnixNanos(index.cast_signed());
-            let batch = Batch::new(at, StateLimits::default(), vec![Mutation { id, change }]);
-            assert_eq!(store.apply(index, &batch), [Outcome::Applied]);
-            drop(store.take_dirty());
+    let text = counters(0..series, 3);
+    let (_state, usage) = peak_memory::measure(|| {
+        let mut state = State::default();
+        for push in 1..=pushes as u64 {
+            let change =
+                Change::sum(&[("job", "functions")], text.as_bytes(), push % writers as u64);
+            let entry = state.entry(change);
+            state.apply(&entry);
+            state.discard_dirty();
         }
-        store
+        state
     });
     usage.retained
 }

@@ -52,11 +52,10 @@ resizeHook:
 
 # A hook that rejects an upgrade or rollback whose restarts would lose the quorum. Disable it for an upgrade that
 # repairs the replica that is down. It also checks a migration under Argo CD. resizeHook.enabled=false also disables it.
-# The migration check needs image 0.4.0, and finds only a Service called NAME or RELEASE-prometheus-pushgateway.
+# The migration check finds only a Service called NAME or RELEASE-prometheus-pushgateway.
 # If most links or disks are slow, it also rejects the upgrade that raises the election timeout.
 # The hook allows the upgrade if it cannot read the cluster's status, or if the quorum is already lost.
 # With persistent volumes, an upgrade skips it if it raises the memory limit and all pods that are down were OOMKilled.
-# An image without `ctl rollout check` has neither this check nor the wait in terminationGracePeriodSeconds.
 rolloutGuard:
   enabled: true
 
@@ -145,7 +144,7 @@ backup:
   # if there is no other.
   bucketKeep: 0
   # The alerts fire after this long without a backup. 0 derives it from the schedule: 25 if daily, 169 if weekly.
-  # With your own access rules or tools credentials, or image.digest, QuorumgateBackupMissing needs maxAgeHours or a bucket.
+  # With your own access rules or tools credentials, QuorumgateBackupMissing needs maxAgeHours or a bucket.
   # The chart cannot tell in those cases whether the backup is able to report its success.
   maxAgeHours: 0
   # Defaults to the replicas' resources.
@@ -198,7 +197,7 @@ restore:
   # The file's path in that volume or bucket. When empty, the newest backup.
   file: ""
   # Passes --replace-cluster: the restored cluster replaces the one that the backup came from, and fences its members.
-  # Set it to false for a copy, for a Pushgateway's file, and for an image that does not have the flag.
+  # Set it to false for a copy, and for a Pushgateway's file.
   replaceCluster: true
 
 ## Access
@@ -369,7 +368,7 @@ internalListener:
 serviceMonitor:
   enabled: false
   # ServiceMonitor or ScrapeConfig. When empty, a ServiceMonitor, unless Helm finds that the release has a ScrapeConfig.
-  # Under Argo CD, always set it.
+  # Under Argo CD it is required if the cluster has the ScrapeConfig resource.
   kind: ""
   # When empty, the release's namespace.
   namespace: monitoring

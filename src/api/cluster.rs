@@ -37,7 +37,7 @@ pub(crate) struct ClusterInfo {
     pub(crate) log: Option<LogIndexes>,
     /// Whether a quorum follows a leader.
     pub(crate) healthy: bool,
-    /// The target number of voters; 0 if there is none, or if the server is too old to report it.
+    /// The target number of voters; 0 if there is none.
     pub(crate) voters_wanted: usize,
     pub(crate) failure_tolerance: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -106,6 +106,14 @@ impl ClusterInfo {
     /// The current members, or else the stored ones.
     pub(crate) fn known_members(&self) -> &[Member] {
         if self.members.is_empty() { &self.stored_members } else { &self.members }
+    }
+
+    /// Rejects a server that reports no evidence, without which a safety check could miss a fault.
+    pub(crate) fn check_version(&self) -> Result<(), &'static str> {
+        let is_supported = self.members.iter().all(|member| member.evidence.is_some());
+        is_supported
+            .then_some(())
+            .ok_or("the replica is older than 0.5.0: upgrade to 0.5.0 first, or use its own ctl")
     }
 
     pub(crate) fn has_issue(&self, reason: &str) -> bool {
@@ -250,6 +258,7 @@ mod tests {
     fn reads_responses_of_older_and_newer_servers() {
         let json = r#"{"new":1,"members":[{"id":"ff","role":"new"}],"upgrade":{"state":"new"}}"#;
         let info: ClusterInfo = serde_json::from_str(json).unwrap();
+        assert!(info.check_version().unwrap_err().contains("older than 0.5.0"));
         assert!(info.waiting.is_none() && info.members[0].applied.is_none());
         assert_eq!((info.members[0].id, info.upgrade.unwrap().state), (255, UpgradeState::Unknown));
     }

@@ -52,8 +52,9 @@ impl ServerStatus {
         self.flags.get("push.enable-utf8-names").is_some_and(|value| value == "true")
     }
 
-    /// Whether the server knows timed imports. They and this flag came with log format 6.
-    pub(crate) fn imports_times(&self) -> bool {
+    /// Whether the server is quorumgate 0.5.0 or later, which has this flag. Another server may store
+    /// an import as an ordinary push.
+    pub(crate) fn supports_imports(&self) -> bool {
         self.flags.contains_key("push.mixed-types")
     }
 

@@ -1,4 +1,4 @@
-//! Sends a request once, either directly or through a proxy.
+//! Sends a request once: through the endpoint's proxy if it has one, and otherwise directly.
 
 use std::error::Error as _;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::header::PROXY_AUTHORIZATION;
 use http_body_util::Full;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Incoming};
 use hyper_util::client::legacy::connect::capture_connection;
 use parking_lot::Mutex;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -14,15 +14,15 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::endpoint::Endpoint;
 use super::error::RequestError::{self, NotSent, Unanswered};
-use super::proxy::Proxy;
+use super::response::is_html;
 use super::transport::{self, Pool, Route, Timeout, describe};
 
 const INVALID_PROXY: &str = "not a valid http, https, socks5 or socks5h URL";
 
-pub(super) type Request = http::Request<Full<Bytes>>;
-pub(super) type Head = http::Response<Incoming>;
+type Request = http::Request<Full<Bytes>>;
+type Head = http::Response<Incoming>;
 /// A response, and the connections that must stay open for its body.
-pub(super) type Outcome = Result<(Head, Connections), RequestError>;
+type Outcome = Result<(Head, Connections), RequestError>;
 
 /// A pool whose connections close when it is dropped.
 #[derive(Debug)]
@@ -48,28 +48,62 @@ impl Connections {
     }
 }
 
-/// Reuses `idle` if it has the same route.
-pub(super) async fn send_via(
-    proxy: Option<&Proxy>,
+/// Sends a request, on `idle` if possible. A failure of the proxy is an error that names it.
+pub(super) async fn send(
+    endpoint: &Endpoint,
+    idle: Option<Connections>,
+    request: http::Result<Request>,
+    timeout: Timeout,
+) -> Outcome {
+    let request = request.map_err(|err| NotSent(err.to_string()))?;
+    let is_read = request.method().is_safe();
+    let outcome = route_and_send(endpoint, idle, request, timeout).await;
+    let Some(proxy) = &endpoint.access.proxy else { return outcome };
+    match outcome {
+        Ok((head, _)) if proxy.forwards && is_proxy_error(&head, is_read) => {
+            let status = head.status();
+            let error =
+                if status.is_success() || status.is_server_error() { Unanswered } else { NotSent };
+            Err(error(proxy.explain(&format!("returned {status}"))))
+        }
+        Err(NotSent(why)) => Err(NotSent(proxy.explain(&why))),
+        Err(Unanswered(why)) => Err(Unanswered(proxy.explain(&why))),
+        response => response,
+    }
+}
+
+/// Whether a forwarded response is the proxy's error or login page. A Pushgateway does not mark its
+/// responses, but accepts a change with an empty body.
+fn is_proxy_error(head: &Head, is_read: bool) -> bool {
+    let is_marked = head.headers().keys().any(|name| name.as_str().starts_with("x-quorumgate-"));
+    !is_marked
+        && match head.status().as_u16() {
+            200..=299 => is_html(head.headers()) || !(is_read || head.body().is_end_stream()),
+            403 | 407 | 502 | 504 => true,
+            // tinyproxy rejects a wrong password with 401.
+            300..=399 | 401 | 500.. => is_html(head.headers()),
+            _ => false,
+        }
+}
+
+async fn route_and_send(
     endpoint: &Endpoint,
     idle: Option<Connections>,
     mut request: Request,
     timeout: Timeout,
 ) -> Outcome {
-    let has_alternative = endpoint.access.proxy.is_some() || matches!(timeout, Timeout::PerStep(_));
     let mut route = Route {
         timeout,
-        has_alternative,
+        has_alternative: matches!(timeout, Timeout::PerStep(_)),
         connects_once: endpoint.connects_once,
         ..Route::default()
     };
-    if let Some(proxy) = proxy {
+    if let Some(proxy) = &endpoint.access.proxy {
         let connector = proxy.connector(route.clone());
         route.proxy = Some(connector.ok_or_else(|| NotSent(INVALID_PROXY.to_owned()))?);
         route.is_forwarded = proxy.forwards;
         request.headers_mut().extend(proxy.authorization().map(|it| (PROXY_AUTHORIZATION, it)));
     }
-    let idle = idle.filter(|idle| idle.route.lock().proxy.is_some() == proxy.is_some());
     let connections = idle.unwrap_or_else(|| Connections::new(endpoint));
     *connections.route.lock() = route;
     // As a task, the request runs right after the task of its new connection. From another thread,

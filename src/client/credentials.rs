@@ -21,7 +21,7 @@ pub(crate) const VARIABLES_HELP: &str = "Environment:
 
 /// The environment variables of the process.
 #[derive(Default)]
-pub struct Environment(pub(super) BTreeMap<OsString, OsString>);
+pub(crate) struct Environment(pub(super) BTreeMap<OsString, OsString>);
 
 impl FromIterator<(OsString, OsString)> for Environment {
     fn from_iter<I: IntoIterator<Item = (OsString, OsString)>>(variables: I) -> Self {

@@ -10,7 +10,6 @@ pub(crate) mod credentials;
 pub(crate) mod document;
 pub(crate) mod endpoint;
 mod error;
-mod fallback;
 mod hedge;
 mod proxy;
 mod request;

@@ -1,6 +1,6 @@
 //! The proxy of an endpoint: curl's variables, and hyper-util's rules and connectors.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use futures_util::TryFutureExt as _;
 use http::{HeaderValue, Uri};
@@ -18,14 +18,12 @@ const THIS_HOST: &str = "localhost,127.0.0.0/8,::1,::ffff:127.0.0.0/104,0.0.0.0,
 
 #[derive(Debug)]
 pub(super) struct Proxy {
-    /// Messages name the variable, because its value may contain a password.
-    pub(super) variable: &'static str,
-    /// `None` if the URL is invalid, which is an error only if the direct connection fails too.
+    /// The variable that has the URL, and the one that has the exempt hosts.
+    variables: [&'static str; 2],
+    /// `None` if the URL is invalid, which fails every request.
     intercept: Option<Intercept>,
     /// Whether the proxy reads and forwards the requests. Otherwise it opens a tunnel.
     pub(super) forwards: bool,
-    /// Whether the gateway's first response came over a direct connection.
-    pub(super) is_bypassed: OnceLock<bool>,
 }
 
 impl Proxy {
@@ -35,7 +33,8 @@ impl Proxy {
         let is_tls = target.scheme_str() == Some("https");
         let names: &[_] = if is_tls { &["https_proxy", "HTTPS_PROXY"] } else { &["http_proxy"] };
         let (variable, url) = names.iter().chain(&["all_proxy", "ALL_PROXY"]).find_map(get)?;
-        let (_, exempt) = ["no_proxy", "NO_PROXY"].iter().find_map(get).unwrap_or_default();
+        let (no_proxy, exempt) =
+            ["no_proxy", "NO_PROXY"].iter().find_map(get).unwrap_or(("NO_PROXY", ""));
         let exempt = exempt.split([',', ' ']).map(|entry| match entry {
             // The matcher applies `*` only to names.
             "*" => "*,0.0.0.0/0,::/0",
@@ -43,10 +42,6 @@ impl Proxy {
         });
         let exempt = exempt.chain([THIS_HOST]).collect::<Vec<_>>().join(",");
         let host = target.host()?.trim_end_matches('.');
-        // The resolver accepts short addresses such as 127.1, but the matcher does not.
-        if host.starts_with("127.") && host.split('.').all(|part| part.parse::<u32>().is_ok()) {
-            return None;
-        }
         let target: Uri = format!("http://{host}").parse().ok()?;
         let find = |url: &str| Matcher::builder().all(url).no(&exempt).build().intercept(&target);
         // Only a valid URL tells an exempt host from a mistyped variable.
@@ -54,7 +49,15 @@ impl Proxy {
         let intercept = find(url.trim().trim_end_matches('/'));
         let is_http = |it: &Intercept| matches!(it.uri().scheme_str(), Some("http" | "https"));
         let forwards = !is_tls && intercept.as_ref().is_some_and(is_http);
-        Some(Arc::new(Proxy { variable, intercept, forwards, is_bypassed: OnceLock::new() }))
+        Some(Arc::new(Proxy { variables: [variable, no_proxy], intercept, forwards }))
+    }
+
+    /// The error of a request that failed with `why`. It omits the URL, which may contain a password.
+    pub(super) fn explain(&self, why: &str) -> String {
+        let [variable, no_proxy] = self.variables;
+        format!(
+            "through the proxy in {variable}: {why}; to connect directly, add the host to {no_proxy}"
+        )
     }
 
     /// The `Proxy-Authorization` of a request. Inside a tunnel, it would reach the endpoint.

@@ -7,10 +7,9 @@ use http::{HeaderName, Method};
 use http_body_util::Full;
 use tokio::time::Instant;
 
-use super::connections::Connections;
+use super::connections::{Connections, send};
 use super::endpoint::Endpoint;
 use super::error::RequestError;
-use super::fallback::send;
 use super::response::{Response, ResponseStream};
 use super::transport::Timeout;
 

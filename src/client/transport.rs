@@ -29,7 +29,7 @@ use tower::{BoxError, ServiceExt as _, service_fn};
 use crate::tls::BoxedIo;
 use crate::tls::client::{ClientTls, explain_with_hint};
 
-/// Caps the time for connecting, after the DNS lookup, if there may be another endpoint or route.
+/// Caps the time for connecting, after the DNS lookup, if there may be another endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// After this time, further attempts join. In each, all addresses share as much time again.
 const SLOW_CONNECT: Duration = Duration::from_millis(500);

@@ -2,17 +2,15 @@
 //! is generated from the server's flag table and from the clap declarations of the tools.
 
 mod fish;
-mod man;
 
 use std::ffi::{OsStr, OsString};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _, Parser};
 use clap_complete::Shell;
 
 use crate::ctl::usage::{self, CommandLine, footer, non_empty};
-use crate::ctl::{self, Answer, hints};
-use crate::os::escape;
+use crate::ctl::{self, Answer};
 use crate::{drill, job, settings};
 
 const EXIT_CODES: &[(u8, &str)] =
@@ -52,16 +50,16 @@ enum Tool {
 }
 
 /// Whether the first argument is `completion`, `man`, `help` or `version`.
-pub fn is_command(first: &OsStr) -> bool {
+pub(crate) fn is_command(first: &OsStr) -> bool {
     first.to_str().is_some_and(<Tool as clap::Subcommand>::has_subcommand)
 }
 
 /// Runs a command; the first of `args` must satisfy [`is_command`]. Exit code 2 means bad usage.
-pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
+pub(crate) fn run(args: impl Iterator<Item = OsString>) -> Answer {
     let args = std::iter::once("quorumgate".into()).chain(args);
     match CommandLine::new(Tool::command(), args).parse() {
         Ok(Tool::Completion { shell }) => script(shell),
-        Ok(Tool::Man { dir }) => man::write_pages(&dir, &tools()),
+        Ok(Tool::Man { dir }) => write_man_pages(&dir),
         Ok(Tool::Help { command }) if command.is_empty() => server_output("--help"),
         Ok(Tool::Help { command }) => help(&command),
         Ok(Tool::Version) => server_output("--version"),
@@ -69,14 +67,13 @@ pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
     }
 }
 
-/// The error for arguments that resemble a subcommand, such as `status` for `ctl status`. Its exit code
-/// is 1, as for every argument that the server rejects.
-pub fn near_miss(args: impl Iterator<Item = OsString>) -> Option<Answer> {
-    let words: Vec<_> = args.map(|arg| usage::without_password(&arg)).collect();
-    let first = words.first().filter(|first| first.starts_with(char::is_alphabetic))?;
-    let hint = hints::for_words(&tools(), &words);
-    let text = format!("unexpected {}{hint}, try --help", escape::line(first));
-    (!hint.is_empty()).then(|| Answer::error(1, &text))
+/// The error for a subcommand of `ctl` without that word, such as `status`. Its exit code is 1, as for
+/// every argument that the server rejects.
+pub(crate) fn near_miss(mut args: impl Iterator<Item = OsString>) -> Option<Answer> {
+    let word = args.next()?.into_string().ok().filter(|word| !word.starts_with('-'))?;
+    let [ctl, _] = ctl::commands();
+    let text = format!("unexpected {word} (did you mean 'quorumgate ctl {word}'?), try --help");
+    ctl.find_subcommand(&word).map(|_| Answer::error(1, &text))
 }
 
 /// The declarations of all subcommands.
@@ -101,8 +98,18 @@ fn help(words: &[String]) -> Answer {
         return usage::help(command, &words.join(" "));
     }
     let words: Vec<_> = words.iter().map(|word| usage::without_password(word.as_ref())).collect();
-    let hint = hints::for_words(&tools(), &words);
-    usage::error("", &format!("unrecognized subcommand '{}'{hint}", words.join(" ")))
+    usage::error("", &format!("unrecognized subcommand '{}'", words.join(" ")))
+}
+
+fn write_man_pages(dir: &Path) -> Answer {
+    // The server's page then replaces that of the bare root.
+    let written = std::fs::create_dir_all(dir)
+        .and_then(|()| {
+            clap_mangen::generate_to(Command::new("quorumgate").subcommands(tools()), dir)
+        })
+        .and_then(|()| std::fs::write(dir.join("quorumgate.1"), settings::man_page()));
+    let failed = |err| format!("cannot write man pages to {}: {err}", dir.display());
+    written.map_or_else(|err| Answer::error(1, &failed(err)), |()| Answer::default())
 }
 
 fn script(shell: Shell) -> Answer {

@@ -10,7 +10,6 @@ mod args;
 mod backup;
 mod commands;
 mod groups;
-pub(crate) mod hints;
 mod local_path;
 pub(crate) mod membership;
 mod parse;
@@ -32,7 +31,7 @@ use std::path::PathBuf;
 use clap::CommandFactory as _;
 use serde_json::Value;
 
-pub use self::backup::target::drop_unfinished;
+pub(crate) use self::backup::target::drop_unfinished;
 pub(crate) use self::backup::target::is_stdout;
 use self::backup::{recover, report, save, snapshot};
 use self::commands::{Ctl, Group, Leader, Member, Recover, Rollout, Snapshot, Upgrade};
@@ -42,7 +41,7 @@ use self::membership::{keep, members, migration, rollout, unfence, upgrade};
 use self::security::{certs, secrets};
 use self::status::{cluster, digest, probes};
 use crate::client::container::ContainerServer;
-pub use crate::client::credentials::Environment;
+pub(crate) use crate::client::credentials::Environment;
 use crate::client::{NoResponse, Rejection, SetupError};
 use crate::os::escape;
 use crate::raft::offline;
@@ -84,7 +83,7 @@ impl Answer {
 }
 
 /// Whether the first argument is `ctl` or `recover`.
-pub fn is_command(first: &OsStr) -> bool {
+pub(crate) fn is_command(first: &OsStr) -> bool {
     first == "ctl" || first == "recover"
 }
 
@@ -95,7 +94,7 @@ pub(crate) fn commands() -> [clap::Command; 2] {
 
 /// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is the content of
 /// `/proc/1/cmdline`, which locates the server in a container. Long output is streamed to `out`.
-pub fn run(
+pub(crate) fn run(
     args: impl Iterator<Item = OsString>,
     pid1_cmdline: &[u8],
     environment: &Environment,
@@ -184,7 +183,12 @@ async fn dispatch(
         Ctl::Group(Group::List(args)) => manage::list(args).await,
         Ctl::Group(Group::Delete { args, dry_run }) => manage::delete(args, *dry_run).await,
         Ctl::Group(Group::Import(args)) => import::import(args, environment).await,
-        Ctl::Snapshot(Snapshot::Save(args)) => save::save(args, out).await,
+        Ctl::Snapshot(Snapshot::Save(args)) => {
+            let saved = save::save(args, out).await;
+            // The thread that exports a stopped replica may still hold its temporary copy.
+            offline::remove_temp_copies();
+            saved
+        }
         Ctl::Snapshot(Snapshot::Inspect(args)) => snapshot::inspect(args),
         Ctl::Snapshot(Snapshot::Report(args)) => report::report(&args.remote, &args.name).await,
         Ctl::Snapshot(Snapshot::Restore(args)) => snapshot::restore(args),

@@ -28,7 +28,7 @@ pub(super) fn parse(
         "ctl rollout check" => environment.get(HOOK_VARIABLE).map_err(invalid)?,
         _ => None,
     };
-    line.help_flag &= hook_advice.is_none();
+    line.rest.retain(|arg| hook_advice.is_none() || arg != "--help");
     let mut ctl = line.parse()?;
     match &mut ctl {
         Ctl::Rollout(Rollout::Check(args)) => args.hook_advice = hook_advice.map(str::to_owned),

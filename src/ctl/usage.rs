@@ -1,21 +1,19 @@
 //! Parses the command line of a tool with clap, by the conventions that all tools share.
 //!
 //! A flag may precede its subcommand, may be repeated, and may have a value that starts with a dash.
-//! `--help` takes precedence over invalid values. A usage error is one line with exit code 2, and
-//! contains neither the password of a URL nor control characters.
+//! A usage error is one line with exit code 2, and contains neither the password of a URL nor control
+//! characters.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt::Write as _;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{Arg, Command, FromArgMatches, Parser, ValueHint};
+use clap::{Command, FromArgMatches, Parser, ValueHint};
 
-use super::{Answer, hints, one_line};
+use super::{Answer, one_line};
 use crate::os::escape;
+use crate::settings::HELP_WIDTH;
 pub(crate) use crate::settings::non_empty;
-
-/// The width of the help, in columns.
-const WIDTH: usize = 80;
 
 /// Parses `args`, which start with the name of the tool. The error is the help or a usage error.
 pub(crate) fn parse<T: Parser>(args: impl Iterator<Item = OsString>) -> Result<T, Answer> {
@@ -29,16 +27,11 @@ pub(crate) fn error(words: &str, text: &str) -> Answer {
     Answer::error(2, &escape::line(&text))
 }
 
-/// The help of the command with these words.
+/// The help of the command with these words: clap's compact layout, with the whole description.
 pub(crate) fn help(command: &Command, words: &str) -> Answer {
-    Answer::ok(standalone(command, words).render_help().to_string())
-}
-
-/// A subcommand on its own. Its short help, which has the compact layout, gets the whole description.
-pub(crate) fn standalone(command: &Command, words: &str) -> Command {
-    let description =
-        command.get_long_about().or_else(|| command.get_about()).cloned().unwrap_or_default();
-    command.clone().bin_name(format!("quorumgate {words}")).about(description).long_about(None)
+    let about = command.get_long_about().or_else(|| command.get_about()).cloned();
+    let command = command.clone().bin_name(format!("quorumgate {words}"));
+    Answer::ok(command.about(about.unwrap_or_default()).long_about(None).render_help().to_string())
 }
 
 /// The end of a command's help: its example command lines and its exit codes.
@@ -72,78 +65,48 @@ pub(crate) fn with_conventions(command: Command) -> Command {
         arg.value_hint(hint).allow_hyphen_values(allows_dash)
     });
     let command = command.args_override_self(true).arg_required_else_help(false);
-    command.disable_help_subcommand(true).term_width(WIDTH).mut_subcommands(with_conventions)
+    command.disable_help_subcommand(true).term_width(HELP_WIDTH).mut_subcommands(with_conventions)
 }
 
-fn takes_value(arg: &Arg) -> bool {
-    !arg.is_positional() && arg.get_action().takes_values()
-}
-
-/// A command line, split into the names of its subcommands and the other arguments.
+/// A command line with the names of its subcommands first, because clap accepts a flag only after the
+/// subcommand that declares it.
 pub(crate) struct CommandLine {
     tool: Command,
     /// The innermost command that the line names.
     pub(super) command: Command,
     /// The names from the tool to that command.
     path: Vec<String>,
-    /// The other arguments, without `--help`.
-    rest: Vec<OsString>,
-    /// Whether the line asks for help with `--help`.
-    pub(super) help_flag: bool,
-    /// Whether it does so with the subcommand `help`.
-    help_word: bool,
+    /// The other arguments.
+    pub(super) rest: Vec<OsString>,
 }
 
 impl CommandLine {
-    /// Splits `args`, which start with the name of `tool`.
+    /// Reorders `args`, which start with the name of `tool`.
     pub(crate) fn new(tool: Command, args: impl Iterator<Item = OsString>) -> CommandLine {
         let tool = with_conventions(tool);
-        let mut command = &tool;
-        let mut path = vec![tool.get_name().to_owned()];
-        let mut rest = Vec::new();
-        let mut unknown = Vec::new();
-        let mut help_flag = false;
-        let mut help_word = false;
-        let mut has_unknown_flag = false;
-        let mut flags_ended = false;
+        let (mut command, mut path) = (&tool, vec![tool.get_name().to_owned()]);
+        let (mut flags, mut help, mut unknown) = (Vec::new(), None, None);
         let mut args = args.skip(1);
-        while let Some(arg) = args.next() {
-            let text = arg.to_string_lossy().into_owned();
-            if flags_ended || text == "-" || !text.starts_with('-') {
-                match command.find_subcommand(&text).filter(|_| unknown.is_empty()) {
-                    Some(subcommand) => {
-                        (command, path) = (subcommand, [path, vec![text]].concat());
-                    }
-                    None if command.has_subcommands() && text == "help" => help_word = true,
-                    // After an unknown flag, this may be its value.
-                    None if command.has_subcommands() && !has_unknown_flag => unknown.push(arg),
-                    None => {
-                        flags_ended |= command.get_positionals().any(Arg::is_trailing_var_arg_set);
-                        rest.push(arg);
-                    }
-                }
-            } else if is_help_flag(&tool, &text) {
-                help_flag = true;
+        while command.has_subcommands() && unknown.is_none() {
+            let Some(arg) = args.next() else { break };
+            if let Some(subcommand) = command.find_subcommand(&arg) {
+                path.push(subcommand.get_name().to_owned());
+                command = subcommand;
+            } else if arg == "help" || is_help_flag(&arg) {
+                help = Some("--help".into());
+            } else if let Some(values) = values_after(command, &arg.to_string_lossy()) {
+                flags.extend([arg].into_iter().chain(args.by_ref().take(values)));
             } else {
-                rest.push(arg);
-                match find_flag(&tool, &text) {
-                    Some((flag, false)) if takes_value(flag) => rest.extend(args.next()),
-                    Some(_) => {}
-                    None if text == "--" => flags_ended = true,
-                    None => has_unknown_flag = true,
-                }
+                unknown = Some(arg);
             }
         }
-        let help_flag = help_flag && !has_unknown_flag;
-        let help_word = help_word && unknown.is_empty();
-        // Without a subcommand, its flags are not the problem.
-        if command.has_subcommands() && !(has_unknown_flag && unknown.is_empty()) {
-            rest = unknown;
-        }
-        let command = command.clone();
-        // Otherwise clap would take a long flag with one dash, such as `-html`, for `-h`.
-        let tool = tool.disable_help_flag(has_unknown_flag);
-        CommandLine { tool, command, path, rest, help_flag, help_word }
+        let rest = if command.has_subcommands() {
+            // Without a subcommand, its flags are not the problem.
+            unknown.into_iter().chain(help).collect()
+        } else {
+            help.into_iter().chain(flags).chain(args).collect()
+        };
+        CommandLine { command: command.clone(), tool, path, rest }
     }
 
     /// The names that follow that of the binary, such as `ctl member add`.
@@ -153,49 +116,37 @@ impl CommandLine {
 
     /// Parses the line. The error is the help or a usage error.
     pub(crate) fn parse<T: FromArgMatches>(&self) -> Result<T, Answer> {
-        if self.help_flag || self.help_word {
-            return Err(help(&self.command, &self.words()));
-        }
-        self.try_parse(self.rest.iter().cloned()).map_err(|err| match err.kind() {
+        // Otherwise clap would take a long flag with one dash, such as `-html`, for `-h`, and succeed.
+        let tool = self.tool.clone().disable_help_flag(!self.rest.iter().any(is_help_flag));
+        let parse = |rest: Vec<OsString>| {
+            let args = self.path.iter().map(OsString::from).chain(rest);
+            T::from_arg_matches(&tool.clone().try_get_matches_from(args)?)
+        };
+        parse(self.rest.clone()).map_err(|err| match err.kind() {
             ErrorKind::DisplayHelp => help(&self.command, &self.words()),
             kind => {
                 // clap quotes arguments, so report its error for a line that has no passwords.
-                let masked: Vec<_> = self.rest.iter().map(|arg| without_password(arg)).collect();
-                let err = self.try_parse::<T>(masked.iter().map(OsString::from)).err();
-                let err = err.unwrap_or_else(|| clap::Error::new(kind));
-                let hint = hints::for_error(&err, &self.tool, &self.path, &self.command, &masked);
-                error(&self.words(), &format!("{}{hint}", message(err)))
+                let masked = self.rest.iter().map(|arg| without_password(arg).into()).collect();
+                let err = parse(masked).err().unwrap_or_else(|| clap::Error::new(kind));
+                error(&self.words(), &message(err))
             }
         })
     }
-
-    fn try_parse<T: FromArgMatches>(
-        &self,
-        rest: impl Iterator<Item = OsString>,
-    ) -> Result<T, clap::Error> {
-        let args = self.path.iter().map(OsString::from).chain(rest);
-        T::from_arg_matches(&self.tool.clone().try_get_matches_from(args)?)
-    }
 }
 
-/// Whether `text` is `--help`, `-h`, or `-h` combined with other short flags, as in `-hq`.
-fn is_help_flag(tool: &Command, text: &str) -> bool {
-    let others = text.trim_start_matches(['-', 'h']);
-    let is_known = others.is_empty() || find_flag(tool, &format!("-{others}")).is_some();
-    text == "--help" || (text.starts_with("-h") && is_known)
+fn is_help_flag(arg: &OsString) -> bool {
+    arg == "-h" || arg == "--help"
 }
 
-/// Finds a flag of `command` or its subcommands, and whether `text` already contains the value.
-fn find_flag<'a>(command: &'a Command, text: &str) -> Option<(&'a Arg, bool)> {
-    let mut flags = command.get_arguments();
-    let found = if let Some(long) = text.strip_prefix("--") {
-        let name = long.split('=').next();
-        flags.find(|flag| flag.get_long() == name).map(|flag| (flag, long.contains('=')))
-    } else {
-        let letter = text.chars().nth(1)?;
-        flags.find(|flag| flag.get_short() == Some(letter)).map(|flag| (flag, text.len() > 2))
-    };
-    found.or_else(|| command.get_subcommands().find_map(|command| find_flag(command, text)))
+/// How many arguments follow the flag `text` as its value; `None` if no subcommand has that flag.
+fn values_after(command: &Command, text: &str) -> Option<usize> {
+    let own = command.get_arguments().find_map(|flag| {
+        let long = flag.get_long().and_then(|long| text.strip_prefix("--")?.strip_prefix(long));
+        let short = flag.get_short().and_then(|short| text.strip_prefix('-')?.strip_prefix(short));
+        let attached = long.filter(|it| it.is_empty() || it.starts_with('=')).or(short)?;
+        Some(usize::from(attached.is_empty() && flag.get_action().takes_values()))
+    });
+    own.or_else(|| command.get_subcommands().find_map(|command| values_after(command, text)))
 }
 
 /// Replaces what lies between the first colon and the last `@`, as in `https://...@host`.
@@ -209,13 +160,11 @@ pub(crate) fn without_password(arg: &OsStr) -> String {
     masked.unwrap_or_else(|| arg.into_owned())
 }
 
-/// clap's message, without the usage and the tips that follow it.
+/// clap's message with its suggestion of a similar name, but without the usage and other tips.
 fn message(mut err: clap::Error) -> String {
-    use ContextKind::{Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage};
-    for kind in [Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage] {
-        err.remove(kind);
-    }
+    err.remove(ContextKind::Suggested);
+    err.remove(ContextKind::Usage);
     let text = err.to_string();
     let text = text.rsplit_once("\n\nFor more").map_or(text.as_str(), |(message, _)| message);
-    text.trim_start_matches("error: ").to_owned()
+    text.trim_start_matches("error: ").replace("\n\n  tip:", ";")
 }

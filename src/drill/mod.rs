@@ -48,13 +48,13 @@ use crate::os::signals;
 use crate::time::clock::{Clock, UnixNanos};
 
 /// Whether the first argument is the `drill` subcommand.
-pub fn is_command(first: &OsStr) -> bool {
+pub(crate) fn is_command(first: &OsStr) -> bool {
     first == "drill"
 }
 
 /// Runs a drill, printing progress to standard error. Returns the report and the exit code:
 /// 0 passed, 1 failed, 2 bad usage or could not be run.
-pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
+pub(crate) fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
     let mut settings = match args::parse(args, environment) {
         Ok(settings) => settings,
         Err(answer) => return answer,

@@ -18,7 +18,7 @@ pub(super) struct Round {
     pub(super) number: u64,
     /// The leader before and after the fault.
     pub(super) leaders: [String; 2],
-    /// Whether a leader was elected, and why. Servers before 0.5.0 report no cause.
+    /// Whether a leader was elected, and why, if a replica knows.
     pub(super) had_election: bool,
     pub(super) cause: Option<FailoverCause>,
     pub(super) replicas_down: BTreeSet<String>,

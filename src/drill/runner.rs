@@ -81,7 +81,7 @@ impl Runner {
         if settings.target == Target::Follower && settings.faults.contains(&Fault::Transfer) {
             record.remarks.push("--target follower does not apply to --fault transfer".to_owned());
         }
-        workload.claim(cluster.endpoints.first().ok_or(Error::NoEndpoints)?, &record.run).await?;
+        workload.claim(cluster.endpoints.first().ok_or(Error::NoEndpoints)?).await?;
         let workload = self.workload.insert(Arc::new(workload));
         for endpoint in &cluster.endpoints {
             workload.create_series(endpoint).await?;

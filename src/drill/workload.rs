@@ -1,10 +1,8 @@
 //! The requests that write, read and delete the series of a drill.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use http::{HeaderMap, Method, StatusCode};
-use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tokio::time::{Instant, sleep};
 
@@ -32,9 +30,6 @@ pub(super) struct Workload {
     timeout: Duration,
     /// How long a pushed value must stay. The TTL is longer, because clocks can differ.
     pub(super) retention: Duration,
-    /// Version 0.2.0 cannot keep a maximum. There, each series is a group, which is replaced after a
-    /// push with an unknown outcome.
-    replaced_groups: Option<Mutex<BTreeMap<u64, u64>>>,
 }
 
 impl Workload {
@@ -45,7 +40,7 @@ impl Workload {
 
     /// Chooses the label `run`. Each drill adds a random number to a series that it has found absent,
     /// so at most one reads its own number back.
-    pub(super) async fn claim(&mut self, endpoint: &Endpoint, id: &str) -> Result<(), Error> {
+    pub(super) async fn claim(&mut self, endpoint: &Endpoint) -> Result<(), Error> {
         let client = &mut Client::new(endpoint.clone());
         // No drill has this group. A drill that may not clean up must not begin.
         let (none, end) = (format!("/metrics/job/{JOB}/run/none"), Instant::now() + self.timeout);
@@ -59,10 +54,6 @@ impl Workload {
             let number = u64::from(rand::random::<u32>()) + 1;
             let body = format!("# TYPE {CLAIM} gauge\n{CLAIM}{{clearmode=\"sum\"}} {number}\n");
             let sent = self.put(client, &self.group_path(0), body).await;
-            if sent.as_ref().is_ok_and(|it| matches!(it.status.as_u16(), 404 | 409)) {
-                (self.run, self.replaced_groups) = (id.to_owned(), Some(Mutex::default()));
-                return Ok(());
-            }
             succeeded(client, "push", sent)?;
             if self.lines(&self.scrape(client, true).await?, CLAIM).find_map(value) == Some(number)
             {
@@ -75,7 +66,7 @@ impl Workload {
     /// Creates all series, so that no limit is first reached during a fault.
     pub(super) async fn create_series(&self, endpoint: &Endpoint) -> Result<(), Error> {
         let client = &mut Client::new(endpoint.clone());
-        for group in (0..GROUPS).filter(|_| self.replaced_groups.is_none()) {
+        for group in 0..GROUPS {
             let body = maximums((0..SERIES).filter(|series| series % GROUPS == group));
             let sent = self.put(client, &self.group_path(group), body).await;
             succeeded(client, "push", sent)?;
@@ -88,14 +79,8 @@ impl Workload {
         client: &mut Client,
         value: u64,
     ) -> (Outcome, Result<Response, Error>) {
-        let series = value % SERIES;
-        let (path, body) = if let Some(replaced) = &self.replaced_groups {
-            let group = replaced.lock().get(&series).copied().unwrap_or(series);
-            let path = format!("/metrics/job/{JOB}/run/{}/push/{group}", self.run);
-            (path, format!("# TYPE {METRIC} gauge\n{METRIC} {value}\n"))
-        } else {
-            (self.group_path(series % GROUPS), maximums([value].into_iter()))
-        };
+        let (path, body) =
+            (self.group_path(value % SERIES % GROUPS), maximums([value].into_iter()));
         let sent = self.put(client, &path, body).await;
         let outcome = match &sent {
             Ok(response) if response.status.is_success() => Outcome::Acknowledged,
@@ -103,9 +88,6 @@ impl Workload {
             Err(RequestError::NotSent(_)) => Outcome::Failed,
             Err(_) => Outcome::Unknown,
         };
-        if let (Outcome::Unknown, Some(replaced)) = (outcome, &self.replaced_groups) {
-            replaced.lock().insert(series, value);
-        }
         (outcome, succeeded(client, "push", sent))
     }
 
@@ -150,7 +132,7 @@ impl Workload {
         Err(Error::NoEndpoints)
     }
 
-    /// This drill's samples whose names begin with `prefix`. An older server ignores the filter.
+    /// This drill's samples whose names begin with `prefix`.
     pub(super) fn lines<'a>(
         &self,
         scrape: &'a Response,
@@ -164,10 +146,7 @@ impl Workload {
     }
 
     pub(super) fn values(&self, scrape: &Response) -> Values {
-        let mut values: Vec<u64> = self.lines(scrape, METRIC).filter_map(value).collect();
-        // Of a replaced group and its successor, the higher value counts.
-        values.sort_unstable();
-        values.into_iter().map(|value| (value % SERIES, value)).collect()
+        self.lines(scrape, METRIC).filter_map(value).map(|value| (value % SERIES, value)).collect()
     }
 
     fn selector(&self) -> String {
@@ -214,8 +193,8 @@ fn succeeded(
     Err(Error::Client(format!("{}: {request}: {why}", client.endpoint.url)))
 }
 
-/// Classifies an error response as `Failed` (definitely not applied) or `Unknown`. A proxy or an
-/// older replica sends no error header; then only the status decides.
+/// Classifies an error response as `Failed` (definitely not applied) or `Unknown`. A proxy
+/// sends no error header; then only the status decides.
 pub(super) fn classify_error(status: StatusCode, headers: &HeaderMap) -> Outcome {
     let has_failed = match ErrorHeader::read(headers) {
         Some(error) => error.effect == Effect::NotApplied,

@@ -24,7 +24,7 @@ pub(crate) struct Copies {
     /// Those with escapes or invalid UTF-8.
     pub(super) texts: Bump,
     /// The entire body, if it had to be normalized.
-    pub(super) normalized: OnceCell<Vec<u8>>,
+    pub(crate) normalized: OnceCell<Vec<u8>>,
 }
 
 /// The contents of a body.

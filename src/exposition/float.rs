@@ -11,7 +11,7 @@ const DIGITS_MAX: usize = 20;
 
 /// Writes a value for the text format: the shortest digits that round-trip, `NaN`, `+Inf` or
 /// `-Inf`, and `0` for both zeros.
-pub fn write_float(out: &mut Vec<u8>, value: f64) {
+pub(crate) fn write_float(out: &mut Vec<u8>, value: f64) {
     if value == 0.0 {
         out.push(b'0');
     } else {
@@ -20,7 +20,7 @@ pub fn write_float(out: &mut Vec<u8>, value: f64) {
 }
 
 /// Writes a value for JSON and protobuf text. Unlike in [`write_float`], `-0` keeps its sign.
-pub fn write_float_signed_zero(out: &mut Vec<u8>, value: f64) {
+pub(crate) fn write_float_signed_zero(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {
         out.extend_from_slice(b"NaN");
         return;
@@ -48,7 +48,7 @@ pub fn write_float_signed_zero(out: &mut Vec<u8>, value: f64) {
 }
 
 /// Writes a decimal integer.
-pub fn write_integer(out: &mut Vec<u8>, value: u64) {
+pub(crate) fn write_integer(out: &mut Vec<u8>, value: u64) {
     let mut digits = [0_u8; DIGITS_MAX];
     let mut rest = value;
     let mut length = 0;
@@ -64,7 +64,7 @@ pub fn write_integer(out: &mut Vec<u8>, value: u64) {
 }
 
 /// Writes a decimal integer that may be negative.
-pub fn write_signed_integer(out: &mut Vec<u8>, value: i64) {
+pub(crate) fn write_signed_integer(out: &mut Vec<u8>, value: i64) {
     if value < 0 {
         out.push(b'-');
     }
@@ -183,7 +183,7 @@ fn parse_exponent(text: &[u8]) -> i32 {
 /// Parses a value of the text format: a decimal, or `NaN`, `Inf`, `Infinity` (case-insensitive).
 ///
 /// Rejects hexadecimal numbers, digit separators, a signed `NaN` and overflow. Underflow gives 0.
-pub fn parse_float(text: &str) -> Option<f64> {
+pub(crate) fn parse_float(text: &str) -> Option<f64> {
     let value: f64 = text.parse().ok()?;
     let spelled_out = || text.bytes().any(|byte| byte.eq_ignore_ascii_case(&b'n'));
     let is_invalid =

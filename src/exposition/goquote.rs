@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 const QUOTED_BYTES_MAX: usize = 4096;
 
 /// Quotes bytes that need not be valid UTF-8: `"a\xff\n"`.
-pub fn quote(bytes: &[u8]) -> String {
+pub(crate) fn quote(bytes: &[u8]) -> String {
     let quoted = bytes.get(..QUOTED_BYTES_MAX).unwrap_or(bytes);
     let mut out = String::with_capacity(quoted.len() + 2);
     out.push('"');
@@ -29,7 +29,7 @@ pub fn quote(bytes: &[u8]) -> String {
 }
 
 /// Quotes a single byte, read as a code point: `'a'`, `'\n'`, `'ÿ'`.
-pub fn quote_byte(byte: u8) -> String {
+pub(crate) fn quote_byte(byte: u8) -> String {
     let mut out = String::from("'");
     push_escaped(&mut out, char::from(byte), '\'');
     out.push('\'');

@@ -7,7 +7,7 @@ pub(crate) const PROTOBUF_MESSAGE: &str = "io.prometheus.client.MetricFamily";
 
 /// The format of a pushed body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BodyFormat {
+pub(crate) enum BodyFormat {
     /// The text format 0.0.4.
     Text,
     /// Length-delimited `MetricFamily` protobuf messages.
@@ -16,7 +16,7 @@ pub enum BodyFormat {
 
 /// Returns the format for a `Content-Type`. Anything that is not clearly protobuf is text, because
 /// many clients send text with an unrelated content type, or none.
-pub fn body_format(content_type: Option<&str>) -> BodyFormat {
+pub(crate) fn body_format(content_type: Option<&str>) -> BodyFormat {
     let is_protobuf = content_type.and_then(is_delimited_protobuf) == Some(true);
     if is_protobuf { BodyFormat::Protobuf } else { BodyFormat::Text }
 }

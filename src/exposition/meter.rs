@@ -5,7 +5,7 @@ use crate::pb::client::{Bucket, Histogram, LabelPair};
 
 /// Callback that reserves memory for parsing. It receives the total bytes needed so far, excluding
 /// the body, and returns whether they are available.
-pub type ReserveMemory<'a> = &'a mut dyn FnMut(usize) -> bool;
+pub(crate) type ReserveMemory<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// Bytes charged between two reservations, so that most pushes never need one.
 const STEP_BYTES: usize = 64 << 10;

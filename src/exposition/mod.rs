@@ -12,50 +12,30 @@
 pub(crate) mod alterations;
 mod builder;
 pub(crate) mod flat;
-pub mod float;
-pub mod goquote;
+pub(crate) mod float;
+pub(crate) mod goquote;
 mod lenient;
-pub mod media;
+pub(crate) mod media;
 mod meter;
-pub mod name;
-pub mod negotiate;
-pub mod protobuf;
-pub mod prototext;
+pub(crate) mod name;
+pub(crate) mod negotiate;
+pub(crate) mod protobuf;
+pub(crate) mod prototext;
 mod rules;
-pub mod text;
-pub mod wire;
+pub(crate) mod text;
+pub(crate) mod wire;
 
 pub(crate) use lenient::cause::confusable_name;
 pub(crate) use lenient::normalize::{ends_within_sample, normalize};
 pub(crate) use lenient::parse_push;
 pub(crate) use lenient::protocol::unsupported_protocol;
-pub use lenient::{ParsedBody, parse_lenient};
 pub(crate) use meter::Meter;
-pub use meter::ReserveMemory;
-pub use protobuf::parse_protobuf;
-pub use prototext::FamilyHeader;
+pub(crate) use meter::ReserveMemory;
+pub(crate) use protobuf::parse_protobuf;
+pub(crate) use prototext::FamilyHeader;
 pub(crate) use rules::ParseOptions;
-pub use rules::{ParseError, ParseRules};
-pub use text::parse::parse_text;
-
-#[doc(hidden)]
-#[deprecated(note = "a former name")]
-pub use self::{ParsedBody as Understood, ReserveMemory as Room, parse_lenient as understand};
-
-use crate::pb::client::MetricFamily;
-use media::BodyFormat;
-
-/// Parses a body strictly. [`parse_lenient`] also accepts common deviations.
-pub fn parse_body(
-    format: BodyFormat,
-    body: &[u8],
-    rules: &ParseRules,
-) -> Result<Vec<MetricFamily>, ParseError> {
-    match format {
-        BodyFormat::Text => parse_text(body, rules),
-        BodyFormat::Protobuf => parse_protobuf(body, rules),
-    }
-}
+pub(crate) use rules::{ParseError, ParseRules};
+pub(crate) use text::parse::parse_text;
 
 #[cfg(test)]
 pub(crate) mod testing;

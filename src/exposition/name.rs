@@ -16,13 +16,13 @@ const fn is_legacy_byte(byte: u8) -> bool {
 }
 
 /// Whether the name matches `[a-zA-Z_:][a-zA-Z0-9_:]*`.
-pub fn is_legacy_metric_name(name: &str) -> bool {
+pub(crate) fn is_legacy_metric_name(name: &str) -> bool {
     let [first, rest @ ..] = name.as_bytes() else { return false };
     is_legacy_byte(*first) && !first.is_ascii_digit() && rest.iter().all(|b| is_legacy_byte(*b))
 }
 
 /// Whether the name matches `[a-zA-Z_][a-zA-Z0-9_]*`.
-pub fn is_legacy_label_name(name: &str) -> bool {
+pub(crate) fn is_legacy_label_name(name: &str) -> bool {
     is_legacy_label(name.as_bytes())
 }
 
@@ -33,12 +33,12 @@ pub(super) fn is_legacy_label(name: &[u8]) -> bool {
 }
 
 /// Whether this is a valid metric name. With `utf8_names`, any non-empty name is.
-pub fn is_metric_name(name: &str, utf8_names: bool) -> bool {
+pub(crate) fn is_metric_name(name: &str, utf8_names: bool) -> bool {
     if utf8_names { !name.is_empty() } else { is_legacy_metric_name(name) }
 }
 
 /// Whether this is a valid label name. With `utf8_names`, any non-empty name is.
-pub fn is_label_name(name: &str, utf8_names: bool) -> bool {
+pub(crate) fn is_label_name(name: &str, utf8_names: bool) -> bool {
     if utf8_names { !name.is_empty() } else { is_legacy_label_name(name) }
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn bound_label(kind: MetricType) -> Option<&'static str> {
 
 /// How a scrape escapes names outside the legacy character set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum Escaping {
+pub(crate) enum Escaping {
     /// No escaping; the text format quotes such names.
     AllowUtf8,
     /// Each invalid character becomes an underscore.
@@ -68,7 +68,7 @@ pub enum Escaping {
 
 impl Escaping {
     /// The value of the `escaping` parameter of a media type.
-    pub fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Escaping::AllowUtf8 => "allow-utf-8",
             Escaping::Underscores => "underscores",
@@ -78,13 +78,13 @@ impl Escaping {
     }
 
     /// Parses the `escaping` parameter of a media type.
-    pub fn from_parameter(value: &str) -> Option<Escaping> {
+    pub(crate) fn from_parameter(value: &str) -> Option<Escaping> {
         let all = [Escaping::AllowUtf8, Escaping::Underscores, Escaping::Dots, Escaping::Values];
         all.into_iter().find(|escaping| escaping.as_str() == value)
     }
 
     /// Escapes a metric name. Legacy names are returned unchanged.
-    pub fn escape(self, name: &str) -> Cow<'_, str> {
+    pub(crate) fn escape(self, name: &str) -> Cow<'_, str> {
         if self == Escaping::AllowUtf8 || name.is_empty() || is_legacy_metric_name(name) {
             return Cow::Borrowed(name);
         }
@@ -92,13 +92,13 @@ impl Escaping {
     }
 
     /// Whether this scheme would change the name of a label.
-    pub fn changes_label(self, name: &str) -> bool {
+    pub(crate) fn changes_label(self, name: &str) -> bool {
         self != Escaping::AllowUtf8 && !name.is_empty() && !is_legacy_label_name(name)
     }
 
     /// Escapes a label name. Legacy names are returned unchanged. Unlike in a metric name, a colon
     /// is escaped: Prometheus rejects a scrape with a colon in a label name.
-    pub fn escape_label(self, name: &str) -> Cow<'_, str> {
+    pub(crate) fn escape_label(self, name: &str) -> Cow<'_, str> {
         if !self.changes_label(name) {
             return Cow::Borrowed(name);
         }
@@ -136,7 +136,7 @@ fn push_code_point(out: &mut String, character: char) {
 /// Decodes a label name of a push path that [`Escaping::Values`] may have escaped.
 ///
 /// A name that is not escaped, or is malformed, is returned unchanged.
-pub fn unescape_label_name(name: &str) -> Cow<'_, str> {
+pub(crate) fn unescape_label_name(name: &str) -> Cow<'_, str> {
     let decoded = name.strip_prefix(VALUES_PREFIX).and_then(unescape_values);
     decoded.map_or(Cow::Borrowed(name), Cow::Owned)
 }
@@ -145,7 +145,7 @@ pub fn unescape_label_name(name: &str) -> Cow<'_, str> {
 /// looks escaped is therefore escaped too.
 ///
 /// Names with characters from U+100000 up are returned unchanged and must be percent-encoded.
-pub fn path_label_name(name: &str) -> Cow<'_, str> {
+pub(crate) fn path_label_name(name: &str) -> Cow<'_, str> {
     let is_unescapable = name.chars().any(|c| u32::from(c) >> (4 * CODE_POINT_DIGITS_MAX) > 0);
     if is_unescapable || is_legacy_label_name(name) && unescape_label_name(name) == name {
         return Cow::Borrowed(name);

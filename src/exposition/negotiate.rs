@@ -12,7 +12,7 @@ const CLAUSES_MAX: usize = 64;
 
 /// How the families of a scrape are encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Encoding {
+pub(crate) enum Encoding {
     /// The text format 0.0.4.
     Text,
     /// Length-delimited protobuf messages.
@@ -25,16 +25,16 @@ pub enum Encoding {
 
 /// The negotiated format of a scrape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Format {
+pub(crate) struct Format {
     /// How the families are encoded.
-    pub encoding: Encoding,
+    pub(crate) encoding: Encoding,
     /// How names outside the legacy character set are escaped.
-    pub escaping: Escaping,
+    pub(crate) escaping: Escaping,
 }
 
 impl Format {
     /// The `Content-Type` of the response.
-    pub fn content_type(self) -> String {
+    pub(crate) fn content_type(self) -> String {
         let escaping = self.escaping.as_str();
         let encoding = match self.encoding {
             Encoding::Text => {
@@ -55,7 +55,7 @@ impl Format {
 /// Clauses are tried by descending weight, and the first supported one wins. The escaping is the
 /// last valid one up to and including that clause, so a Prometheus that prefers `OpenMetrics` still
 /// gets unescaped names.
-pub fn negotiate(accept: &str) -> Format {
+pub(crate) fn negotiate(accept: &str) -> Format {
     let mut escaping = Escaping::default();
     for clause in sorted_clauses(accept) {
         escaping = Escaping::from_parameter(clause.escaping).unwrap_or(escaping);
@@ -163,7 +163,7 @@ fn split_first(text: &str, separator: char) -> (&str, &str) {
 ///
 /// The higher weight wins. `identity` wins a tie, including one caused by `*`, and is also the
 /// fallback if no coding is acceptable.
-pub fn accepts_gzip(accept_encoding: &str) -> bool {
+pub(crate) fn accepts_gzip(accept_encoding: &str) -> bool {
     let mut identity = 0.0;
     let mut gzip = 0.0;
     let mut rest = accept_encoding.trim_start_matches([' ', '\t']);

@@ -12,24 +12,24 @@ const PARTS_PER_SERIES: usize = 16;
 
 /// The limits and name rules that the parsers enforce.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ParseRules {
+pub(crate) struct ParseRules {
     /// `--push.enable-utf8-names`: names may be any text.
-    pub utf8_names: bool,
+    pub(crate) utf8_names: bool,
     /// `--limits.series-per-push`.
-    pub series_max: usize,
+    pub(crate) series_max: usize,
     /// `--limits.buckets-per-series`.
-    pub buckets_max: usize,
+    pub(crate) buckets_max: usize,
     /// `--limits.labels-per-series`.
-    pub labels_max: usize,
+    pub(crate) labels_max: usize,
     /// `--limits.name-bytes`.
-    pub name_bytes_max: usize,
+    pub(crate) name_bytes_max: usize,
     /// `--limits.label-value-bytes`.
-    pub value_bytes_max: usize,
+    pub(crate) value_bytes_max: usize,
 }
 
 impl ParseRules {
     /// No limits, for data that has already been accepted.
-    pub const UNLIMITED: ParseRules = ParseRules {
+    pub(crate) const UNLIMITED: ParseRules = ParseRules {
         utf8_names: true,
         series_max: usize::MAX,
         buckets_max: usize::MAX,
@@ -39,7 +39,7 @@ impl ParseRules {
     };
 
     /// Creates the rules from the configured limits.
-    pub fn new(limits: &Limits, utf8_names: bool) -> ParseRules {
+    pub(crate) fn new(limits: &Limits, utf8_names: bool) -> ParseRules {
         ParseRules {
             utf8_names,
             series_max: limits.series_per_push,
@@ -126,7 +126,7 @@ pub(crate) struct ParseOptions {
 
 /// Why a body is rejected. Except for `NoRoom`, the message is the response body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ParseError {
+pub(crate) enum ParseError {
     /// The body is malformed, or exceeds a limit on names or labels: 400.
     #[error("{0}")]
     Syntax(String),

@@ -37,46 +37,34 @@ mod state;
 pub(crate) mod tests;
 
 pub(crate) use apply::forecast::{Forecast, Update};
-pub use apply::rekey::Rekeyed;
-pub use change::JobLimits;
-pub use change::{
-    AddLimits, AddMode, Addition, BatchHeader, DecodeError, Deletion, PushMode, PushedFamily,
-    StateLimits,
+pub(crate) use apply::rekey::Rekeyed;
+pub(crate) use change::{
+    AddLimits, AddMode, Addition, BatchHeader, Deletion, JobLimit, JobLimits, JobQuota, PushMode,
+    Source, Sources, StateLimits, WriterLimits, decode_mutations, encode_batch, encode_mutations,
 };
-pub(crate) use change::{JobLimit, JobQuota, Source, Sources, WriterLimits};
-pub(crate) use change::{decode_mutations, encode_batch, encode_mutations};
 pub(crate) use combine::{Context as CombineContext, combine};
 pub(crate) use model::footprint::{Footprint, Size};
 pub(crate) use model::labels::{compare_series, put_label};
-pub use model::{
-    BatchFormat, Deadlines, Expected, GROUP_EXISTS, Group, GroupingKey, HashKey, Outcome,
-    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PackedFamilies, RequestId, Schedule, StoredFamily,
-};
 pub(crate) use model::{
-    FamilyRef, INSTANCE, JOB, Packer, Rule, ShapeRef, shorten, without_other_job,
+    BatchFormat, Deadlines, FamilyRef, GaugeOrigin, Group, GroupFamily, GroupTimes, GroupingKey,
+    HashKey, INSTANCE, ImportTimes, JOB, MixedTypes, Outcome, PUSH_FAILURE_TIME, PUSH_OVERDUE,
+    PUSH_TIME, Packer, Remark, RemarkKind, RequestId, Rule, Schedule, ShapeRef, Timeline, WriterId,
+    is_time_family, matches_pieces, shorten, stable_hash, suffix_collision, without_other_job,
 };
-pub(crate) use model::{GaugeOrigin, GroupFamily, MixedTypes, matches_pieces, suffix_collision};
-pub(crate) use model::{GroupTimes, ImportTimes, Timeline, is_time_family};
-pub(crate) use model::{Remark, RemarkKind, WriterId, stable_hash};
-pub use render::body::Exposition;
-pub(crate) use render::body::Sink;
-pub use render::gather::RenderOptions;
-pub use restore::{Restore, RestoreError};
-pub use sanitize::{AddOptions, PushRules, drop_repeated_bounds, is_valid_key};
-pub(crate) use sanitize::{ParsedPush, find_alterations, is_run_result};
-pub use select::{Selection, Selector};
-pub use state::{Dirty, GroupStore, Item, JobUsage, RemovedGroups, RemovedKeys, View};
-pub(crate) use state::{EntryReport, Removal, RemovalCause, Subset};
-
-// The product uses the items of these names in `change` and `sanitize`.
-pub use crate::compat::change::{Batch, Change, Import, Mutation};
-pub use crate::compat::prepare::{
-    PackedBody, pack_body, packed_addition, prepare_addition, prepare_push,
+pub(crate) use render::body::{Exposition, Sink};
+pub(crate) use render::gather::RenderOptions;
+pub(crate) use restore::{Restore, RestoreError};
+pub(crate) use sanitize::{
+    AddOptions, ParsedPush, PushRules, drop_repeated_bounds, find_alterations, is_run_result,
+    is_valid_key,
 };
-
-#[doc(hidden)]
-#[deprecated(note = "a former name")]
-pub use self::{
-    BatchHeader as Terms, RemovedGroups as Swept, RemovedKeys as Gone, RenderOptions as Wish,
-    is_valid_key as is_showable,
+pub(crate) use select::{Selection, Selector};
+pub(crate) use state::{
+    Dirty, EntryReport, GroupStore, JobUsage, Removal, RemovalCause, RemovedKeys, Subset, View,
+};
+#[cfg(test)]
+pub(crate) use {
+    change::{PushedFamily, codec::DecodeError},
+    model::{GROUP_EXISTS, PackedFamilies},
+    state::Item,
 };

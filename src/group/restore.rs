@@ -11,12 +11,12 @@ use crate::group::state::{
     decode_snapshot_item,
 };
 use crate::instrument::fault_injection::{self, Bug};
-use crate::pb::internal::v1::StateMeta;
+use crate::pb::v1::StateMeta;
 use crate::time::clock::UnixNanos;
 
 /// Why persisted items do not form a valid state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RestoreError {
+pub(crate) enum RestoreError {
     /// An item cannot be decoded.
     #[error("state item {0:?} is corrupt or of an unknown kind")]
     Damaged(String),
@@ -66,7 +66,7 @@ const ITEM_BYTES: usize = 1 << 10;
 /// Rebuilds a [`GroupStore`] from persisted items, which may arrive in any order. An item is held only
 /// until the metadata and its group have arrived.
 #[derive(Debug)]
-pub struct Restore {
+pub(crate) struct Restore {
     hashes: Hashes,
     /// Whether to ignore a hash key in the metadata.
     discards_key: bool,
@@ -130,7 +130,7 @@ fn describe(error: &LoadError, key: &GroupingKey) -> RestoreError {
 
 impl Restore {
     /// Starts a restore. `hash_key` must be the key that the persisted store was created with.
-    pub fn new(hash_key: HashKey) -> Self {
+    pub(crate) fn new(hash_key: HashKey) -> Self {
         Restore {
             hashes: Hashes::new(&hash_key),
             loader: Loader::default(),
@@ -152,7 +152,7 @@ impl Restore {
     }
 
     /// Adds an item.
-    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
+    pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
         let item =
             decode_item(key, value).ok_or_else(|| RestoreError::Damaged(display_key(key)))?;
         self.pending_bytes += ITEM_BYTES + key.len() + value.len();
@@ -193,14 +193,14 @@ impl Restore {
     }
 
     /// Adds an item in the encoding of [`Item::encode`](super::Item::encode).
-    pub fn push_encoded(&mut self, item: &[u8]) -> Result<(), RestoreError> {
+    pub(crate) fn push_encoded(&mut self, item: &[u8]) -> Result<(), RestoreError> {
         let items =
             decode_snapshot_item(item).ok_or_else(|| RestoreError::Damaged(display_key(item)))?;
         items.iter().try_for_each(|item| self.push(&item.key, &item.value))
     }
 
     /// Builds the store, and verifies that no item is missing or altered.
-    pub fn finish(mut self) -> Result<GroupStore, RestoreError> {
+    pub(crate) fn finish(mut self) -> Result<GroupStore, RestoreError> {
         let mut bundles = std::mem::take(&mut self.bundles);
         let (store, expected) = self.build()?;
         let found = store.totals.digest.to_u128();
@@ -214,7 +214,7 @@ impl Restore {
 
     /// Like [`Restore::finish`], for items persisted under another hash key. The digest cannot be
     /// verified, so the caller must have verified the items. A key set by a log entry is discarded too.
-    pub fn finish_under_new_key(self) -> Result<GroupStore, RestoreError> {
+    pub(crate) fn finish_under_new_key(self) -> Result<GroupStore, RestoreError> {
         let mut again = Restore { hashes: self.hashes, ..Restore::under_new_key([0; 16]) };
         let (store, _) = self.build()?;
         if store.totals.hash_key.is_none() {

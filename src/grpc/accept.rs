@@ -2,6 +2,7 @@
 //! preface, keep-alive pings detect dead peers.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -11,7 +12,7 @@ use futures_util::{Stream, StreamExt as _};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
-use tonic::transport::server::Connected;
+use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT};
 
@@ -22,34 +23,35 @@ const PREFACE_BYTES: usize = 24 + 9;
 const WARN_INTERVAL: Duration = Duration::from_mins(1);
 
 /// An accepted connection that holds a connection slot. Reads time out if the preface is late.
-pub(super) struct AcceptedConnection<C, I> {
+pub(super) struct AcceptedConnection<C> {
     connection: C,
-    /// The connection info for tonic, such as the remote address.
-    info: I,
+    /// `None` for a Unix socket.
+    remote_addr: Option<SocketAddr>,
     /// The number of preface bytes still expected, and their deadline.
     preface: Option<(usize, Pin<Box<Sleep>>)>,
     _permit: OwnedSemaphorePermit,
 }
 
-impl<C, I> AcceptedConnection<C, I> {
+impl<C> AcceptedConnection<C> {
     /// Wraps the connection with `handshake`, keeping its slot and its preface deadline.
     pub(super) async fn upgrade<D, F>(
         self,
         handshake: impl FnOnce(C) -> F,
-    ) -> Option<AcceptedConnection<D, I>>
+    ) -> Option<AcceptedConnection<D>>
     where
         F: Future<Output = Option<D>>,
     {
-        let AcceptedConnection { connection, info, preface, _permit: permit } = self;
+        let AcceptedConnection { connection, remote_addr, preface, _permit: permit } = self;
         let connection = handshake(connection).await?;
-        Some(AcceptedConnection { connection, info, preface, _permit: permit })
+        Some(AcceptedConnection { connection, remote_addr, preface, _permit: permit })
     }
 }
 
 /// Limits the number of open connections. Connections over the limit are closed at once.
-pub(super) fn limit_connections<C: Connected>(
+pub(super) fn limit_connections<C>(
     accepted: impl Stream<Item = io::Result<C>>,
-) -> impl Stream<Item = io::Result<AcceptedConnection<C, C::ConnectInfo>>> {
+    remote_addr: fn(&C) -> Option<SocketAddr>,
+) -> impl Stream<Item = io::Result<AcceptedConnection<C>>> {
     let slots = Arc::new(Semaphore::new(PEER_CONNECTIONS_ACCEPTED_MAX));
     let mut warned_at: Option<Instant> = None;
     accepted.filter_map(move |connection| {
@@ -63,7 +65,7 @@ pub(super) fn limit_connections<C: Connected>(
             );
         }
         let wrap = |connection: C, permit| AcceptedConnection {
-            info: connection.connect_info(),
+            remote_addr: remote_addr(&connection),
             connection,
             preface: Some((PREFACE_BYTES, Box::pin(sleep(PEER_GREETING_TIMEOUT)))),
             _permit: permit,
@@ -75,7 +77,7 @@ pub(super) fn limit_connections<C: Connected>(
     })
 }
 
-impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for AcceptedConnection<C, I> {
+impl<C: AsyncRead + Unpin> AsyncRead for AcceptedConnection<C> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -94,7 +96,7 @@ impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for AcceptedConnection<C, I> {
     }
 }
 
-impl<C: AsyncWrite + Unpin, I: Unpin> AsyncWrite for AcceptedConnection<C, I> {
+impl<C: AsyncWrite + Unpin> AsyncWrite for AcceptedConnection<C> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -124,11 +126,11 @@ impl<C: AsyncWrite + Unpin, I: Unpin> AsyncWrite for AcceptedConnection<C, I> {
     }
 }
 
-impl<C, I: Clone + Send + Sync + 'static> Connected for AcceptedConnection<C, I> {
-    type ConnectInfo = I;
+impl<C> Connected for AcceptedConnection<C> {
+    type ConnectInfo = TcpConnectInfo;
 
-    fn connect_info(&self) -> I {
-        self.info.clone()
+    fn connect_info(&self) -> TcpConnectInfo {
+        TcpConnectInfo { local_addr: None, remote_addr: self.remote_addr }
     }
 }
 
@@ -143,7 +145,7 @@ mod tests {
     async fn late_preface_times_out() {
         for (sent, expected) in [(0, None), (1, None), (32, None), (33, Some(33)), (99, Some(99))] {
             let (mut client, server) = duplex(100);
-            let mut connection = Box::pin(limit_connections(stream::iter([Ok(server)])))
+            let mut connection = Box::pin(limit_connections(stream::iter([Ok(server)]), |_| None))
                 .next()
                 .await
                 .unwrap()
@@ -176,14 +178,14 @@ mod tests {
     async fn connections_over_the_limit_are_closed() {
         let max = PEER_CONNECTIONS_ACCEPTED_MAX;
         let accepted = stream::iter((0..max + 2).map(|_| Ok(duplex(1).1)));
-        let limited: Vec<_> = limit_connections(accepted).collect().await;
+        let limited: Vec<_> = limit_connections(accepted, |_| None).collect().await;
         assert_eq!(limited.len(), max);
 
         let (sender, accepted) = tokio::sync::mpsc::channel(max);
         let accepted = stream::unfold(accepted, |mut accepted| async {
             accepted.recv().await.map(|connection| (connection, accepted))
         });
-        let mut limited = Box::pin(limit_connections(accepted));
+        let mut limited = Box::pin(limit_connections(accepted, |_| None));
         let mut open = Vec::new();
         for _ in 0..max {
             sender.try_send(Ok(duplex(1).1)).unwrap();

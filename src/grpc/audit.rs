@@ -2,8 +2,8 @@
 
 use tonic::Request;
 
-use crate::pb::internal::v1::change_members_request::Change;
-use crate::pb::internal::v1::{ChangeMembersRequest, ChangeMembersResponse, Fault};
+use crate::pb::v1::change_members_request::Change;
+use crate::pb::v1::{ChangeMembersRequest, ChangeMembersResponse, Fault};
 use crate::raft::{CallError, Route};
 use crate::telemetry::audit::{AuditOutcome, Line, Record};
 use crate::telemetry::trace::Context;

@@ -18,13 +18,13 @@ use crate::limits::{
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
 use crate::memory;
-use crate::pb::internal::v1::cluster_client::ClusterClient;
-use crate::pb::internal::v1::forwarding_client::ForwardingClient;
-use crate::pb::internal::v1::{
+use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
+use crate::pb::v1::cluster_client::ClusterClient;
+use crate::pb::v1::forwarding_client::ForwardingClient;
+use crate::pb::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
     ReadIndexRequest, ReadIndexResponse,
 };
-use crate::pb::links::{CheckRequest, CheckResponse, links_client::LinksClient};
 use crate::raft::{
     Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Transport,
 };
@@ -272,15 +272,7 @@ impl Peer for Connection {
 
     fn check_link(&self, call: Call, request: CheckRequest) -> ResponseFuture<CheckResponse> {
         self.explain_timeout(self.call(call, request, async |channel, request| {
-            match LinksClient::new(channel).check(request).await {
-                // The link to an older version cannot be checked.
-                Err(status) if status.code() == Code::Unimplemented => Ok(Response::from_parts(
-                    status.metadata().clone(),
-                    CheckResponse::default(),
-                    tonic::Extensions::new(),
-                )),
-                response => response,
-            }
+            LinksClient::new(channel).check(request).await
         }))
     }
 

@@ -7,16 +7,12 @@ use prost::Message as _;
 use tokio::sync::mpsc;
 
 use crate::limits::BATCH_BYTES_MAX;
-use crate::pb::internal::v1::mutation::Change;
-use crate::pb::internal::v1::{ProposeReply, ProposeRequest};
+use crate::pb::v1::{ProposeReply, ProposeRequest};
 use crate::raft::{CallError, RequestStream, ResponseFuture, ResponseStream, Route};
 
-/// Whether `request` goes over a stream. Packed pushes and additions exist only from log format 4 on,
-/// in which all members have the service. A stream would keep the buffers of a large request.
+/// Whether `request` goes over a stream, which would keep the buffers of a large one.
 pub(super) fn uses_stream(request: &ProposeRequest) -> bool {
-    let mut changes = request.mutations.iter().map(|mutation| &mutation.change);
-    changes.any(|change| matches!(change, Some(Change::PackedPush(_) | Change::Addition(_))))
-        && request.encoded_len() <= 2 * BATCH_BYTES_MAX
+    request.encoded_len() <= 2 * BATCH_BYTES_MAX
 }
 
 /// The streams to one peer. Each carries one request at a time, so there are as many as batches in flight.
@@ -75,7 +71,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::pb::internal::v1;
+    use crate::pb::v1::{self, mutation::Change};
 
     const DELAY: Duration = Duration::from_millis(10);
     /// The peer rejects the request with this number.
@@ -135,16 +131,12 @@ mod tests {
     }
 
     #[test]
-    fn only_small_requests_of_format_4_use_a_stream() {
+    fn only_small_requests_use_a_stream() {
         let packed = |bytes| {
             let values = vec![0; bytes].into();
             Change::PackedPush(v1::PackedPush { values, ..v1::PackedPush::default() })
         };
-        for (change, expected) in [
-            (packed(100), true),
-            (packed(2 * BATCH_BYTES_MAX), false),
-            (Change::Push(v1::Push::default()), false),
-        ] {
+        for (change, expected) in [(packed(100), true), (packed(2 * BATCH_BYTES_MAX), false)] {
             let mutations = vec![v1::Mutation { change: Some(change), ..v1::Mutation::default() }];
             let request = ProposeRequest { mutations, ..ProposeRequest::default() };
             assert_eq!(uses_stream(&request), expected);

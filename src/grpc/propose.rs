@@ -1,8 +1,8 @@
-//! Encodes a [`ProposeReply`] for the unary call: as a message and a header, which older versions ignore.
+//! Encodes a [`ProposeReply`] for the unary call: as a message and a header.
 
 use tonic::Response;
 
-use crate::pb::internal::v1::{ProposeReply, ProposeResponse};
+use crate::pb::v1::{ProposeReply, ProposeResponse};
 
 const REPEATS: &str = "quorumgate-repeats";
 
@@ -26,7 +26,7 @@ pub(super) fn read(response: Response<ProposeResponse>) -> Response<ProposeReply
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pb::internal::v1::Proposed;
+    use crate::pb::v1::Proposed;
 
     #[test]
     fn round_trip() {

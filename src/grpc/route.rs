@@ -5,13 +5,14 @@ use std::str::FromStr;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-use crate::raft::Route;
+use crate::raft::{CallError, Route};
 
 const CLUSTER: &str = "quorumgate-cluster";
 const FROM: &str = "quorumgate-from";
 const TO: &str = "quorumgate-to";
 const INCARNATION: &str = "quorumgate-incarnation";
 const PROCESS: &str = "quorumgate-process";
+/// Without this header, version 0.5.0 exports a backup in a much larger form.
 pub(super) const MAX_FORMAT: &str = "quorumgate-max-format";
 
 pub(super) fn write(route: Route, headers: &mut MetadataMap) {
@@ -42,17 +43,11 @@ pub(super) fn read(headers: &MetadataMap) -> Result<Route, Status> {
         "" => [0; 16],
         id => u128::from_str_radix(id, 16).map_err(|_| malformed(CLUSTER))?.to_be_bytes(),
     };
-    // Older versions do not send these.
-    let optional = |name| if headers.contains_key(name) { number(name) } else { Ok(0) };
-    let (incarnation, process) = (optional(INCARNATION)?, optional(PROCESS)?);
+    if !headers.contains_key(PROCESS) {
+        return Err(Status::failed_precondition(CallError::OlderVersion.to_string()));
+    }
+    let (incarnation, process) = (number(INCARNATION)?, number(PROCESS)?);
     Ok(Route { cluster, from: number(FROM)?, to: number(TO)?, incarnation, process })
-}
-
-/// The newest format that the caller reads. The `ctl` of 0.2.0 and 0.3.0 does not send it, but only
-/// that of 0.3.0 sends a process id.
-pub(super) fn max_format(headers: &MetadataMap) -> u32 {
-    let sent = headers.get(MAX_FORMAT).and_then(|value| value.to_str().ok()?.parse().ok());
-    sent.unwrap_or_else(|| if headers.contains_key(PROCESS) { 4 } else { 3 })
 }
 
 #[cfg(test)]
@@ -72,9 +67,8 @@ mod tests {
         }
         let mut headers = MetadataMap::new();
         write(Route { from: 1, incarnation: 9, process: 4, ..Route::default() }, &mut headers);
-        headers.remove(INCARNATION);
         headers.remove(PROCESS);
-        assert_eq!(read(&headers).unwrap(), Route { from: 1, ..Route::default() });
+        assert!(read(&headers).unwrap_err().message().contains("upgrade to 0.5.0 first"));
         let missing = read(&MetadataMap::new()).unwrap_err();
         assert!(missing.message().contains("quorumgate-cluster is missing"), "{missing}");
         let mut headers = MetadataMap::new();

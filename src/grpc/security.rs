@@ -13,7 +13,6 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
-use tonic::transport::server::TcpConnectInfo;
 
 use super::accept::AcceptedConnection;
 use super::wrong_port;
@@ -98,8 +97,8 @@ impl PeerSecurity {
     /// Yields the connections that are allowed in. Each handshake has its own task and timeout.
     pub(super) fn secure_incoming(
         self,
-        connections: impl Stream<Item = io::Result<AcceptedConnection<TcpStream, TcpConnectInfo>>>,
-    ) -> impl Stream<Item = io::Result<AcceptedConnection<BoxedIo, TcpConnectInfo>>> {
+        connections: impl Stream<Item = io::Result<AcceptedConnection<TcpStream>>>,
+    ) -> impl Stream<Item = io::Result<AcceptedConnection<BoxedIo>>> {
         let handshakes = connections.map(move |connection| {
             let security = self.clone();
             AbortOnDropHandle::new(tokio::spawn(async move {

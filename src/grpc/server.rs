@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, Stream, StreamExt, stream};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
@@ -18,14 +17,13 @@ use crate::limits::{
     PEER_WINDOW_BYTES,
 };
 use crate::memory;
-use crate::pb::internal::v1::cluster_server::{Cluster, ClusterServer};
-use crate::pb::internal::v1::forwarding_server::{Forwarding, ForwardingServer};
-use crate::pb::internal::v1::{
-    self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse,
-};
 use crate::pb::links::links_server::{Links, LinksServer};
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
+use crate::pb::v1::forwarding_server::{Forwarding, ForwardingServer};
+use crate::pb::v1::{self, IdentifyRequest, ProposeRequest, ReadIndexRequest, ReadIndexResponse};
 use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
+use crate::tls::BoxedIo;
 
 /// Pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -43,7 +41,8 @@ pub(crate) async fn serve(
     service: Service,
     stop: CancellationToken,
 ) {
-    let connections = security.secure_incoming(limit_connections(connections(listener)));
+    let connections = limit_connections(connections(listener), |it| it.peer_addr().ok());
+    let connections = security.secure_incoming(connections).boxed();
     let window = election_timeout.as_millis().saturating_mul(LINK_BYTES_PER_MS_MIN);
     let window =
         u32::try_from(window).unwrap_or(u32::MAX).clamp(PEER_WINDOW_BYTES / 16, PEER_WINDOW_BYTES);
@@ -53,24 +52,22 @@ pub(crate) async fn serve(
 /// Serves local command-line tools on a Unix socket until `stop` is cancelled.
 pub(crate) async fn serve_unix(socket: UnixListener, service: Service, stop: CancellationToken) {
     let connections = stream::unfold(socket, |socket| async move {
-        let accepted = socket.accept().await.map(|(connection, _)| connection);
+        let accepted = socket.accept().await.map(|(connection, _)| Box::new(connection) as BoxedIo);
         if accepted.is_err() {
             tokio::time::sleep(ACCEPT_PAUSE).await;
         }
         Some((accepted, socket))
     });
-    serve_all(limit_connections(connections), PEER_WINDOW_BYTES, service, stop).await;
+    serve_all(limit_connections(connections, |_| None).boxed(), PEER_WINDOW_BYTES, service, stop)
+        .await;
 }
 
-async fn serve_all<C, I>(
-    connections: impl Stream<Item = std::io::Result<AcceptedConnection<C, I>>>,
+async fn serve_all(
+    connections: stream::BoxStream<'static, std::io::Result<AcceptedConnection<BoxedIo>>>,
     window: u32,
     service: Service,
     stop: CancellationToken,
-) where
-    I: Clone + Send + Sync + Unpin + 'static,
-    C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
+) {
     let service = PeerService { service, stop: stop.clone() };
     let forwarding =
         ForwardingServer::new(service.clone()).max_decoding_message_size(PEER_MESSAGE_BYTES_MAX);
@@ -148,6 +145,7 @@ fn to_status(err: CallError) -> Status {
         }
         CallError::Timeout => Status::deadline_exceeded("timed out waiting for a response"),
         CallError::Refused(text) => Status::failed_precondition(text),
+        CallError::OlderVersion => Status::failed_precondition(err.to_string()),
         CallError::Failed(text) => Status::internal(text),
     }
 }
@@ -193,7 +191,7 @@ impl Forwarding for PeerService {
 impl Cluster for PeerService {
     async fn identify(&self, request: Request<IdentifyRequest>) -> RpcResult<v1::IdentifyResponse> {
         let route = route::read(request.metadata())?;
-        Ok(Response::new(self.service.identify(route, &request.into_inner())))
+        self.service.identify(route, request.get_ref()).map(Response::new).map_err(to_status)
     }
 
     async fn vote(&self, request: Request<v1::VoteRequest>) -> RpcResult<v1::VoteResponse> {
@@ -279,8 +277,7 @@ impl Cluster for PeerService {
     ) -> RpcResult<Self::ExportSnapshotStream> {
         let route = route::read(request.metadata())?;
         let record = audit::begin("snapshot", route, &request);
-        let max_format = route::max_format(request.metadata());
-        let chunks = self.service.export_snapshot(route, request.into_inner(), max_format).await;
+        let chunks = self.service.export_snapshot(route, request.into_inner()).await;
         audit::end(record, &chunks);
         let chunks = chunks.map_err(to_status)?;
         Ok(Response::new(chunks.map(|chunk| chunk.map_err(to_status)).boxed()))

@@ -14,9 +14,7 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::protobuf::histograms::is_contradictory;
 use crate::exposition::wire::take_delimited;
-use crate::exposition::{
-    ParseOptions, ParseRules, parse_body, parse_lenient, parse_protobuf, parse_push, parse_text,
-};
+use crate::exposition::{ParseOptions, ParseRules, parse_protobuf, parse_push, parse_text};
 use crate::group::change::{Batch, Change, Mutation};
 use crate::group::sanitize::{prepare_addition, prepare_push};
 use crate::group::{
@@ -77,8 +75,12 @@ pub fn text(data: &[u8]) {
 /// Checks that lenient parsing accepts all that strict parsing does, and that its output is strict.
 fn check_lenient_parsing(data: &[u8]) {
     let is_strict = |text: &[u8]| parse_text(text, &PARSE_RULES).is_ok();
-    match parse_lenient(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true) {
-        Ok(parsed) => assert!(is_strict(&parsed.clean), "normalized text must parse"),
+    let (options, copies) = (ParseOptions::default(), Copies::default());
+    match parse_push(BodyFormat::Text, data, &PARSE_RULES, options, &mut |_| true, &copies) {
+        Ok(_) => assert!(
+            is_strict(copies.normalized.get().map_or(data, |it| it)),
+            "normalized text must parse"
+        ),
         Err(error) => assert!(!is_strict(data), "only lenient parsing failed: {error}"),
     }
 }
@@ -144,7 +146,10 @@ pub fn selector(data: &[u8]) {
 
 /// Checks the memory that a body uses while it is parsed and until it is committed.
 fn check_memory(format: BodyFormat, body: &[u8]) {
-    let (_, memory) = measure(|| parse_body(format, body, &ParseRules::UNLIMITED));
+    let (_, memory) = measure(|| match format {
+        BodyFormat::Text => parse_text(body, &ParseRules::UNLIMITED),
+        BodyFormat::Protobuf => parse_protobuf(body, &ParseRules::UNLIMITED),
+    });
     let peak = memory.peak;
     let bytes = body.len();
     let max = PARSED_BASE + PARSED_PER_BYTE * bytes;

@@ -2,7 +2,7 @@
 
 use crate::exposition::ParseRules;
 use crate::group::change::Change;
-use crate::group::{AddLimits, BatchFormat, PushRules, WriterLimits};
+use crate::group::{AddLimits, PushRules, WriterLimits};
 use crate::instrument::peak_memory::measure;
 use crate::otlp::{Encoding, GroupBy, Options, translate};
 use crate::time::clock::UnixNanos;
@@ -22,7 +22,6 @@ pub(super) fn changes(body: &[u8], rules: &ParseRules, push: &PushRules<'static>
         writer_limits: WriterLimits::default(),
         // The length chooses the mode, so that every input is still a plain request.
         sum_cumulative: body.len().is_multiple_of(2),
-        format: if body.len().is_multiple_of(3) { BatchFormat::V4 } else { BatchFormat::NEWEST },
         now: UnixNanos(i64::MAX),
     };
     let mut changes = Vec::new();

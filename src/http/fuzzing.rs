@@ -1,13 +1,11 @@
 //! Entry points for fuzz targets: parsing of untrusted requests, and rendering of pushed data.
 
-use std::io::Read as _;
 use std::sync::LazyLock;
 
 use http::{Method, Uri};
 
 use super::handlers::web_ui;
-use super::request::decode::gzip::{self, Header};
-use super::request::decode::snappy;
+use super::request::decode::{gzip, snappy};
 use super::request::path::PathLabels;
 use super::response::metric_json::AllGroups;
 use super::routes;
@@ -139,14 +137,8 @@ pub(crate) fn body(data: &[u8]) {
     assert!(peak <= max, "decoding {} bytes takes {peak}, not {max}", body.len());
     assert!(decoded.as_ref().map_or(0, Vec::len) <= DECODED_BYTES_MAX, "the size limit holds");
     if is_gzip {
-        let has_header = matches!(Header::read(body), Header::Complete(_));
+        let has_header = gzip::header_error(body).is_none();
         assert!(has_header || decoded.is_err(), "the check before routing agrees with the decoder");
-        if let Ok(decoded) = decoded {
-            let mut other = Vec::new();
-            let read = flate2::bufread::MultiGzDecoder::new(body).read_to_end(&mut other);
-            // flate2 rejects reserved flags, which Go ignores.
-            assert!(read.is_err() || other == decoded, "flate2 decodes the same bytes");
-        }
     }
 }
 

@@ -159,7 +159,7 @@ impl AppState {
         let parsers = std::thread::available_parallelism().map_or(1, usize::from);
         AppState {
             scrape_history: ScrapeHistory::default(),
-            subsets: SubsetCache::new(options.settings.subset_cache_bytes),
+            subsets: SubsetCache::new(options.settings.limits.filter_cache_bytes),
             slots: ConcurrencyLimit::new(&options.settings.limits),
             response_budget: MemoryBudget::for_responses(&options.settings.limits),
             parsers: ParserPool::new(parsers),

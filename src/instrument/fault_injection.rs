@@ -164,12 +164,12 @@ pub(crate) fn shuffle_if_enabled<T, I: Iterator<Item = T>>(
 /// Sets up fault injection and returns a warning to log: a no-op without the feature `trials`.
 #[cfg(not(feature = "trials"))]
 #[expect(clippy::unnecessary_wraps, reason = "it can fail with the feature `trials`")]
-pub fn begin() -> Result<Option<String>, String> {
+pub(crate) fn begin() -> Result<Option<String>, String> {
     Ok(None)
 }
 
 #[cfg(feature = "trials")]
-pub use self::active::begin;
+pub(crate) use self::active::begin;
 #[cfg(feature = "trials")]
 pub(crate) use self::active::{at, bug, shuffle_if_enabled};
 
@@ -217,7 +217,7 @@ mod active {
 
     /// Sets up fault injection from the environment and returns a warning to log. Fails on an
     /// unknown bug or fail point.
-    pub fn begin() -> Result<Option<String>, String> {
+    pub(crate) fn begin() -> Result<Option<String>, String> {
         let bug = std::env::var(BUG).ok().filter(|setting| !setting.is_empty());
         let points = std::env::var(FAIL_POINTS).ok().filter(|setting| !setting.is_empty());
         check(bug.as_deref(), points.as_deref())?;

@@ -1,5 +1,5 @@
 //! Instrumentation for tests. A normal build compiles it to nothing.
 
-pub mod fault_injection;
+pub(crate) mod fault_injection;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod peak_memory;

@@ -109,7 +109,7 @@ pub(super) enum Mode {
     Ordinary,
     /// The ordinary path, for the result of a run that ended at this time.
     Run(Instant),
-    /// For the spooled result of a run that ended at this time. Older gateways lack the path.
+    /// For the spooled result of a run that ended at this time. A Pushgateway lacks the path.
     Late(UnixNanos),
     Add,
     Set,

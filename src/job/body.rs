@@ -8,8 +8,9 @@ use std::io::{self, Read};
 
 use super::error::PushError;
 use crate::ctl::one_line;
+use crate::exposition::flat::Copies;
 use crate::exposition::media::BodyFormat;
-use crate::exposition::{ParseRules, ends_within_sample, normalize, parse_lenient};
+use crate::exposition::{ParseOptions, ParseRules, ends_within_sample, normalize, parse_push};
 use crate::limits::JOB_INPUT_BYTES_MAX;
 
 /// A body under construction.
@@ -113,8 +114,10 @@ impl Body {
 fn diagnose(text: &[u8]) -> Option<String> {
     // The body gets a final newline too.
     let text = [text, b"\n"].concat();
-    match parse_lenient(BodyFormat::Text, &text, &ParseRules::UNLIMITED, &mut |_| true) {
-        Ok(parsed) => parsed.warning.map(str::to_owned),
+    let (rules, options, copies) =
+        (ParseRules::UNLIMITED, ParseOptions::default(), Copies::default());
+    match parse_push(BodyFormat::Text, &text, &rules, options, &mut |_| true, &copies) {
+        Ok(parsed) => parsed.alterations.of_body.map(str::to_owned),
         Err(err) => Some(one_line(&err.to_string())),
     }
 }

@@ -27,7 +27,7 @@ use crate::time::clock::Clock;
 use crate::time::period;
 
 const TEXT_FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
-/// Makes a push keep what additions and newer runs have stored. Older gateways ignore it.
+/// Makes a push keep what additions and newer runs have stored. A Pushgateway ignores it.
 const RUN_RESULT: HeaderName = HeaderName::from_static("x-quorumgate-run");
 const UPGRADE_PENDING: &str =
     "the cluster's upgrade is not finished; see `quorumgate ctl upgrade finish`";

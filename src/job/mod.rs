@@ -24,25 +24,25 @@ use std::sync::Arc;
 use clap::CommandFactory as _;
 
 use self::args::{Job, PushArgs, RunArgs};
-pub use self::process::exit_by_signal;
-pub use self::run::Exit;
+pub(crate) use self::process::exit_by_signal;
+pub(crate) use self::run::Exit;
 use crate::ctl::{Environment, usage};
 use crate::os::escape;
 
 /// Whether the first argument is `push` or `run`.
-pub fn is_command(first: &OsStr) -> bool {
+pub(crate) fn is_command(first: &OsStr) -> bool {
     first == "push" || first == "run"
 }
 
 /// The command lines of `push` and `run`, for help, completion and man pages.
-pub fn commands() -> [clap::Command; 2] {
+pub(crate) fn commands() -> [clap::Command; 2] {
     [PushArgs::command(), RunArgs::command()]
 }
 
 /// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is as for
 /// `ctl::run`. Call it while the process has one thread: `run` relies on that to order signals.
 /// Warnings go directly to standard error.
-pub fn run(
+pub(crate) fn run(
     args: impl Iterator<Item = OsString>,
     pid1_cmdline: Vec<u8>,
     environment: Environment,

@@ -164,7 +164,7 @@ fn has_from_terminal(child: Pid, signal: i32) -> bool {
 
 /// Kills this process with `signal`, without a core dump that could overwrite the command's.
 /// Returns if that is impossible, as for PID 1.
-pub fn exit_by_signal(signal: i32) {
+pub(crate) fn exit_by_signal(signal: i32) {
     let limit = Rlimit { current: Some(0), maximum: Some(0) };
     if os::getpid().is_init() || os::setrlimit(Resource::Core, limit).is_err() {
         return;

@@ -32,11 +32,11 @@ const NOT_FOUND: u8 = 127;
 /// How `push` or `run` exits.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Exit {
+pub(crate) struct Exit {
     /// The text to print, and the exit code.
-    pub answer: Answer,
+    pub(crate) answer: Answer,
     /// The signal that killed the command. Pass it to `exit_by_signal` after printing.
-    pub signal: Option<i32>,
+    pub(crate) signal: Option<i32>,
 }
 
 impl From<Answer> for Exit {

@@ -14,66 +14,76 @@ mod fixed;
 
 use std::time::Duration;
 
-pub use self::fixed::*;
+pub(crate) use self::fixed::*;
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 
 /// The configurable limits. Each field is one `--limits.*` flag.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Limits {
+pub(crate) struct Limits {
     /// `--limits.body-bytes`: bytes of a request body as sent; more is 413.
-    pub body_bytes: usize,
+    pub(crate) body_bytes: usize,
     /// `--limits.decoded-body-bytes`: bytes of a request body after decompression; more is 413.
-    pub decoded_body_bytes: usize,
+    pub(crate) decoded_body_bytes: usize,
     /// `--limits.series-per-push`: metrics in one push; more is 413.
-    pub series_per_push: usize,
+    pub(crate) series_per_push: usize,
     /// `--limits.buckets-per-series`: buckets and quantiles of one metric, with their spans and exemplars;
     /// more is 413. Native histograms typically have a few hundred.
-    pub buckets_per_series: usize,
+    pub(crate) buckets_per_series: usize,
     /// `--limits.labels-per-series`: labels of one metric, grouping labels included; more is 400.
-    pub labels_per_series: usize,
+    pub(crate) labels_per_series: usize,
     /// `--limits.name-bytes`: bytes of a metric or label name; more is 400.
-    pub name_bytes: usize,
+    pub(crate) name_bytes: usize,
     /// `--limits.label-value-bytes`: bytes of a label value; more is 400.
-    pub label_value_bytes: usize,
+    pub(crate) label_value_bytes: usize,
     /// `--limits.groups`: stored groups; a push that would exceed this gets 507.
-    pub groups: usize,
+    pub(crate) groups: usize,
     /// `--limits.series`: stored series; a push that would exceed this gets 507.
-    pub series: usize,
+    pub(crate) series: usize,
     /// `--limits.state-bytes`: stored bytes; a push that would exceed this gets 507.
-    pub state_bytes: u64,
+    pub(crate) state_bytes: u64,
     /// `--limits.concurrent-requests`: concurrent requests in each of three classes (small pushes,
     /// large pushes, others). Further ones wait up to `request_timeout`, then get 503.
-    pub concurrent_requests: usize,
+    pub(crate) concurrent_requests: usize,
     /// `--limits.inflight-bytes`: body bytes held by all requests, not counting the first
     /// [`BODY_BYTES_FREE`] of each; more is 503.
-    pub inflight_bytes: usize,
+    pub(crate) inflight_bytes: usize,
     /// `--limits.answer-bytes`: bytes held by all responses, not counting shared caches; more is 503.
-    pub answer_bytes: usize,
+    pub(crate) answer_bytes: usize,
     /// `--limits.connections`: open client connections; further ones are closed immediately. The
     /// server lowers this to fit the open file limit.
-    pub connections: usize,
+    pub(crate) connections: usize,
     /// `--limits.connections-per-address`: open connections per client IP address; 0 for no limit.
-    pub connections_per_address: usize,
+    pub(crate) connections_per_address: usize,
     /// `--limits.idle-timeout`: how long a connection may be idle before and between requests. Longer
     /// than load balancers' idle timeouts, so that we never close one as a request arrives on it.
-    pub idle_timeout: Duration,
+    pub(crate) idle_timeout: Duration,
     /// `--limits.header-bytes`: bytes of a request's headers; more is 431.
-    pub header_bytes: usize,
+    pub(crate) header_bytes: usize,
     /// `--limits.header-timeout`: time to send a request's headers; then the connection is closed.
-    pub header_timeout: Duration,
+    pub(crate) header_timeout: Duration,
     /// `--limits.body-timeout`: longest pause while sending a body; then 408.
-    pub body_timeout: Duration,
+    pub(crate) body_timeout: Duration,
     /// `--limits.request-timeout`: time for a change to be committed, and for any request to wait
     /// for a slot, a password check or a parser; then 503.
-    pub request_timeout: Duration,
+    pub(crate) request_timeout: Duration,
     /// `--limits.shutdown-timeout`: time to finish in-flight requests at shutdown.
-    pub shutdown_timeout: Duration,
+    pub(crate) shutdown_timeout: Duration,
     /// `--limits.disk-free-bytes`: free disk space below which pushes get 507.
-    pub disk_free_bytes: u64,
+    pub(crate) disk_free_bytes: u64,
     /// `--limits.usage-jobs`: how many of the largest jobs, by bytes, appear in self-metrics.
-    pub usage_jobs: usize,
+    pub(crate) usage_jobs: usize,
+    /// `--limits.series-per-added-family`: series of one metric name in a group that is added to; more is 507.
+    pub(crate) series_per_added_family: u64,
+    /// `--limits.writer-series`: baselines of cumulative writers; 0 for no limit.
+    pub(crate) writer_series: u64,
+    /// `--limits.groups-per-job`: groups of one job; 0 for no limit.
+    pub(crate) groups_per_job: u64,
+    /// `--limits.series-per-job`: series of one job; 0 for no limit.
+    pub(crate) series_per_job: u64,
+    /// `--limits.filter-cache-bytes`: bytes held by the caches of filtered scrapes.
+    pub(crate) filter_cache_bytes: usize,
 }
 
 impl Default for Limits {
@@ -102,6 +112,11 @@ impl Default for Limits {
             shutdown_timeout: Duration::from_secs(20),
             disk_free_bytes: 64 * MIB as u64,
             usage_jobs: 20,
+            series_per_added_family: 10_000,
+            writer_series: 1_000_000,
+            groups_per_job: 0,
+            series_per_job: 0,
+            filter_cache_bytes: 512 * MIB,
         }
     }
 }

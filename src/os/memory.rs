@@ -5,6 +5,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+use procfs_core::process::MountInfo;
+use procfs_core::{FromRead as _, ProcessCGroups};
+
 /// The anonymous resident bytes, which the kernel cannot reclaim; 0 if they are unknown. Takes a few µs.
 pub(crate) fn resident() -> u64 {
     static STATM: LazyLock<Option<File>> = LazyLock::new(|| File::open("/proc/self/statm").ok());
@@ -29,13 +32,13 @@ impl LimitFiles {
     /// `root` is the root of the file system.
     pub(crate) fn new(root: &Path) -> LimitFiles {
         let mount = |line: &str| {
-            let (mount, source) = line.split_once(" - ")?;
-            let is_v2 = source.starts_with("cgroup2 ");
-            let is_v1 =
-                source.starts_with("cgroup ") && source.split([' ', ',']).any(|it| it == "memory");
+            let mount = MountInfo::from_line(line).ok()?;
+            let is_v2 = mount.fs_type == "cgroup2";
+            let is_v1 = mount.fs_type == "cgroup" && mount.super_options.contains_key("memory");
+            // procfs does not decode escapes, which the names of systemd's cgroups have.
             let unescape = |path: &str| path.replace(r"\040", " ").replace(r"\134", r"\");
-            let mut paths = mount.split(' ').skip(3).map(unescape).filter(|_| is_v1 || is_v2);
-            Some((is_v2, paths.next()?.into(), root.join(paths.next()?.trim_start_matches('/'))))
+            let mount_point = root.join(unescape(mount.mount_point.to_str()?.strip_prefix('/')?));
+            (is_v1 || is_v2).then(|| (is_v2, unescape(&mount.root).into(), mount_point))
         };
         let mounts = read(&root.join("proc/self/mountinfo")).lines().filter_map(mount).collect();
         LimitFiles { root: root.to_owned(), mounts }
@@ -45,13 +48,13 @@ impl LimitFiles {
     pub(crate) fn limit(&self) -> Option<u64> {
         let mut limits =
             vec![number(&self.root.join("proc/meminfo"), "MemTotal:").map(|kib| kib << 10)];
-        let cgroups = read(&self.root.join("proc/self/cgroup"));
+        let cgroups = ProcessCGroups::from_file(self.root.join("proc/self/cgroup"));
         for (is_v2, shown, mount_point) in &self.mounts {
-            let controller = if *is_v2 { "" } else { "memory" };
-            let own = cgroups.lines().find_map(|line| {
-                let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-                controllers.split(',').find(|it| *it == controller)?;
-                Some(mount_point.join(Path::new(path).strip_prefix(shown).ok()?))
+            let own = cgroups.iter().flatten().find_map(|cgroup| {
+                let has_memory = cgroup.controllers.iter().any(|name| name == "memory");
+                let is_mounted = if *is_v2 { cgroup.hierarchy == 0 } else { has_memory };
+                let path = Path::new(&cgroup.pathname).strip_prefix(shown).ok()?;
+                is_mounted.then(|| mount_point.join(path))
             });
             let own = own.as_ref().unwrap_or(mount_point);
             if *is_v2 {

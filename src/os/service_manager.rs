@@ -8,12 +8,12 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// The server is accepting requests.
-pub const READY: &str = "READY=1";
+pub(crate) const READY: &str = "READY=1";
 /// The server is shutting down, and exits once in-flight requests have finished.
-pub const STOPPING: &str = "STOPPING=1";
+pub(crate) const STOPPING: &str = "STOPPING=1";
 
 /// Sends one message to the socket that the manager names in `NOTIFY_SOCKET`.
-pub fn notify(socket: &OsStr, message: &str) -> io::Result<()> {
+pub(crate) fn notify(socket: &OsStr, message: &str) -> io::Result<()> {
     let address = match socket.as_bytes().split_first() {
         // A name in Linux's abstract socket namespace.
         #[cfg(target_os = "linux")]

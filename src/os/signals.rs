@@ -15,7 +15,7 @@ pub(crate) fn run_as_daemon() {
 
 /// Returns a future that resolves on SIGTERM, SIGINT or SIGHUP to the shell's exit code for that
 /// signal (128 + its number). Must be called within a tokio runtime.
-pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
+pub(crate) fn ending() -> io::Result<impl Future<Output = u8> + Send> {
     let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
     // Installing a handler would override `nohup`.
     if !Ignored::read().contains(SignalKind::hangup().as_raw_value()) {

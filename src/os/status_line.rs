@@ -44,7 +44,7 @@ pub(crate) fn suspend(print: impl FnOnce()) {
 }
 
 /// Erases the line permanently. Call it before exiting on a signal.
-pub fn close() {
+pub(crate) fn close() {
     if let Some(mut screen) = SCREEN.try_lock_for(CLOSE_TIMEOUT) {
         screen.draw("");
         screen.is_closed = true;

@@ -13,7 +13,7 @@ static CAN_REDRAW_STDERR: AtomicBool = AtomicBool::new(false);
 
 /// Lets the tools show progress and summaries on those standard streams that are terminals. Without
 /// this call, as in a program that embeds them, their output is that for a pipe.
-pub fn detect() {
+pub(crate) fn detect() {
     let has_cursor =
         std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
     IS_STDOUT_TERMINAL.store(io::stdout().is_terminal(), Relaxed);
@@ -34,7 +34,7 @@ pub(crate) fn is_stdout_pipe() -> bool {
 }
 
 /// Wraps `stream` so that control characters are escaped, if it is a terminal.
-pub fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {
+pub(crate) fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {
     if stream.is_terminal() { Box::new(EscapingWriter::new(stream)) } else { Box::new(stream) }
 }
 

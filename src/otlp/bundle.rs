@@ -13,7 +13,7 @@ use super::budget::{Budget, COPIES};
 use super::names::family_of;
 use super::values::recorded_points;
 use crate::exposition::ParseError;
-use crate::group::{BatchFormat, GroupingKey, suffix_collision};
+use crate::group::{GroupingKey, suffix_collision};
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::pb::client::MetricType;
 
@@ -71,13 +71,12 @@ impl Open {
     }
 }
 
-/// In log format 4, each resource is a bundle of its own, as on a replica that is not upgraded yet.
 pub(super) fn bundles<'a>(
     resources: &'a [ResourceMetrics],
     options: &Options,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<Bundle<'a>>, ParseError> {
-    let merges = options.format >= BatchFormat::V5 && resources.len() > 1;
+    let merges = resources.len() > 1;
     let mut bundles = Vec::<Bundle<'_>>::new();
     let mut groups = BTreeMap::<GroupingKey, Open>::new();
     for (position, resource) in resources.iter().enumerate() {

@@ -9,8 +9,8 @@ use super::series::{PointMerger, Row, part};
 use crate::exposition::ParseError;
 use crate::exposition::wire::put_delimited;
 use crate::group::{
-    AddMode, Addition, BatchFormat, FamilyRef, GroupingKey, MixedTypes, PUSH_FAILURE_TIME,
-    PUSH_OVERDUE, PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Sources, compare_series,
+    AddMode, Addition, FamilyRef, GroupingKey, MixedTypes, PUSH_FAILURE_TIME, PUSH_OVERDUE,
+    PUSH_TIME, Packer, PushRules, Rule, Schedule, ShapeRef, Sources, compare_series,
     suffix_collision,
 };
 use crate::pb::client::MetricType;
@@ -78,14 +78,10 @@ impl<'a> Families<'a> {
         budget: &mut Budget<'_>,
     ) -> Result<Addition, ParseError> {
         let Families { by_name, bytes } = self;
-        let mut rows = by_name.values().flat_map(|family| &family.rows);
-        let has_sources =
-            options.format >= BatchFormat::V5 || rows.any(|it| it.rule == Rule::Cumulative);
-        // With sources, a series has a value for each rule and summed stream. Replacements come last, so
-        // that they are rejected if they would overwrite a total.
+        // A series has a value for each rule and summed stream. Replacements come last, so that they are
+        // rejected if they would overwrite a total.
         let rank = |row: &Row<'_>| {
-            has_sources
-                .then(|| (row.rule.number(), (row.rule == Rule::Cumulative).then_some(row.stream)))
+            (row.rule.number(), (row.rule == Rule::Cumulative).then_some(row.stream))
         };
         let own = |row: &Row<'_>| part(&bytes, &row.labels);
         let mut sources =
@@ -103,9 +99,7 @@ impl<'a> Families<'a> {
             labels.clear();
             values.clear();
             // The state machine adds histograms one by one, and so limits their resolution.
-            let is_apart = |row: &Row<'_>| {
-                has_sources && kind == MetricType::Histogram && row.rule == Rule::Sum
-            };
+            let is_apart = |row: &Row<'_>| kind == MetricType::Histogram && row.rule == Rule::Sum;
             for rows in rows.chunk_by(|a, b| own(a) == own(b) && rank(a) == rank(b) && !is_apart(a))
             {
                 let (kept, points) = merger.merge((&name, kind), rows, rejections, budget)?;
@@ -135,7 +129,7 @@ impl<'a> Families<'a> {
             rules,
             limits: options.limits,
             schedule: Schedule::default(),
-            sources: has_sources.then_some(sources),
+            sources: Some(sources),
         })
     }
 }

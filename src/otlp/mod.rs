@@ -29,7 +29,7 @@ mod values;
 
 use crate::exposition::{ParseError, ParseRules, ReserveMemory};
 use crate::group::change::Change;
-use crate::group::{AddLimits, BatchFormat, GroupingKey, WriterLimits};
+use crate::group::{AddLimits, GroupingKey, WriterLimits};
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
@@ -61,8 +61,6 @@ pub(crate) struct Options {
     pub(crate) writer_limits: WriterLimits,
     /// `--otlp.cumulative=sum`.
     pub(crate) sum_cumulative: bool,
-    /// The log format in use. An addition needs a newer one only if it sums cumulative points.
-    pub(crate) format: BatchFormat,
     /// The current time, against which start times are checked.
     pub(crate) now: UnixNanos,
 }

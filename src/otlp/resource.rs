@@ -18,7 +18,7 @@ use super::{Options, Resource};
 use crate::exposition::ParseError;
 use crate::exposition::name::bound_label;
 use crate::group::change::Change;
-use crate::group::{BatchFormat, GroupingKey, PushRules, Rule};
+use crate::group::{GroupingKey, PushRules, Rule};
 use crate::limits::WRITER_START_AHEAD_MAX;
 use crate::pb::client::MetricType;
 
@@ -134,13 +134,12 @@ impl<'a> Translator<'a> {
         };
         let rule = match AggregationTemporality::try_from(temporality) {
             Ok(AggregationTemporality::Delta) => Rule::Sum,
-            Ok(AggregationTemporality::Cumulative) => match self.options {
-                Options { sum_cumulative: true, .. } if kind != MetricType::Gauge => {
-                    Rule::Cumulative
-                }
-                Options { format, .. } if *format < BatchFormat::V5 => Rule::Replace,
-                _ => Rule::Latest,
-            },
+            Ok(AggregationTemporality::Cumulative)
+                if self.options.sum_cumulative && kind != MetricType::Gauge =>
+            {
+                Rule::Cumulative
+            }
+            Ok(AggregationTemporality::Cumulative) => Rule::Latest,
             _ => return Err("the temporality is neither delta nor cumulative".into()),
         };
         // Only a suffix would be left, so different metrics would share a name such as `total`.

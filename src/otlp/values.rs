@@ -1,7 +1,6 @@
 //! Converts the value of a data point into the fields of a Prometheus `Metric`.
 //!
-//! The checks cover all that an addition rejects whatever is stored, because in log format 4 the state
-//! machine would reject the entire resource.
+//! The checks cover all that an addition rejects whatever is stored.
 
 use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::metrics::v1::exponential_histogram_data_point::Buckets;

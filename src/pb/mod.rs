@@ -14,18 +14,10 @@ pub mod client {
     include!(concat!(env!("OUT_DIR"), "/io.prometheus.client.rs"));
 }
 
-/// `quorumgate.v1` with the fields that it has in version 0.3.0. The product does not use these types.
-pub mod v1 {
-    include!(concat!(env!("OUT_DIR"), "/released/quorumgate.v1.rs"));
-}
-
-/// Private types, which can gain fields.
-pub(crate) mod internal {
-    /// `quorumgate.v1`: the disk formats and the protocol between replicas.
-    #[expect(unreachable_pub, reason = "generated code")]
-    pub(crate) mod v1 {
-        include!(concat!(env!("OUT_DIR"), "/quorumgate.v1.rs"));
-    }
+/// `quorumgate.v1`: the disk formats and the protocol between replicas.
+#[expect(unreachable_pub, reason = "generated code")]
+pub(crate) mod v1 {
+    include!(concat!(env!("OUT_DIR"), "/quorumgate.v1.rs"));
 }
 
 /// `quorumgate.links.v1`: the link checks between replicas.

@@ -21,12 +21,6 @@ use crate::group::{
 use crate::pb::client::{Gauge, MetricFamily};
 use crate::time::clock::UnixNanos;
 
-pub use crate::compat::prepare::{FileContents, read};
-
-#[doc(hidden)]
-#[deprecated(note = "a former name")]
-pub use self::{CorruptFile as Damaged, FileContents as Past};
-
 /// The name of the Go type that the file describes first.
 const TYPE_NAME: &[u8] = b"GroupingKeyToMetricGroup";
 /// The type name occurs within this many bytes of the start.
@@ -35,7 +29,7 @@ const TYPE_NAME_WITHIN: usize = 64;
 /// The error for a persistence file that is corrupt, truncated or of another kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("corrupt or not a Pushgateway persistence file: {what} at byte {at}")]
-pub struct CorruptFile {
+pub(crate) struct CorruptFile {
     what: &'static str,
     at: usize,
 }
@@ -50,7 +44,7 @@ pub(crate) struct Contents {
 }
 
 /// Whether `head` is the start of a Pushgateway persistence file.
-pub fn is_persistence_file(head: &[u8]) -> bool {
+pub(crate) fn is_persistence_file(head: &[u8]) -> bool {
     let head = head.get(..TYPE_NAME_WITHIN).unwrap_or(head);
     head.windows(TYPE_NAME.len()).any(|window| window == TYPE_NAME)
 }

@@ -24,14 +24,12 @@ impl Evidence {
         }
     }
 
-    fn from_api(member: &Member, has_no_room: bool) -> Evidence {
+    fn from_api(member: &Member) -> Evidence {
         let known = Evidence { id: member.id, is_voter: member.voter, ..Evidence::default() };
         let Some(evidence) = &member.evidence else {
-            // Older servers report only a cause, or only a detail.
-            let is_down = !member.reachable || member.voter && member.detail.is_some();
-            let fault =
-                member.cause.as_deref().map(decode).or_else(|| is_down.then_some(Fault::Stopped));
-            return Evidence { fault, is_full: has_no_room, ..known };
+            // A stored member has only a cause.
+            let down = (!member.reachable).then_some(Fault::Unreachable);
+            return Evidence { fault: member.cause.as_deref().map(decode).or(down), ..known };
         };
         let link = |(id, fault): (&String, &String)| {
             Some((u64::from_str_radix(id, 16).ok()?, decode(fault)))
@@ -51,8 +49,10 @@ impl ClusterInfo {
     pub(crate) fn quorum(&self) -> Quorum {
         let members = self.known_members().iter();
         let leader = members.clone().find(|it| it.role == "leader" && it.name == self.leader);
-        let members = members.map(|member| Evidence::from_api(member, self.has_issue("no_room")));
-        Quorum { leader: leader.map(|it| it.id), members: members.collect() }
+        Quorum {
+            leader: leader.map(|it| it.id),
+            members: members.map(Evidence::from_api).collect(),
+        }
     }
 
     /// The voters that do not count as up.

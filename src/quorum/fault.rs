@@ -1,7 +1,7 @@
 //! The causes for which a member does not count as up.
 
-use crate::pb::internal::v1::IdentifyResponse;
 pub(crate) use crate::pb::links::Fault;
+use crate::pb::v1::IdentifyResponse;
 
 /// What a set of voters can do. Each ability includes those before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,7 +27,7 @@ impl Fault {
         }
     }
 
-    /// The description for operators. Those of disks are part of the peer protocol.
+    /// The description for operators.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Fault::Unreachable => "link down",
@@ -68,14 +68,8 @@ impl Fault {
         matches!(self, Fault::Unreachable | Fault::Dns)
     }
 
-    /// The fault that a member reports. Versions up to 0.4.0 send only a text.
+    /// The fault that a member reports.
     pub(crate) fn from_report(report: &IdentifyResponse) -> Option<Fault> {
-        if let Some(number) = report.fault {
-            return Some(Fault::try_from(number).unwrap_or(Fault::Stopped));
-        }
-        let text = &report.cannot_follow;
-        let of_disks = [Fault::DiskWrites, Fault::DiskReads, Fault::Space];
-        let fault = of_disks.into_iter().find(|fault| text.starts_with(fault.text()));
-        (!text.is_empty()).then(|| fault.unwrap_or(Fault::Stopped))
+        report.fault.map(|number| Fault::try_from(number).unwrap_or(Fault::Stopped))
     }
 }

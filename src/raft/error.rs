@@ -7,8 +7,6 @@ use crate::storage;
 
 /// The replica cannot serve the request now. Clients see this text: as a 503 it is one short line
 /// without operator commands, which are in the log, `/-/ready` and the cluster status.
-///
-/// Older drills take the prefixes `no quorum: ` and `this replica is ` to mean "not proposed".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unavailable {
     /// Not committed before the request's deadline; the change may still take effect.

@@ -65,7 +65,7 @@ pub(crate) use replica::read::{Consistency, ReadResult};
 pub(crate) use replica::status::ClusterStatus;
 pub(crate) use replica::{MemberChange, Replica};
 pub(crate) use requests::attempt::Applied;
-pub(crate) use requests::job_limits::QuotaLookup;
+pub(crate) use requests::committer::QuotaLookup;
 pub(crate) use runtime::log_throttle::LogThrottle;
 pub(crate) use served::BACKUP_JOB;
 pub(crate) use service::Service;

@@ -195,17 +195,10 @@ fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, and converts CRLF to LF.
 pub(crate) fn decode_text(bytes: &[u8]) -> Result<String, &'static str> {
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-    };
-    // A crash leaves NUL bytes in unwritten blocks, and the YAML parser would stop at the first.
-    let text = text.filter(|text| !text.contains('\0'));
-    Ok(text.ok_or("not UTF-8 or UTF-16 text; save it as UTF-8")?.replace("\r\n", "\n"))
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = bytes.as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect()
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    // UTF-32 has NUL bytes, and so do unwritten blocks after a crash. YAML would end at the first.
+    if is_malformed || text.contains('\0') {
+        return Err("not UTF-8 or UTF-16 text; save it as UTF-8");
+    }
+    Ok(text.replace("\r\n", "\n"))
 }

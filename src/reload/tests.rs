@@ -125,7 +125,10 @@ fn decodes_text_and_limits_its_size() {
     for bytes in [&b"\xef\xbb\xbfa\r\n"[..], b"\xff\xfea\0\r\0\n\0", b"\xfe\xff\0a\0\n"] {
         assert_eq!(read(bytes).unwrap(), "a\n");
     }
-    assert!(read(b"\xff\xfea").unwrap_err().contains("not UTF-8"));
+    let utf32 = [&b"\xff\xfe\0\0a\0\0\0"[..], b"\0\0\xfe\xff\0\0\0a"];
+    for bytes in [&b"\xff\xfea"[..], b"M\xfcller"].into_iter().chain(utf32) {
+        assert!(read(bytes).unwrap_err().contains("not UTF-8"), "{bytes:?}");
+    }
     assert!(read(&vec![b'a'; CONFIG_FILE_BYTES_MAX + 1]).unwrap_err().contains("larger than"));
 }
 

@@ -33,15 +33,6 @@ impl Listeners {
         };
         Ok(Listeners { clients, internal })
     }
-
-    /// The TCP addresses of the client listeners.
-    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
-        let address = |listener: &Listener| match listener {
-            Listener::Tcp(_, address) => Some(*address),
-            Listener::Unix(_) => None,
-        };
-        self.clients.iter().filter_map(address).collect()
-    }
 }
 
 async fn listen(address: &str, flag: &'static str) -> Result<Listener, Error> {

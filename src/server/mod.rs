@@ -24,7 +24,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::drain::Drain;
 use self::listen::{Listeners, bind};
-pub use self::telemetry::start_telemetry;
+pub(crate) use self::telemetry::start_telemetry;
 use crate::limits::FILES_RESERVED;
 use crate::memory;
 use crate::raft::{self, Replica};
@@ -38,7 +38,7 @@ const SOCKET: &str = "ctl.sock";
 
 /// Why the server could not start, or had to stop.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     /// A listen address cannot be used.
     #[error("cannot listen on {address}: {source} ({flag})")]
     Listen {
@@ -88,12 +88,12 @@ impl From<raft::Error> for Error {
 
 /// Adapts the allocator to the memory limit. Call it before any thread starts.
 #[doc(hidden)]
-pub fn configure_allocator(settings: &Settings) {
+pub(crate) fn configure_allocator(settings: &Settings) {
     memory::limit_arenas(settings.memory_limit);
 }
 
 /// A gateway whose listeners are bound and whose replica has started or is starting.
-pub struct Server {
+pub(crate) struct Server {
     listeners: Listeners,
     replica: Replica,
     peers: Option<PeerServer>,
@@ -159,7 +159,7 @@ impl Server {
     /// Like [`Server::bind`]. Boxed for the same reason as [`Server::serve`].
     #[doc(hidden)]
     #[inline(never)]
-    pub fn start(settings: Settings) -> BoxFuture<'static, Result<Server, Error>> {
+    pub(crate) fn start(settings: Settings) -> BoxFuture<'static, Result<Server, Error>> {
         Box::pin(Server::assemble(settings))
     }
 
@@ -214,14 +214,9 @@ impl Server {
         Ok(Server { listeners, replica, peers, http, metrics, drain, memory })
     }
 
-    /// The addresses that the server listens on.
-    pub fn addrs(&self) -> Vec<SocketAddr> {
-        self.listeners.addresses()
-    }
-
     /// Serves until `shutdown` completes, a client requests a shutdown, or the replica fails. Then
     /// finishes in-flight requests and flushes everything to disk.
-    pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), Error> {
+    pub(crate) async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), Error> {
         let quit = CancellationToken::new();
         let mut serving = self.serve(quit.clone());
         tokio::select! {

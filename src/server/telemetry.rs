@@ -10,7 +10,7 @@ use crate::telemetry::{self, LogConfig};
 use crate::tls::client::{ClientFlags, ClientTls};
 
 /// Starts logging, and tracing if the `OTEL_*` variables enable it.
-pub fn start_telemetry(log: &LogConfig) {
+pub(crate) fn start_telemetry(log: &LogConfig) {
     telemetry::init_with_traces(log, collector_transport);
 }
 

@@ -1,7 +1,7 @@
 //! Parsing and validation of the addresses, paths and URLs in flags.
 
 /// Splits `host:port`. An empty host means all interfaces; an IPv6 host is returned without brackets.
-pub fn split_host_port(address: &str) -> Result<(&str, u16), String> {
+pub(crate) fn split_host_port(address: &str) -> Result<(&str, u16), String> {
     let (host, port) = address.rsplit_once(':').ok_or("missing port in address")?;
     let host = match host.strip_prefix('[') {
         Some(rest) => rest.strip_suffix(']').ok_or("missing ']' in address")?,

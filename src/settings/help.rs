@@ -1,8 +1,8 @@
-//! Renders `--help`, the man page and the Markdown reference from the table of flags.
+//! Renders `--help` and the man page from the table of flags. clap only formats
+//! them: `args.rs` parses the command line, by kingpin's rules.
 
-use std::fmt::Write as _;
+use clap::{Arg, ArgAction, Command};
 
-use super::manual::Manual;
 use super::table::{FLAGS, Flag, Settings, TOPICS};
 use super::value::Slot;
 use super::variables::name_for;
@@ -10,20 +10,20 @@ use super::variables::name_for;
 const ABOUT: &str = "A Prometheus Pushgateway with a quorum: durable and drop-in. Without a \
     command, it runs the server.";
 const BUILT_IN: [(&str, &str); 3] = [
-    ("-h, --help", "Show this help (also --help-long and --help-man)."),
-    ("    --help-man", "Show this help as a manual page."),
-    ("    --version", "Show the version."),
+    ("help", "Show this help (also --help-long)."),
+    ("help-man", "Show this help as a manual page."),
+    ("version", "Show the version."),
 ];
 
 const COMMANDS: [(&str, &str); 9] = [
-    ("ctl <command>", "Inspect, manage and back up a cluster."),
+    ("ctl", "Inspect, manage and back up a cluster."),
     ("push", "Push metrics from files or standard input."),
     ("run", "Run a batch job and push its outcome."),
     ("drill", "Run a failover and measure the client impact."),
     ("recover", "Recover from a permanent loss of quorum."),
-    ("completion SHELL", "Print a shell completion script."),
-    ("man DIR", "Write man pages."),
-    ("help [<command>]", "Show the help of a command."),
+    ("completion", "Print a shell completion script."),
+    ("man", "Write man pages."),
+    ("help", "Show the help of a command."),
     ("version", "Show the version."),
 ];
 
@@ -32,95 +32,62 @@ const ENVIRONMENT: &str = "Each server flag can also be set by an environment va
     for dots and dashes. A flag takes precedence, and an empty variable is ignored. A switch \
     takes `true` or `false`, and a repeatable flag a comma-separated list.";
 
-/// The column at which descriptions start, and the line width.
-const COLUMN: usize = 29;
-const WIDTH: usize = 80;
+/// The width of every help text, in columns.
+pub(crate) const HELP_WIDTH: usize = 80;
 
 /// Each topic's heading and flags.
-fn topics() -> impl Iterator<Item = (&'static str, impl Iterator<Item = &'static Flag>)> {
+pub(super) fn topics() -> impl Iterator<Item = (&'static str, impl Iterator<Item = &'static Flag>)>
+{
     let flags = |topic| FLAGS.iter().filter(move |flag| flag.topic() == topic);
     TOPICS.into_iter().map(move |(topic, _)| (topic, flags(topic)))
 }
 
-/// The documentation of the server.
-pub(crate) fn server_manual() -> Manual {
-    let entry = |(synopsis, help): (&str, &str)| (synopsis.to_owned(), help.to_owned());
-    let with_variable = |flag: &Flag| {
-        (format!("{} [{}]", synopsis(flag), name_for(flag.name)), flag.help.to_owned())
-    };
-    let mut sections = vec![("Options".to_owned(), BUILT_IN.map(entry).into())];
-    sections.extend(
-        topics().map(|(topic, flags)| (topic.to_owned(), flags.map(with_variable).collect())),
-    );
-    Manual {
-        words: String::new(),
-        arguments: "[<flags>]".to_owned(),
-        description: ABOUT.to_owned(),
-        commands: COMMANDS.map(entry).into(),
-        sections,
-        footer: format!("Environment:\n{ENVIRONMENT}"),
+fn command() -> Command {
+    let switch = |(name, help)| Arg::new(name).long(name).help(help).action(ArgAction::SetTrue);
+    Command::new("quorumgate")
+        .about(ABOUT)
+        .override_usage("quorumgate [OPTIONS]\n       quorumgate <COMMAND>")
+        .subcommands(COMMANDS.map(|(name, about)| Command::new(name).about(about)))
+        .args(BUILT_IN.map(switch))
+        .mut_arg("help", |help| help.short('h'))
+        .args(topics().flat_map(|(topic, flags)| flags.map(move |it| arg(it).help_heading(topic))))
+        .after_help(format!("Environment:\n{ENVIRONMENT}"))
+        .disable_help_flag(true)
+        .disable_help_subcommand(true)
+        .term_width(HELP_WIDTH)
+}
+
+/// Only the man page, which takes the long help, names the variable. clap needs static strings; the
+/// process exits once it has printed them.
+fn arg(flag: &Flag) -> Arg {
+    let arg = Arg::new(flag.name).long(&*long_name(flag).leak()).help(flag.help);
+    let arg = arg.long_help(format!("{} [env: {}]", flag.help, name_for(flag.name)));
+    if flag.is_switch() {
+        return arg.action(ArgAction::SetTrue);
     }
+    let is_repeatable = matches!((flag.slot)(&mut Settings::default()), Slot::Texts(_));
+    let arg = arg.value_name("VALUE").require_equals(true);
+    let arg = if is_repeatable { arg.num_args(1..) } else { arg };
+    arg.default_values(Some(&*default_value(flag).leak()).filter(|value| !value.is_empty()))
 }
 
 /// The text of `--help`.
 pub(super) fn help() -> String {
-    let mut text = "usage: quorumgate [<flags>]\n\n".to_owned();
-    push_wrapped(&mut text, 0, ABOUT);
-    text.push_str("\nCommands, each with its own --help:\n");
-    for (synopsis, help) in COMMANDS {
-        push(&mut text, format_args!("  quorumgate {synopsis:18}{help}\n"));
-    }
-    text.push_str("\nEnvironment:\n  ");
-    push_wrapped(&mut text, 2, ENVIRONMENT);
-    text.push_str("\nFlags:\n");
-    for (synopsis, help) in BUILT_IN {
-        push_entry(&mut text, synopsis, help);
-    }
-    for (topic, flags) in topics() {
-        push(&mut text, format_args!("\n{topic}:\n"));
-        for flag in flags {
-            push_entry(&mut text, &format!("    {}", synopsis(flag)), flag.help);
-        }
-    }
-    text
+    command().render_help().to_string()
 }
 
-/// The reference of all flags as Markdown, with a table for each topic.
-pub(crate) fn markdown() -> String {
-    let section = |(topic, flags)| {
-        let mut text = format!("## {topic}\n\n| flag | default | meaning |\n|---|---|---|\n");
-        for flag in flags {
-            push_row(&mut text, flag);
-        }
-        text
-    };
-    topics().map(section).collect::<Vec<_>>().join("\n")
+/// The server's man page.
+pub(crate) fn man_page() -> String {
+    let mut page = Vec::new();
+    clap_mangen::Man::new(command()).render(&mut page).expect("a Vec grows");
+    String::from_utf8_lossy(&page).into_owned()
 }
 
-fn push_row(text: &mut String, flag: &Flag) {
-    let Flag { name, help, .. } = flag;
-    let variable = name_for(flag.name);
-    let default = default_value(flag);
-    let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
-    let prefix = if flag.is_switch() { "[no-]" } else { "" };
-    push(text, format_args!("| `--{prefix}{name}`<br>`{variable}` | {default} | {help} |\n"));
+pub(super) fn long_name(flag: &Flag) -> String {
+    format!("{}{}", if flag.is_switch() { "[no-]" } else { "" }, flag.name)
 }
 
-/// Formats a flag with its default, as in `--log.level=info` and `--[no-]web.enable-lifecycle`.
-fn synopsis(flag: &Flag) -> String {
-    let mut settings = Settings::default();
-    let slot = (flag.slot)(&mut settings);
-    match slot {
-        Slot::Bool(_) => format!("--[no-]{}", flag.name),
-        Slot::Text(_) | Slot::Optional(_) | Slot::Path(_) | Slot::File(_) => {
-            format!("--{}={:?}", flag.name, slot.show())
-        }
-        Slot::Texts(_) => format!("--{}={} ...", flag.name, slot.show()),
-        _ => format!("--{}={}", flag.name, default_value(flag)),
-    }
-}
-
-fn default_value(flag: &Flag) -> String {
+pub(super) fn default_value(flag: &Flag) -> String {
     let mut settings = Settings::default();
     let slot = (flag.slot)(&mut settings);
     let shown = slot.show();
@@ -133,35 +100,4 @@ fn default_value(flag: &Flag) -> String {
         | Slot::GoDuration(_) => shown.replace("m0s", "m").replace("h0m", "h"),
         _ => shown,
     }
-}
-
-/// Appends a flag to the help, with its description at [`COLUMN`].
-fn push_entry(text: &mut String, synopsis: &str, help: &str) {
-    let mut line = format!("  {synopsis}");
-    if line.len() + 2 > COLUMN {
-        push(text, format_args!("{line}\n"));
-        line.clear();
-    }
-    push(text, format_args!("{line:COLUMN$}"));
-    push_wrapped(text, COLUMN, help);
-}
-
-/// Appends `words` to a line that has reached `indent`, and wraps them to [`WIDTH`].
-fn push_wrapped(text: &mut String, indent: usize, words: &str) {
-    let mut column = indent;
-    for (i, word) in words.split_whitespace().enumerate() {
-        if column + word.len() + 1 > WIDTH && i > 0 {
-            push(text, format_args!("\n{:indent$}", ""));
-            column = indent;
-        } else if i > 0 {
-            text.push(' ');
-        }
-        text.push_str(word);
-        column += word.len() + 1;
-    }
-    text.push('\n');
-}
-
-fn push(text: &mut String, args: std::fmt::Arguments<'_>) {
-    text.write_fmt(args).expect("a String grows");
 }

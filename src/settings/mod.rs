@@ -9,7 +9,6 @@ mod address;
 mod args;
 mod error;
 mod help;
-pub(crate) mod manual;
 mod suggest;
 mod table;
 #[cfg(test)]
@@ -18,25 +17,24 @@ mod validate;
 mod value;
 mod variables;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 
-pub use address::split_host_port;
+pub(crate) use address::split_host_port;
 use args::ParsedFlag;
 use error::Error;
-pub(crate) use help::{markdown, server_manual};
-pub(crate) use table::Cluster;
+pub(crate) use help::{HELP_WIDTH, man_page};
 use table::FLAGS;
-pub use table::Settings;
+pub(crate) use table::Settings;
 pub(crate) use value::{non_empty, parse_timeout};
-pub use variables::VariableReport;
+pub(crate) use variables::VariableReport;
 use variables::Variables;
 
 use crate::telemetry::{BuildInfo, LogConfig};
 
 /// The action that the command line requests.
 #[derive(Debug)]
-pub enum Command {
+pub(crate) enum Command {
     /// Run the server with these settings.
     Run(Box<Settings>),
     /// Write this to standard output and exit with success.
@@ -46,28 +44,17 @@ pub enum Command {
 /// An invalid command line. Its `Display` is the complete line for standard error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("quorumgate: error: {}, try --help", one_line(.0))]
-pub struct UsageError(String);
+pub(crate) struct UsageError(String);
 
 impl Settings {
     /// The log level and format.
-    pub fn log(&self) -> &LogConfig {
+    pub(crate) fn log(&self) -> &LogConfig {
         &self.log
-    }
-
-    /// Reads [`Settings::shown`] back. A flag that is missing or invalid keeps its default.
-    pub(crate) fn from_shown(shown: BTreeMap<String, String>) -> Settings {
-        let mut settings = Settings::default();
-        for flag in FLAGS {
-            if let Some(value) = shown.get(flag.name) {
-                let _invalid = (flag.slot)(&mut settings).set(flag.name, value, true);
-            }
-        }
-        Settings { shown, ..settings }
     }
 }
 
 /// Parses the command line, without the program name. `QUORUMGATE_*` variables set the flags that it lacks.
-pub fn parse(
+pub(crate) fn parse(
     args: impl Iterator<Item = OsString>,
     environment: impl Iterator<Item = (OsString, OsString)>,
 ) -> Result<(Command, VariableReport), UsageError> {
@@ -119,7 +106,7 @@ fn parse_command(
     }
     for arg in &parsed {
         match arg {
-            ParsedFlag::ManPage => return print(server_manual().man_page()),
+            ParsedFlag::ManPage => return print(man_page()),
             ParsedFlag::Version => return print(BuildInfo::current().version_text()),
             ParsedFlag::Help | ParsedFlag::Flag(..) => {}
         }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::value::Slot;
-use crate::limits::{ADDED_FAMILY_SERIES_DEFAULT, Limits, MEMBERS_MAX};
+use crate::limits::{Limits, MEMBERS_MAX};
 use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
 use crate::time::go_duration::GoDuration;
 use crate::tls::peers::{PeerFlags, PeerSettings};
@@ -72,7 +72,7 @@ macro_rules! settings {
     ) => {
         /// The settings of the server.
         #[derive(Debug, Clone)]
-        pub struct Settings {
+        pub(crate) struct Settings {
             $($(#[$meta])* pub(crate) $other: $other_type,)*
             $($(pub(crate) $field: $type,)?)*
         }
@@ -267,11 +267,10 @@ settings! {
     "limits.series-per-push" => Count(limits.series_per_push, POSITIVE);
     /// Maximum series of one metric name in a group; an addition or a push to `/set` that would
     /// exceed it gets 507.
-    "limits.series-per-added-family" =>
-        Count(series_per_added_family: u64 = ADDED_FAMILY_SERIES_DEFAULT, POSITIVE);
+    "limits.series-per-added-family" => Count(limits.series_per_added_family, POSITIVE);
     /// Maximum baselines, one for each series of each cumulative writer; beyond it, the writers
     /// that have been idle longest are forgotten. 0 means no limit.
-    "limits.writer-series" => Count(writer_series: u64 = 1_000_000, 0..=1 << 48);
+    "limits.writer-series" => Count(limits.writer_series, 0..=1 << 48);
     /// Maximum buckets and quantiles of one metric, including spans and exemplars; a push with more
     /// gets 413.
     "limits.buckets-per-series" => Count(limits.buckets_per_series, POSITIVE);
@@ -289,10 +288,10 @@ settings! {
     /// 507.
     "limits.state-bytes" => Bytes(limits.state_bytes, POSITIVE);
     /// Maximum groups of one job; a push that would exceed it gets 507. 0 means no limit.
-    "limits.groups-per-job" => Count(groups_per_job: u64 = 0, 0..=1 << 48);
+    "limits.groups-per-job" => Count(limits.groups_per_job, 0..=1 << 48);
     /// Maximum series of one job, including two push times per group; a push that would exceed it
     /// gets 507. 0 means no limit.
-    "limits.series-per-job" => Count(series_per_job: u64 = 0, 0..=1 << 48);
+    "limits.series-per-job" => Count(limits.series_per_job, 0..=1 << 48);
     /// YAML file with limits by job, reloaded when it changes: `rules: [{job: ci-*, series: 5000,
     /// groups: 100}]`. A rule takes precedence over the two flags for all jobs.
     "limits.config.file" => File(limits_config_file: Option<PathBuf> = None);
@@ -310,7 +309,7 @@ settings! {
     "limits.answer-bytes" => Bytes(limits.answer_bytes, POSITIVE);
     /// Maximum memory for the caches of filtered and sharded scrapes; a scrape whose cache does not
     /// fit is rendered from scratch.
-    "limits.filter-cache-bytes" => Bytes(subset_cache_bytes: usize = 512 << 20, POSITIVE);
+    "limits.filter-cache-bytes" => Bytes(limits.filter_cache_bytes, POSITIVE);
     /// Maximum open client connections, lowered to fit the open file limit; further ones are closed
     /// immediately.
     "limits.connections" => Count(limits.connections, CONCURRENCY);

@@ -30,13 +30,13 @@ const NOT_FOR_FLAGS: &str = "BACKUP_NAME BIN BRANCH BUG BUILD_ DISK_FAULT DRILL_
 /// How the `QUORUMGATE_*` variables were treated, for the log. It holds no values.
 #[derive(Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct VariableReport {
+pub(crate) struct VariableReport {
     /// The variables that set a flag.
-    pub applied: Vec<String>,
+    pub(crate) applied: Vec<String>,
     /// Peer credentials that the server does not use: it has no peer port, or flags name its own.
-    pub tools_only: Vec<String>,
+    pub(crate) tools_only: Vec<String>,
     /// Variables that nothing reads, each with the closest valid name, if one is close.
-    pub unknown: Vec<(String, Option<String>)>,
+    pub(crate) unknown: Vec<(String, Option<String>)>,
 }
 
 /// The name of the variable for a flag, which is named without dashes.

@@ -18,7 +18,7 @@ const MAGIC: &[u8; 8] = b"QG-NOTES";
 const LIST_MAX: usize = 64;
 /// Longer strings are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
-/// Stored for older versions, which keep a replica fenced while this text is not empty.
+/// Part of the file's layout: in a file without the newer fields, any text here means a fence.
 const FENCED: &str = "a newer version has fenced this disk: start that version to see why, or move the directory away";
 
 /// The origin of a cluster, shared by its members and used to resolve a split brain.
@@ -52,7 +52,7 @@ impl Lineage {
         recovered.any(|(source, last)| *source == cluster && entry.is_some_and(|it| it <= *last))
     }
 
-    /// Merges the lineages of two members of one cluster. An older version may report fewer fields.
+    /// Merges the lineages of two members of one cluster.
     pub(crate) fn merge(self, other: Lineage) -> Lineage {
         let rank = |it: &Lineage| (it.settled, it.sources.len(), it.groups, it.name.clone());
         let (mut best, rest) =

@@ -15,23 +15,23 @@ const UNKNOWN: &str = "unknown";
 
 /// The version and origin of this binary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BuildInfo {
+pub(crate) struct BuildInfo {
     /// The package's version.
-    pub version: &'static str,
+    pub(crate) version: &'static str,
     /// The source revision, or `unknown`.
-    pub revision: &'static str,
+    pub(crate) revision: &'static str,
     /// The branch, or `unknown`.
-    pub branch: &'static str,
+    pub(crate) branch: &'static str,
     /// The user that built the binary, or `unknown`.
-    pub build_user: &'static str,
+    pub(crate) build_user: &'static str,
     /// The build date, or `unknown`.
-    pub build_date: &'static str,
+    pub(crate) build_date: &'static str,
     /// The compiler version, reported in place of the Pushgateway's Go version.
-    pub compiler: &'static str,
+    pub(crate) compiler: &'static str,
     /// The operating system, as a `GOOS` value.
-    pub os: &'static str,
+    pub(crate) os: &'static str,
     /// The CPU architecture, as a `GOARCH` value.
-    pub arch: &'static str,
+    pub(crate) arch: &'static str,
 }
 
 /// Returns `option`, or `fallback` if it is unset or empty.
@@ -44,7 +44,7 @@ const fn or(option: Option<&'static str>, fallback: &'static str) -> &'static st
 
 impl BuildInfo {
     /// The build information of the running binary.
-    pub fn current() -> Self {
+    pub(crate) fn current() -> Self {
         BuildInfo {
             version: env!("CARGO_PKG_VERSION"),
             revision: or(option_env!("QUORUMGATE_REVISION"), UNKNOWN),
@@ -71,7 +71,7 @@ impl BuildInfo {
     }
 
     /// The `build_information` object of `/api/v1/status`, with the Pushgateway's keys, sorted.
-    pub fn api_fields(&self) -> [(&'static str, &'static str); 6] {
+    pub(crate) fn api_fields(&self) -> [(&'static str, &'static str); 6] {
         [
             ("branch", self.branch),
             ("buildDate", self.build_date),
@@ -83,7 +83,7 @@ impl BuildInfo {
     }
 
     /// The text of `--version`.
-    pub fn version_text(&self) -> String {
+    pub(crate) fn version_text(&self) -> String {
         let BuildInfo { version, revision, branch, build_user, build_date, compiler, os, arch } =
             self;
         format!(
@@ -94,7 +94,7 @@ impl BuildInfo {
     }
 
     /// The `pushgateway_build_info` family, identical on all replicas that run the same binary.
-    pub fn family(&self) -> MetricFamily {
+    pub(crate) fn family(&self) -> MetricFamily {
         let gauge = Some(Gauge { value: Some(1.0) });
         MetricFamily {
             name: Some(FAMILY.to_owned()),

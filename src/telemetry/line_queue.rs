@@ -1,5 +1,5 @@
-//! The bounded queue between code that logs and a writer thread. The log and the audit log each
-//! keep one behind a lock, and share the functions that write and flush it.
+//! The bounded queue of the audit log's writer thread, and the functions for writing and flushing
+//! that it shares with the log.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Write};
@@ -26,21 +26,12 @@ impl LineQueue {
         LineQueue { lines, bytes: 0, bytes_max, pushed: 0, written: 0, dropped: 0, gap: 0 }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.lines.is_empty()
-    }
-
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= self.bytes_max
-    }
-
-    /// Whether `line` fits within the capacity. Any line fits into an empty queue.
-    pub(super) fn has_space_for(&self, line: &[u8]) -> bool {
-        self.bytes == 0 || self.bytes + line.len() <= self.bytes_max
     }
 
     /// Appends `line` and returns its sequence number, counted from 1.

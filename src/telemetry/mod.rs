@@ -13,20 +13,17 @@ mod panic;
 pub(crate) mod redact;
 pub(crate) mod trace;
 
-pub use audit::{AuditConfig, flush_audit_log};
-pub use build_info::BuildInfo;
+pub(crate) use audit::{AuditConfig, flush_audit_log};
+pub(crate) use build_info::BuildInfo;
 pub(crate) use log::init_with_traces;
-pub use log::{LogConfig, LogFormat, LogLevel, flush, init, mute_libraries_while};
-pub use metrics::own_families;
+pub(crate) use log::{LogConfig, LogFormat, LogLevel, flush, init, mute_libraries_while};
+pub(crate) use metrics::own_families;
 pub(crate) use metrics::{
     Handler, HealthIssue, LimitUse, Loss, Metrics, RejectReason, StateGauges,
 };
-pub use panic::install_panic_hook;
-pub use trace::flush_traces;
+pub(crate) use panic::install_panic_hook;
+pub(crate) use trace::flush_traces;
 
-#[doc(hidden)]
-#[deprecated(note = "renamed to `flush`")]
-pub use self::flush as settle;
 use crate::pb::client::LabelPair;
 
 fn label_pairs(labels: &[(&str, &str)]) -> Vec<LabelPair> {

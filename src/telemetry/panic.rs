@@ -9,7 +9,7 @@ const RUNTIME_STOPPED: &str = "A Tokio 1.x context was found, but it is being sh
 ///
 /// While `tolerated` returns true, a panic is logged at debug level and unwinds instead: some
 /// libraries panic on corrupt files, and the code that opens such files catches the panic.
-pub fn install_panic_hook(tolerated: fn() -> bool) {
+pub(crate) fn install_panic_hook(tolerated: fn() -> bool) {
     std::panic::set_hook(Box::new(move |info| {
         let message = info.payload_as_str().unwrap_or("panic without a message");
         let (location, line) = info.location().map_or(("unknown", 0), |at| (at.file(), at.line()));

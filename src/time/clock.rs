@@ -3,35 +3,33 @@
 //! Time enters the replicated state as a value in the proposed log entry; applying an entry never
 //! reads a clock. Timers and timeouts use the runtime's monotonic clock instead.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Nanoseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct UnixNanos(pub i64);
+pub(crate) struct UnixNanos(pub(crate) i64);
 
 impl UnixNanos {
     /// Seconds since the Unix epoch as Prometheus shows them, rounded to the nearest double.
     #[expect(clippy::cast_precision_loss, reason = "the exposition's unit is a double of seconds")]
-    pub fn as_seconds(self) -> f64 {
+    pub(crate) fn as_seconds(self) -> f64 {
         self.0 as f64 / 1e9
     }
 
     /// Adds a duration, saturating.
     #[must_use]
-    pub fn plus(self, time: Duration) -> UnixNanos {
+    pub(crate) fn plus(self, time: Duration) -> UnixNanos {
         UnixNanos(self.0.saturating_add(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)))
     }
 
     /// Subtracts a duration, saturating.
     #[must_use]
-    pub fn minus(self, time: Duration) -> UnixNanos {
+    pub(crate) fn minus(self, time: Duration) -> UnixNanos {
         UnixNanos(self.0.saturating_sub(UnixNanos(0).plus(time).0))
     }
 
     /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
-    pub fn since(self, earlier: UnixNanos) -> Duration {
+    pub(crate) fn since(self, earlier: UnixNanos) -> Duration {
         Duration::from_nanos(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 }
@@ -48,23 +46,25 @@ pub(crate) fn timestamp(at: UnixNanos) -> jiff::Timestamp {
 
 /// A source of wall-clock time.
 #[derive(Debug, Clone)]
-pub enum Clock {
+pub(crate) enum Clock {
     /// The machine's clock.
     System,
     /// A clock that tests set, in nanoseconds since the Unix epoch.
-    Manual(Arc<AtomicI64>),
+    #[cfg(test)]
+    Manual(std::sync::Arc<std::sync::atomic::AtomicI64>),
 }
 
 impl Clock {
     /// Returns the current time.
     #[expect(clippy::disallowed_methods, reason = "this is the one reader of wall-clock time")]
-    pub fn now(&self) -> UnixNanos {
+    pub(crate) fn now(&self) -> UnixNanos {
         match self {
             Clock::System => {
                 let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 UnixNanos(i64::try_from(since_epoch.as_nanos()).unwrap_or(i64::MAX))
             }
-            Clock::Manual(nanos) => UnixNanos(nanos.load(Ordering::Relaxed)),
+            #[cfg(test)]
+            Clock::Manual(nanos) => UnixNanos(nanos.load(std::sync::atomic::Ordering::Relaxed)),
         }
     }
 }

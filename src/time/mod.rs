@@ -1,5 +1,5 @@
 //! Wall-clock time, and the two syntaxes for durations: Go's for flags, Prometheus's for TTLs.
 
-pub mod clock;
+pub(crate) mod clock;
 pub(crate) mod go_duration;
 pub(crate) mod period;

@@ -4,14 +4,9 @@ use std::sync::Arc;
 
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, PrivateKeyDer, alg_id};
 use rustls::sign::{CertifiedKey, SigningKey};
-use x509_parser::asn1_rs::Tag;
 use x509_parser::der_parser::ber::BerObjectContent::OctetString;
 use x509_parser::der_parser::parse_der;
 use x509_parser::parse_x509_certificate;
-use x509_parser::public_key::PublicKey;
-use x509_parser::x509::SubjectPublicKeyInfo;
-
-const SUPPORTED: &str = "RSA (2048, 3072 or 4096 bits), ECDSA (P-256 or P-384) or Ed25519";
 
 /// Why a private key cannot be used with a certificate chain.
 #[derive(Debug, thiserror::Error)]
@@ -22,10 +17,10 @@ pub(crate) enum KeyError {
     )]
     Order(usize),
     #[error(
-        "the certificate has {0}, which is not supported; create a new key and certificate with \
-         {SUPPORTED}"
+        "the private key is not supported, or does not belong to the certificate; it must be RSA \
+         (2048, 3072 or 4096 bits), ECDSA (P-256 or P-384) or Ed25519"
     )]
-    Unsupported(String),
+    Unusable,
     #[error(
         "the private key does not belong to the certificate; use the key for which it was issued"
     )]
@@ -41,10 +36,10 @@ pub(super) fn certified_key(
     match found {
         Some((1, key)) => Ok(CertifiedKey::new(chain, key)),
         Some((number, _)) => Err(KeyError::Order(number)),
-        None => Err(chain
-            .first()
-            .and_then(unsupported_key)
-            .map_or(KeyError::Mismatch, KeyError::Unsupported)),
+        None if super::provider().key_provider.load_private_key(key.clone_key()).is_ok() => {
+            Err(KeyError::Mismatch)
+        }
+        None => Err(KeyError::Unusable),
     }
 }
 
@@ -109,42 +104,4 @@ fn octets_at(der: &[u8], index: usize) -> Option<&[u8]> {
         OctetString(octets) => Some(octets),
         _ => None,
     }
-}
-
-/// Describes the key of `leaf` if ring cannot sign with a key of its kind.
-fn unsupported_key(leaf: &CertificateDer<'_>) -> Option<String> {
-    let (_, leaf) = parse_x509_certificate(leaf).ok()?;
-    let key = leaf.public_key();
-    let kind = match key.parsed() {
-        Ok(PublicKey::RSA(rsa)) if ![2048, 3072, 4096].contains(&rsa.key_size()) => {
-            return Some(format!("a {}-bit RSA key", rsa.key_size()));
-        }
-        Ok(PublicKey::RSA(rsa)) if rsa.try_exponent().is_ok_and(|exponent| exponent < 65537) => {
-            "an RSA key with a public exponent below 65537"
-        }
-        Ok(PublicKey::RSA(_)) => return None,
-        Ok(PublicKey::EC(point)) => match curve(key).as_deref() {
-            Some("1.2.840.10045.3.1.7" | "1.3.132.0.34") if point.data().starts_with(&[4]) => {
-                return None;
-            }
-            Some("1.2.840.10045.3.1.7" | "1.3.132.0.34") => "a compressed EC key",
-            Some("1.3.132.0.35") => "a P-521 key",
-            Some(other) => return Some(format!("an EC key on the curve {other}")),
-            None => "an EC key with explicit parameters instead of a named curve",
-        },
-        _ => match key.algorithm.algorithm.to_id_string().as_str() {
-            "1.3.101.112" => return None,
-            "1.3.101.113" => "an Ed448 key",
-            "1.2.840.10040.4.1" => "a DSA key",
-            "1.2.840.113549.1.1.10" => "an RSA-PSS key",
-            other => return Some(format!("a key of the algorithm {other}")),
-        },
-    };
-    Some(kind.to_owned())
-}
-
-/// The object identifier of a named curve.
-fn curve(key: &SubjectPublicKeyInfo<'_>) -> Option<String> {
-    let name = key.algorithm.parameters.as_ref().filter(|any| any.tag() == Tag::Oid)?;
-    Some(name.as_oid().ok()?.to_id_string())
 }

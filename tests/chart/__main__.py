@@ -7,6 +7,6 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "kube"))
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("kube", "support")]
 importlib.import_module("own_packages").have("helm-python-sdk==0.2.2", "PyYAML==6.0.2")
 sys.exit(importlib.import_module("runner").main(sys.argv[1:]))

@@ -70,8 +70,8 @@ def alerts(chart: Chart) -> None:
 )
 def unreported(chart: Chart) -> None:
     own: Values = {"auth": {"existingSecret": "rules"}, "tools": {"existingSecret": "token"}}
-    for values in (own, {"image": {"tag": "0.3.0"}}):
-        for hours in (0, 25):
-            release = chart.render(merged({**ALERTS, **BACKUP, **values}, {"backup": {"maxAgeHours": hours}}))
-            rules = str(release.one("PrometheusRule"))
-            expect("BackupOverdue" in rules and ("BackupMissing" in rules) == bool(hours), f"{values}, {hours} hours")
+    pinned: Values = {"image": {"digest": f"sha256:{'0' * 64}"}}
+    for values, hours, wanted in ((own, 0, False), (own, 25, True), (pinned, 0, True)):
+        release = chart.render(merged({**ALERTS, **BACKUP, **values}, {"backup": {"maxAgeHours": hours}}))
+        rules = str(release.one("PrometheusRule"))
+        expect("BackupOverdue" in rules and ("BackupMissing" in rules) == wanted, f"{values}, {hours} hours")

@@ -27,5 +27,5 @@ def permissions(chart: Chart) -> None:
     expect(not pod["automountServiceAccountToken"], "the server has the token")
     expect("6443" in str(release.one("NetworkPolicy", "-gateway-egress")), "the API server is unreachable")
     one_address = nested("extraArgs", ["--web.internal-listen-address=$(POD_IP):9095"])
-    for values in (nested("serviceAccount.create", False), nested("image.tag", "0.4"), one_address):
+    for values in (nested("serviceAccount.create", False), one_address):
         expect(chart.renders(values) and not chart.renders(ENABLED | values), f"{values} is accepted")

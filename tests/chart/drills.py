@@ -45,7 +45,6 @@ def reachable(chart: Chart) -> None:
         found = endpoints(tools(chart.render(ENABLED | values))["CronJob"])
         expect(found == wanted, f"{values}: {found}")
     chart.rejects(ENABLED | {"replicaCount": 1}, "at least 3 replicas")
-    chart.rejects(ENABLED | nested("image.tag", "0.4.0"), "needs image 0.5.0")
     chart.rejects(ENABLED | nested("auth.existingSecret", "mine"), "need credentials")
     chart.rejects(merged(ENABLED, nested("drill.args", ["--fault", "kill"])), "in drill.faults")
 

@@ -1,4 +1,4 @@
-# Values that worked with a release, but are in none of its files. released.py renders them.
+# Values that work with the last release, but are in none of its files. released.py renders them.
 own-version: {image: {registry: registry.example.com, tag: v1.2.3}}
 own-image-name: {image: {repository: tools/pushgateway, tag: v1.2.3}}
 own-image-with-shell: {lifecycle: {postStart: {exec: {command: [sh, -c, "true"]}}}}

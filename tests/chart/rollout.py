@@ -18,7 +18,6 @@ def guards(release: Release) -> list[Manifest]:
 @check(
     "a hook checks the quorum before each upgrade and rollback, in the order of the restarts, and names its override",
     (GUARD, " | reverse", ""),
-    (GUARD, ' "--help" }}', " }}"),
     (GUARD, '"-1"', '"1"'),
     ("templates/_pod.tpl", "with .env", "with list"),
 )
@@ -34,7 +33,6 @@ def guard(chart: Chart) -> None:
     order = "gate-pushgateway-2,gate-pushgateway-1,gate-pushgateway-0"
     command = ["ctl", "rollout", "check", order, "--endpoint", ",".join(REPLICAS)]
     expect(container["args"][:6] == command, f"it runs {container['args']}")
-    expect("--help" in container["args"], "an image without the subcommand would fail every upgrade")
     variables = {variable["name"]: variable["value"] for variable in container.get("env", [])}
     expect("rolloutGuard.enabled=false" in variables.get("QUORUMGATE_ROLLOUT_HOOK", ""), f"it has {variables}")
 

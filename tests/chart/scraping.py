@@ -63,28 +63,19 @@ def kinds(chart: Chart) -> None:
 
 
 @check(
-    "under Argo CD, values keep their released kind of monitor, and a migration must choose the kind and the name label",
-    ("templates/_monitors.tpl", "(and $complete ", "(and true "),
+    "under Argo CD, the values must choose the kind of monitor if the cluster has both, and a migration the name label",
+    ("templates/_monitors.tpl", '(include "pushgateway.argoCD" .)', "false"),
     ("templates/_gitops.tpl", 'include "pushgateway.nameLabelDiffers" .', "false"),
 )
 def undecidable(chart: Chart) -> None:
     without_crd = under_argo_cd(chart)
     argo = without_crd.changed("templates/_monitors.tpl", lambda text: text.replace('(printf "%s/ScrapeConfig" $api)', '"apps/v1"'))
-    expect("Set serviceMonitor.kind" in migration_advice(argo.render(MONITOR)), "a migration gets a ScrapeConfig")
+    argo.rejects(MONITOR, "serviceMonitor.kind: under Argo CD")
     expect(monitors(without_crd.render(MONITOR)) == ["ServiceMonitor"], "a cluster without the CRD gets no ServiceMonitor")
-    cases: list[tuple[Values, str]] = [
-        ({}, "ScrapeConfig"),
-        ({"fullnameOverride": OLD_NAME}, "ScrapeConfig"),
-        ({"fullnameOverride": OLD_NAME, "podLabels": {"release": "stack"}}, "ScrapeConfig"),
-        ({"runAsStatefulSet": True, "networkPolicy": {"allowAll": True}}, "ServiceMonitor"),
-        ({"serviceMonitor": {"kind": "ServiceMonitor"}}, "ServiceMonitor"),
-        ({"serviceMonitor": {"additionalLabels": {"release": "stack"}}}, "ServiceMonitor"),
-    ]
-    for given, wanted in cases:
-        values = merged(MONITOR, given)
-        expect(argo.renders(values) and monitors(argo.render(values)) == [wanted], f"{given} gives no {wanted}")
+    for kind in SELECTED[:2]:
+        expect(monitors(argo.render(merged(MONITOR, {"serviceMonitor": {"kind": kind}}))) == [kind], f"there is no {kind}")
     case = read(CASES / "name-label.yaml") | {"networkPolicy": {"allowAll": False}}
-    expect(f"Set nameOverride to {OLD_NAME}" in migration_advice(argo.render(case)), "a migration changes the label")
+    expect(f"Set nameOverride to {OLD_NAME}" in migration_advice(without_crd.render(case)), "a migration changes the label")
 
 
 @check(

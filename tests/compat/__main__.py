@@ -1,39 +1,37 @@
-"""Checks that what worked with each release still works. The arguments select parts; README.md describes them."""
+"""Checks that what the last release documents still works. The arguments select parts; README.md describes them."""
 
+import os
 import subprocess
 import sys
+import time
 import traceback
 from collections.abc import Callable
-from functools import partial
-from pathlib import Path
 
+import last_release
 import names
-import own_tests
 import tools
 import upgrade
-from releases import CARGO, HERE, RELEASES, Release
-from replicas import ROOT
+import window
+from replicas import PROGRAM, ROOT, TARGET
 
 
-def rust() -> None:
-    for release in RELEASES:
-        assert f"api-{release.version}.rs" in (HERE / "rust_api.rs").read_text(), f"rust_api.rs lacks {release}"
-    subprocess.run([CARGO, "test", "--quiet", "--test=released-api"], cwd=ROOT, check=True)
-
-
-def with_binary(check: Callable[[Path], None], release: Release) -> None:
-    program, _ = own_tests.build(release)
-    check(program)
+def examples() -> None:
+    """The release's own tests/docs knows the preconditions of its pages."""
+    with last_release.source() as source:
+        variables = {"PYTHONPATH": "tests/support", "CARGO_TARGET_DIR": str(TARGET), "QUORUMGATE_BIN": str(PROGRAM)}
+        subprocess.check_call([sys.executable, "-B", "tests/docs"], cwd=source, env=os.environ | variables)
 
 
 CHECKS: dict[str, Callable[[], object]] = {
-    "rust": rust,
-    "chart": partial(subprocess.check_call, [ROOT / "tests/chart/run", "released"]),
-    # 0.2.0 lacks the features that this check uses.
-    **{f"upgrade-{it.version}": partial(with_binary, upgrade.check, it) for it in RELEASES[1:]},
-    **{f"tools-{it.version}": partial(with_binary, tools.check, it) for it in RELEASES},
-    **{f"names-{it.version}": partial(with_binary, names.check, it) for it in RELEASES},
-    **{f"tests-{it.version}": partial(own_tests.check, it) for it in RELEASES},
+    "names-documented": names.documented,
+    "names-live": lambda: names.live(last_release.program()),
+    "examples": examples,
+    "chart": lambda: subprocess.check_call([ROOT / "tests/chart/run", "released"]),
+    "tools": lambda: tools.check(last_release.program()),
+    "upgrade": lambda: upgrade.check(last_release.program()),
+    "window-stopped": lambda: window.stopped(last_release.program()),
+    "window-rolling": lambda: window.rolling(last_release.program()),
+    "data": lambda: subprocess.check_call([ROOT / "scripts/test", "only", "--test=it", "released::", "--", "--include-ignored"]),
 }
 
 parts = tuple(sys.argv[1:] or CHECKS)
@@ -42,12 +40,13 @@ if not all(any(name.startswith(part) for name in CHECKS) for part in parts):
 chosen = [name for name in CHECKS if name.startswith(parts)]
 failed = 0
 for name in chosen:
+    start = time.monotonic()
     try:
         CHECKS[name]()
-    except (AssertionError, LookupError, subprocess.CalledProcessError):
+    except (AssertionError, LookupError, OSError, subprocess.SubprocessError):
         failed += 1
         print(f"{traceback.format_exc()}FAILED  {name}", flush=True)
     else:
-        print(f"ok      {name}", flush=True)
+        print(f"ok      {name} ({time.monotonic() - start:.0f} s)", flush=True)
 print(f"{len(chosen) - failed} passed, {failed} failed")
 sys.exit(failed > 0)

@@ -30,6 +30,13 @@ def samples(web: str) -> list[str]:
     return [line for line in get(web, "/metrics").splitlines() if "pushgateway_build_info" not in line]
 
 
+def unpack(name: str, site: Site) -> None:
+    """Extracts an archive of released data."""
+    (path,) = (ROOT / "tests/data/released").glob(f"{name}.tar.*")
+    with tarfile.open(path) as archive:
+        archive.extractall(site.directory)
+
+
 def administer(site: Site, tool: Path, webs: list[str]) -> None:
     web = webs[0]
     for job in "kept", "deleted":
@@ -48,17 +55,11 @@ def administer(site: Site, tool: Path, webs: list[str]) -> None:
     for name, address in zip(NAMES[1::-1], webs[1::-1], strict=True):
         ctl(tool, web, "leader", "transfer", name)
         assert ctl(tool, address, "status")["leader"] == name
-    if has(tool, "rollout"):
-        run(tool, "ctl", "rollout", "check", ",".join(NAMES), f"--endpoint=http://{web}")
-        assert "kept" in str(ctl(tool, web, "usage"))
+    run(tool, "ctl", "rollout", "check", ",".join(NAMES), f"--endpoint=http://{web}")
+    assert "kept" in str(ctl(tool, web, "usage"))
     ctl(tool, web, "member", "remove", "gate-2")
     assert ctl(tool, web, "member", "keep", "gate-0", "--drain=1s")["removed"] == ["gate-1"]
     assert [name for name in NAMES if name in str(ctl(tool, web, "member", "list"))] == ["gate-0"]
-
-
-def has(tool: Path, subcommand: str) -> bool:
-    """Whether the binary has a subcommand that 0.2.0 lacks. The current one must have all."""
-    return tool == PROGRAM or f"\n  {subcommand} " in run(tool, "--help") + run(tool, "ctl", "--help")
 
 
 def push_and_run(site: Site, tool: Path, web: str) -> None:
@@ -74,22 +75,18 @@ def against(tool: Path, server: Path) -> None:
     with new_site() as site:
         webs = site.cluster(program=server)
         administer(site, tool, webs)
-        if has(tool, "run"):
-            push_and_run(site, tool, webs[0])
+        push_and_run(site, tool, webs[0])
 
 
 def back_up(old: Path, through_admin_api: bool) -> None:
     """The old `ctl` saves a state with every kind of data. The backup loses nothing, and both versions restore it."""
     with new_site() as site:
-        with tarfile.open(max((ROOT / "tests/data/released").glob("format-*.tar.gz"))) as archive:
-            archive.extractall(site.directory)
+        unpack("format-6", site)
         web, backup = site.address(), site.directory / "backup"
-        site.replica("one", web, "--storage.downgrade-window=0s", *["--web.enable-admin-api"] * through_admin_api)
+        site.replica("one", web, *["--web.enable-admin-api"] * through_admin_api)
         await_ready(web)
-        ctl(PROGRAM, web, "upgrade", "finish")
         assert request(web, "POST", "/add/metrics/job/total", COUNTER)[0] == 200
-        # So many writers need an item of their own in a portable snapshot.
-        for writer in range(1100):
+        for writer in range(3):
             assert request(web, "POST", f"/sum/1700000000-{writer}/metrics/job/summed", COUNTER)[0] == 200
         if through_admin_api:
             (site.directory / "one/ctl.sock").unlink()
@@ -102,12 +99,9 @@ def back_up(old: Path, through_admin_api: bool) -> None:
             site.replica(name, restored, launcher=[program])
             await_ready(restored)
             differences = set(samples(restored)) ^ set(samples(web))
-            # Releases before 0.5.0 keep only one type of a metric. The data has `go_x` in two, and
-            # `mixed_count` beside a summary. Only those releases give these metrics a TYPE line.
-            mixed = ("go_x{", "# TYPE go_x ", "# TYPE mixed ", "# TYPE mixed_count ")
-            assert all(name == "old" and it.startswith(mixed) for it in differences), (name, differences)
+            assert not differences, (name, differences)
         assert request(restored, "POST", "/sum/1700000000-0/metrics/job/summed", COUNTER) == (200, "")
-        assert 'runs_total{instance="",job="summed"} 5500' in samples(restored)
+        assert 'runs_total{instance="",job="summed"} 15' in samples(restored)
 
 
 def check(old: Path) -> None:

@@ -1,4 +1,4 @@
-"""Upgrades a cluster of a release, rolls it back, and upgrades it permanently."""
+"""Upgrades a cluster of the release, rolls it back, and upgrades it permanently."""
 
 import json
 import time
@@ -8,8 +8,6 @@ from replicas import PROGRAM, TIMEOUT, Site, await_ready, eventually, new_site, 
 from tools import COUNTER, NAMES, ctl, push_and_run, samples
 
 SUM = "/sum/1700000000-a/metrics/job/j"
-# The first log format that has `/sum`.
-SUM_FORMAT = 5
 
 
 def newest_format(program: Path) -> int:
@@ -33,10 +31,10 @@ def export(web: str) -> tuple[int, str]:
 
 class Cluster:
     def __init__(self, site: Site, old: Path) -> None:
-        self.site = site
+        self.site, self.old = site, old
         self.webs = site.cluster("--otlp.enable", "--limits.groups-per-job=1", program=old)
-        self.total = 0
-        self.format = newest_format(old)
+        # The writer at SUM always pushes the same total, which counts once.
+        self.total = 5
 
     def restart(self, name: str, program: Path) -> None:
         command = self.site.processes[name].args
@@ -47,24 +45,24 @@ class Cluster:
     def await_healthy(self) -> None:
         for web in self.webs:
             await_ready(web)
-        eventually(lambda: [ctl(PROGRAM, web, "status", "--check") for web in self.webs])
+        eventually(lambda: [ctl(tool, web, "status", "--check") for web in self.webs for tool in (self.old, PROGRAM)])
 
     def use(self) -> None:
-        """Uses the features of the release at each replica."""
-        # The writer always pushes the same total, which counts once.
-        sum_statuses, summed = ([200], 5) if self.format >= SUM_FORMAT else ([404, 409], 0)
+        """Uses the features of the release at each replica, with the tools of both versions."""
         self.await_healthy()
         for web in self.webs:
             assert request(web, "PUT", "/add/metrics/job/j", COUNTER) == (200, "")
             assert request(web, "PUT", "/set/metrics/job/j", "level 1\n") == (200, "")
             assert request(web, "PUT", "/metrics/job/j/second/group", "m 1\n")[0] == 507
             assert request(web, "PUT", "/metrics/job/i", "m 1\n", {"X-Quorumgate-Import": "replace"})[0] == 200
-            assert request(web, "PUT", SUM, COUNTER)[0] in sum_statuses
+            assert request(web, "PUT", SUM, COUNTER)[0] == 200
             assert export(web) == (200, "{}")
-            push_and_run(self.site, PROGRAM, web)
+            for tool in self.old, PROGRAM:
+                push_and_run(self.site, tool, web)
             self.total += 10
-            assert f'runs_total{{instance="",job="j"}} {self.total + summed}' in samples(web)
-        ctl(PROGRAM, ",http://".join(self.webs), "digest")
+            assert f'runs_total{{instance="",job="j"}} {self.total}' in samples(web)
+        for tool in self.old, PROGRAM:
+            ctl(tool, ",http://".join(self.webs), "digest")
 
     def restart_all(self, program: Path) -> None:
         for name in NAMES:
@@ -96,7 +94,6 @@ def change_format(cluster: Cluster, old: Path, newest: int) -> None:
     assert cluster.window_end() > first_end, "the rollback did not reset the window"
 
     eventually(lambda: ctl(old, cluster.webs[0], "upgrade", "finish"))
-    cluster.format = newest
     cluster.use()
     cluster.restart(NAMES[0], old)
     assert cluster.site.processes[NAMES[0]].wait(TIMEOUT) == 1
@@ -112,7 +109,7 @@ def check(old: Path) -> None:
         # The cluster is empty, so only its id shows its format.
         cluster.restart_all(PROGRAM)
         cluster.use()
-        if cluster.format == newest:
+        if newest_format(old) == newest:
             cluster.roll(old)
             cluster.roll(PROGRAM)
         else:

@@ -4,8 +4,11 @@ import os
 import re
 from pathlib import Path
 
+import last_release
 from pages import PAGES, anchors, read
-from replicas import ROOT
+from replicas import ROOT, run
+
+MENTION = r"docs/[\w/-]+\.md(?:#[\w-]+)?"
 
 
 def resolves(link: str) -> bool:
@@ -27,8 +30,9 @@ def index() -> None:
 
 
 def released() -> None:
-    """the links that released versions contain still resolve"""
-    links = re.findall(r"(?m)^docs/.*", read("tests/docs/released-links.txt"))
+    """the links in the last release's binary, alerts, chart and deployment files still resolve"""
+    lines = run("git", "-C", ROOT, "grep", "-h", "docs/", last_release.COMMIT, "--", "src", "templates", "helm", "deploy")
+    links = sorted(set(re.findall(MENTION, lines)))
     dead = [link for link in links if not resolves(link)]
     assert links and not dead, f"restore {dead}"
 
@@ -47,7 +51,7 @@ def mentions() -> None:
     dead = [
         f"{file.relative_to(ROOT)}: {link}"
         for file in filter(Path.is_file, files)
-        for link in set(re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", file.read_text("utf-8", "replace")))
+        for link in set(re.findall(MENTION, file.read_text("utf-8", "replace")))
         if not resolves(link)
     ]
     assert not dead, "\n     ".join(dead)

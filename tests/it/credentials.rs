@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::os::unix::fs::MetadataExt as _;
 
-use quorumgate::ctl::{self, Answer};
+use quorumgate::harness::{Answer, run_ctl};
 use serde_json::Value;
 
 use crate::certs::{Authority, Identity};
@@ -175,8 +175,7 @@ fn in_a_container_the_servers_own_flags_are_enough() {
     let _server = Server::start_bare(secrets_dir.path("").as_ref(), &flags);
     let run = |flags: &[&str], line: &str, token: &str| -> Answer {
         let first = format!("quorumgate\0{}\0", flags.join("\0"));
-        let variables = [("QUORUMGATE_TOKEN".into(), token.into())].into_iter().collect();
-        ctl::run(line.split(' ').map(Into::into), first.as_bytes(), &variables, &mut Vec::new())
+        run_ctl(line, &first, &[("QUORUMGATE_TOKEN", token)])
     };
     eventually(WAIT_TIMEOUT, "the internal listener", || {
         (run(&flags, "ctl ready", "").code == 0).then_some(())

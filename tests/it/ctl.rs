@@ -278,7 +278,7 @@ fn bad_usage_and_help() {
     let recover = quorumgate_command().args(["recover", "-h"]).output().unwrap();
     assert!(stdout_text(&recover).contains("--force-new-cluster"));
     let server = quorumgate_command().arg("--help").output().unwrap();
-    assert!(stdout_text(&server).contains("quorumgate ctl <command>"));
+    assert!(stdout_text(&server).contains("\n  ctl "));
 }
 
 /// A replica without a peer port is administered through `ctl.sock`.

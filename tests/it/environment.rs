@@ -183,7 +183,7 @@ fn a_replica_keeps_serving_when_its_log_is_not_read() {
 
     let warning = log.find(|line| line.contains("log lines were dropped")).unwrap();
     let lines: f64 = warning.split(" lines=").nth(1).unwrap().parse().unwrap();
-    assert!(lines > 0.0 && lines <= dropped, "{warning}");
+    assert!(lines >= dropped, "{warning}");
     assert!(signal("TERM", &[running.0.id()]));
     // The last lines are flushed, now that the log is read.
     assert!(log.any(|line| line.contains("msg=stopped")));

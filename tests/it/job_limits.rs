@@ -7,7 +7,6 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command_in};
 use crate::support::wait_for_text;
-use crate::upgrade::in_window;
 
 const FILE_FLAG: &str = "--limits.config.file=limits.yml";
 
@@ -190,19 +189,4 @@ fn the_api_ctl_and_self_metrics_show_how_near_a_job_is_to_its_limit() {
     let first = ctl(&["usage", "--sort=job", "--limit=1", &endpoint(&server)]);
     assert!(stdout_text(&first).contains("\nfree "));
     assert!(String::from_utf8_lossy(&first.stderr).contains("1 of 3 jobs"));
-}
-
-#[test]
-fn limits_are_reported_as_not_enforced_until_the_upgrade_has_ended() {
-    let (_home, server) = in_window("format-3", &["--limits.series-per-job=3"]);
-    assert_eq!(put(&server, "wide", 5), 200);
-    assert_eq!(server.metric("quorumgate_job_limits_enforced"), Some(0.0));
-    assert_eq!(usage(&server, "wide")["limits_enforced"], false);
-    let notice = "limits per job are not enforced until the upgrade has ended";
-    assert!(String::from_utf8_lossy(&ctl(&["usage", &endpoint(&server)]).stderr).contains(notice));
-    eventually(WAIT_TIMEOUT, "the warning", || server.stderr().contains(notice).then_some(()));
-
-    ctl_ok(&["upgrade", "finish", &endpoint(&server)]);
-    assert_eq!([5, 6].map(|series| put(&server, "wide", series)), [200, 507]);
-    assert_eq!(server.metric("quorumgate_job_limits_enforced"), Some(1.0));
 }

@@ -53,7 +53,6 @@ mod otlp;
 mod progress;
 mod push_cost;
 mod released;
-mod released_paths;
 mod response_memory;
 mod revision;
 mod safety;

@@ -11,11 +11,15 @@ fn printed(args: &[&str]) -> String {
     stdout_text(&output)
 }
 
-/// The words of a text, without quotation marks, punctuation and the escapes of roff.
+/// The words of a text, without punctuation and the escapes of roff.
 fn words(text: &str) -> BTreeSet<String> {
-    let escapes = ["\\fB", "\\fR", "\\*(Aq", "\\&", "\\", "`", "'"];
-    let text = escapes.iter().fold(text.to_owned(), |text, escape| text.replace(escape, ""));
-    text.split_whitespace().map(str::to_owned).collect()
+    let escapes = ["\\fB", "\\fI", "\\fR", "\\*(Aq", "\\&"];
+    let text =
+        escapes.iter().fold(text.to_lowercase(), |text, it| text.replace(&it.to_lowercase(), " "));
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -24,7 +28,7 @@ fn every_command_has_a_page_with_the_content_of_its_help() {
     let dir = temporary.path().join("share/man1");
     assert_eq!(printed(&["man", dir.to_str().unwrap()]), "");
 
-    // Follow the references under SEE ALSO, starting at the server's page.
+    // Follow the references to subcommands, starting at the server's page.
     let mut pending = vec!["quorumgate".to_owned()];
     let mut visited = BTreeSet::new();
     while let Some(name) = pending.pop() {
@@ -32,14 +36,16 @@ fn every_command_has_a_page_with_the_content_of_its_help() {
             continue;
         }
         let page = std::fs::read_to_string(dir.join(format!("{name}.1"))).expect(&name);
-        let related = words(page.split_once("SEE ALSO\"").unwrap().1);
-        pending.extend(related.iter().map(|word| word.split_once("(1)").unwrap().0.to_owned()));
+        let related = page.lines().filter_map(|line| line.strip_suffix("(1)"));
+        pending.extend(related.map(|name| name.replace('\\', "")));
 
         let args: Vec<&str> = name.split('-').skip(1).chain(["--help"]).collect();
-        let help = printed(&args).replace("usage: ", "").replace("Usage: ", "");
+        let help = printed(&args);
         let is_narrow = |line: &str| line.chars().count() <= 80;
-        assert!(name == "quorumgate" || printed(&args).lines().all(is_narrow), "{help}");
-        let is_heading = |line: &str| line.ends_with(':') && !line.starts_with(' ');
+        assert!(help.lines().all(is_narrow), "{help}");
+        let is_heading = |line: &str| {
+            line.starts_with("Usage: ") || line.ends_with(':') && !line.starts_with(' ')
+        };
         let content: Vec<&str> = help.lines().filter(|line| !is_heading(line)).collect();
         let missing = &words(&content.join("\n")) - &words(&page);
         assert!(missing.is_empty(), "{name} lacks {missing:?}");

@@ -3,7 +3,8 @@
 //! `tests/data/released/` has what the first version of each format wrote before it was killed: the
 //! data directory and a backup of a single replica, the data directories of three replicas, and
 //! their last responses for `/metrics` and, from format 3 on, `/api/v1/groups`.
-//! `format-5` predates the release of its format; `format-5-0.4.0` is from the released commit.
+//! `format-5` and `format-6` predate the release of their formats; those with a version are from the
+//! released commit. `one.snapshot` has the portable form, and `one.ctl.snapshot` the plain one.
 //!
 //! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
 //! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
@@ -16,19 +17,31 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::http;
-use crate::harness::process::{Server, quorumgate_command};
+use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
+use crate::harness::{eventually, http};
 use crate::support::root;
 
-const FORMATS: &[&str] =
-    &["format-1", "format-3", "format-4", "format-5", "format-5-0.4.0", "format-6"];
+const FORMATS: &[&str] = &[
+    "format-1",
+    "format-3",
+    "format-4",
+    "format-5",
+    "format-5-0.4.0",
+    "format-6",
+    "format-6-0.5.0",
+];
+/// The archives with the ten writers of [`assert_ten_writers_continue`].
+const WITH_TEN_WRITERS: &[&str] = &["format-5-0.4.0", "format-6-0.5.0"];
+const BACKUP: &str = "one.snapshot";
+const PLAIN_BACKUP: (&str, &str) = ("format-6-0.5.0", "one.ctl.snapshot");
 /// A push sets the retention of all writers, so the default would forget the others.
 const SUMMING: &[&str] = &["--otlp.enable", "--otlp.cumulative=sum", "--add.writer-retention=0"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
-    let packed = root().join(format!("tests/data/released/{format}.tar.gz"));
+    let named = |suffix| root().join(format!("tests/data/released/{format}.tar.{suffix}"));
+    let packed = ["gz", "xz"].map(named).into_iter().find(|it| it.exists()).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(dir.path()).status();
+    let tar = Command::new("tar").arg("-xf").arg(packed).current_dir(dir.path()).status();
     assert!(tar.unwrap().success());
     dir
 }
@@ -40,6 +53,7 @@ fn lines(metrics: &str) -> BTreeSet<&str> {
 
 /// Compares the server's responses with `NAME.metrics` and `NAME.groups`, where `recorded` is `NAME`.
 fn assert_matches_recording(server: &Server, format: &str, recorded: &Path) {
+    wait_for_migration(server);
     let read = |extension| std::fs::read_to_string(recorded.with_extension(extension)).unwrap();
     let expected = read("metrics");
     let metrics = server.send("GET", "/metrics", "").text();
@@ -92,6 +106,13 @@ fn only_new_fields_are_allowed() {
     }
 }
 
+/// Waits until the data is in format 6, which needs no push and no downgrade window.
+fn wait_for_migration(server: &Server) {
+    eventually(WAIT_TIMEOUT, "log format 6", || {
+        (server.metric("quorumgate_log_format") == Some(6.0)).then_some(())
+    });
+}
+
 fn assert_accepts_pushes(server: &Server) {
     assert_eq!(server.send("PUT", "/metrics/job/new", "later 1\n").status, 200);
     assert!(server.send("GET", "/metrics", "").text().contains("\nlater{"));
@@ -104,22 +125,26 @@ fn a_single_replica_starts_on_released_data() {
         let path = format!("--storage.path={}", dir.path().join("one").display());
         let server = Server::start_bare(dir.path(), &["--web.listen-address=127.0.0.1:0", &path]);
         assert_matches_recording(&server, format, &dir.path().join("one"));
+        // The migrated directory opens, too.
+        drop(server);
+        let server = Server::start_bare(dir.path(), &["--web.listen-address=127.0.0.1:0", &path]);
+        assert_matches_recording(&server, format, &dir.path().join("one"));
         assert_accepts_pushes(&server);
     }
 }
 
-/// Restores the backup in `dir` to the data directory `new`.
-fn restore_backup(dir: &Path) {
-    let restore = ["ctl", "snapshot", "restore", "one.snapshot", "--storage.path=new"];
+/// Restores a backup in `dir` to the data directory `new`.
+fn restore_backup(dir: &Path, file: &str) {
+    let restore = ["ctl", "snapshot", "restore", file, "--storage.path=new"];
     let restored = quorumgate_command().args(restore).current_dir(dir).output().unwrap();
     assert!(restored.status.success(), "{restored:?}");
 }
 
 #[test]
 fn a_backup_is_restored() {
-    for format in FORMATS {
+    for (format, file) in FORMATS.iter().map(|it| (*it, BACKUP)).chain([PLAIN_BACKUP]) {
         let dir = unpacked(format);
-        restore_backup(dir.path());
+        restore_backup(dir.path(), file);
         let flags = ["--web.listen-address=127.0.0.1:0", "--storage.path=new"];
         let server = Server::start_bare(dir.path(), &flags);
         assert_matches_recording(&server, format, &dir.path().join("one"));
@@ -158,7 +183,7 @@ fn cumulative_writers_continue_from_their_released_baselines() {
     let paths = ["--storage.path=one", "--storage.path=new"];
     for (format, path) in paths.into_iter().flat_map(|it| [("format-5", it), ("format-6", it)]) {
         let dir = unpacked(format);
-        restore_backup(dir.path());
+        restore_backup(dir.path(), BACKUP);
         let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
         let server = Server::start_bare(dir.path(), &flags);
         for job in ["in-snapshot", "in-tail"] {
@@ -175,7 +200,7 @@ fn cumulative_writers_continue_from_their_released_baselines() {
     }
 }
 
-/// In `format-5-0.4.0`, five writers of `/sum` and five of OTLP last pushed 10. Each now pushes 12.
+/// Five writers of `/sum` and five of OTLP last pushed 10. Each now pushes 12.
 fn assert_ten_writers_continue(server: &Server) {
     for (writer, total) in [("w0", 52), ("w1", 54), ("w2", 56), ("w3", 58), ("w4", 60)] {
         let target = format!("/sum/1790000000-{writer}/metrics/job/workers");
@@ -205,41 +230,46 @@ fn assert_ten_writers_continue(server: &Server) {
 #[test]
 #[ignore = "slow"]
 fn each_of_many_released_writers_adds_only_its_increase() {
-    let dir = unpacked("format-5-0.4.0");
-    restore_backup(dir.path());
-    for path in ["--storage.path=one", "--storage.path=new"] {
-        let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
-        assert_ten_writers_continue(&Server::start_bare(dir.path(), &flags));
+    for (format, file) in WITH_TEN_WRITERS.iter().map(|it| (*it, BACKUP)).chain([PLAIN_BACKUP]) {
+        let dir = unpacked(format);
+        restore_backup(dir.path(), file);
+        for path in ["--storage.path=one", "--storage.path=new"] {
+            let flags = [&["--web.listen-address=127.0.0.1:0", path], SUMMING].concat();
+            assert_ten_writers_continue(&Server::start_bare(dir.path(), &flags));
+        }
     }
 }
 
+/// The third replica is down while the other two migrate.
 #[test]
 #[ignore = "slow"]
 fn three_replicas_start_on_released_data() {
     for format in FORMATS {
         let dir = unpacked(format);
-        let has_writers = *format == "format-5-0.4.0";
+        let has_writers = WITH_TEN_WRITERS.contains(format);
         let extra = if has_writers { SUMMING } else { &[] };
         let addresses = [1, 2, 3].map(|last| format!("127.77.0.{last}:9092"));
-        let servers: Vec<Server> = (0..3)
-            .map(|n| {
-                let flags = [
-                    "--web.listen-address=127.0.0.1:0".to_owned(),
-                    format!("--storage.path=three/gate-{n}"),
-                    format!("--cluster.name=gate-{n}"),
-                    format!("--cluster.listen-address={}", addresses[n]),
-                    format!("--cluster.advertise-address={}", addresses[n]),
-                    format!("--cluster.join={}", addresses.join(",")),
-                ];
-                let flags: Vec<&str> =
-                    flags.iter().map(String::as_str).chain(extra.iter().copied()).collect();
-                Server::start_bare(dir.path(), &flags)
-            })
-            .collect();
-        for server in &servers {
+        let start = |n: usize| {
+            let flags = [
+                "--web.listen-address=127.0.0.1:0".to_owned(),
+                format!("--storage.path=three/gate-{n}"),
+                format!("--cluster.name=gate-{n}"),
+                format!("--cluster.listen-address={}", addresses[n]),
+                format!("--cluster.advertise-address={}", addresses[n]),
+                format!("--cluster.join={}", addresses.join(",")),
+            ];
+            let flags: Vec<&str> =
+                flags.iter().map(String::as_str).chain(extra.iter().copied()).collect();
+            Server::start_bare(dir.path(), &flags)
+        };
+        let check = |server: &Server| {
             server.until_ready();
             assert_matches_recording(server, format, &dir.path().join("three"));
-        }
+        };
+        let mut servers = vec![start(0), start(1)];
+        servers.iter().for_each(check);
+        servers.push(start(2));
+        check(&servers[2]);
         if has_writers {
             assert_ten_writers_continue(&servers[0]);
         }

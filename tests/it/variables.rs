@@ -1,6 +1,6 @@
 //! A server that is configured by environment variables, and the tools beside it.
 
-use quorumgate::ctl;
+use quorumgate::harness::run_ctl;
 
 use crate::harness::eventually;
 use crate::harness::netns::Netns;
@@ -42,9 +42,8 @@ fn variables_configure_the_server_and_ctl_beside_it() {
 
     // As in a container, whose health check and `exec` inherit its variables.
     let pid1 = format!("quorumgate\0{}\0", flags.join("\0"));
-    let variables = variables.into_iter().map(|(name, to)| (name.into(), to.into())).collect();
-    let args = ["ctl", "healthy"].into_iter().map(Into::into);
-    let output = ctl::run(args, pid1.as_bytes(), &variables, &mut Vec::new());
+    let variables = variables.each_ref().map(|(name, value)| (*name, &**value));
+    let output = run_ctl("ctl healthy", &pid1, &variables);
     assert_eq!(output.code, 0, "{output:?}");
 }
 

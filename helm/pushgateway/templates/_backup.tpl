@@ -58,10 +58,9 @@ A pod that has one claim as two volumes does not start.
 {{- replace `backup!=""` (printf "backup=%q" (include "pushgateway.backupName" .)) $rules }}
 {{- end }}
 
-{{- /* Whether backups may succeed without a report: the user grants the rights, or the image may predate 0.4. */}}
+{{- /* Whether backups may succeed without a report, because the user grants the rights. */}}
 {{- define "pushgateway.backupMayNotReport" -}}
 {{- $auth := .Values.auth | default dict }}
 {{- $ownRights := or $auth.existingSecret (and $auth.rules (.Values.tools).existingSecret) (include "pushgateway.flag" (dict "root" . "name" "auth.config.file")) }}
-{{- $oldImage := or .Values.image.digest (regexMatch `^v?0\.[0-3]\b` (toString .Values.image.tag)) }}
-{{- if and (or $ownRights $oldImage) (not .Values.backup.bucket) (not .Values.backup.maxAgeHours) }}true{{ end }}
+{{- if and $ownRights (not .Values.backup.bucket) (not .Values.backup.maxAgeHours) }}true{{ end }}
 {{- end }}

@@ -31,8 +31,5 @@ The chart's NetworkPolicy would admit every address. {{ include "pushgateway.acc
 {{- if include "pushgateway.nameLabelDiffers" . }}
 Set nameOverride to prometheus-pushgateway if your policies or monitors select that app.kubernetes.io/name, or else to {{ .Chart.Name }}.
 {{- end }}
-{{- if and (not .Values.serviceMonitor.kind) (eq (include "pushgateway.monitorKind" .) "ScrapeConfig") }}
-Set serviceMonitor.kind to ServiceMonitor, or to ScrapeConfig if your Prometheus selects those.
-{{- end }}
 {{- end }}
 {{- end }}

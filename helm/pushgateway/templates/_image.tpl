@@ -48,10 +48,3 @@
 {{- fail (printf "\n\nimage: this chart runs quorumgate, but %s is the Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values, and name your quorumgate image. If this image is quorumgate, set image.custom to true.\n" (include "pushgateway.image" .)) }}
 {{- end }}
 {{- end }}
-
-{{- /* Rejects an image before 0.5.0, which lacks the feature that `key` enables. */}}
-{{- define "pushgateway.refuseOldImage" -}}
-{{- if and (regexMatch `^v?0\.[0-4]\b` (toString .root.Values.image.tag)) (not .root.Values.image.custom) }}
-{{- fail (printf "\n\n%s: this needs image 0.5.0 or later. If image.tag is your own version number, set image.custom to true.\n" .key) }}
-{{- end }}
-{{- end }}

@@ -6,25 +6,13 @@
 {{- $api := "monitoring.coreos.com/v1alpha1" }}
 {{- $mayHaveScrapeConfig := and (not $kind) (.Capabilities.APIVersions.Has (printf "%s/ScrapeConfig" $api)) }}
 {{- if and $mayHaveScrapeConfig (include "pushgateway.argoCD" .) }}
-{{- $kind = include "pushgateway.releasedMonitorKind" . }}
+{{- fail "\n\nserviceMonitor.kind: under Argo CD the chart cannot look up which kind of monitor you have. Set it to the kind that the application has now, ServiceMonitor or ScrapeConfig, or else to the one that your Prometheus selects.\n" }}
 {{- else if and $mayHaveScrapeConfig .Release.IsUpgrade }}
 {{- $namespace := $monitor.namespace | default (include "pushgateway.namespace" .) }}
 {{- $kind = (lookup $api "ScrapeConfig" $namespace (include "pushgateway.fullname" .)).kind }}
 {{- end }}
 {{- $kind | default "ServiceMonitor" }}
 {{- end }}
-{{- end }}
-
-{{- /*
-Argo CD cannot look up the monitor, so the chart renders the kind that earlier releases rendered for the same values.
-0.2.0 always created a ScrapeConfig. 0.3.0 created a ServiceMonitor, but needed labels or a migration's values.
-*/}}
-{{- define "pushgateway.releasedMonitorKind" -}}
-{{- $migrated := or (hasKey .Values "runAsStatefulSet") (hasKey .Values "strategy")
-  (toJson .Values.extraArgs | contains "--persistence.file") (include "pushgateway.fullname" . | contains "prometheus-pushgateway") }}
-{{- $complete := not (or (and $migrated (include "pushgateway.network" . | fromJson).implicit) (include "pushgateway.nameLabelDiffers" .)) }}
-{{- $monitor := .Values.serviceMonitor }}
-{{- if or $monitor.bearerTokenFile (and $complete (or $monitor.additionalLabels .Values.podLabels $migrated)) }}ServiceMonitor{{ else }}ScrapeConfig{{ end }}
 {{- end }}
 
 {{- /* Metadata of an object that a Prometheus selects by label. As in the community's chart, podLabels and additionalLabels take precedence. */}}

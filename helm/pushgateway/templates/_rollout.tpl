@@ -1,7 +1,4 @@
-{{- /*
-The variable that keeps a terminating replica running while the quorum needs it. It leaves 10 s to finish requests and flush.
-An older image ignores a variable, but would reject a flag.
-*/}}
+{{- /* The variable that keeps a terminating replica running while the quorum needs it. It leaves 10 s to finish requests and flush. */}}
 {{- define "pushgateway.quorumWait" -}}
 {{- $name := "QUORUMGATE_SHUTDOWN_QUORUM_WAIT" }}
 {{- /* The grace period includes the preStop hook. */}}

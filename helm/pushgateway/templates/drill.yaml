@@ -3,7 +3,6 @@
 {{- if lt (int .Values.replicaCount) 3 }}
 {{- fail "\n\ndrill: a failover needs at least 3 replicas. Raise replicaCount, or set drill.enabled to false.\n" }}
 {{- end }}
-{{- include "pushgateway.refuseOldImage" (dict "root" . "key" "drill") }}
 {{- if toJson $drill.args | contains `"--fault` }}
 {{- fail "\n\ndrill.args: the chart sets --fault. List the faults in drill.faults instead.\n" }}
 {{- end }}

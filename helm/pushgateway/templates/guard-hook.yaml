@@ -27,8 +27,7 @@ spec:
   activeDeadlineSeconds: 240
   template:
     {{- $order := include "pushgateway.replicas" (dict "root" . "before" "" "after" "") | splitList "," | reverse | join "," }}
-    {{- /* An image without this subcommand prints its help and succeeds. Newer ones ignore --help if the variable is set. */}}
-    {{- $args := list "rollout" "check" $order "--endpoint" (include "pushgateway.endpoints" .) "--timeout" "10s" "--help" }}
+    {{- $args := list "rollout" "check" $order "--endpoint" (include "pushgateway.endpoints" .) "--timeout" "10s" }}
     {{- $advice := "If this change is the repair, upgrade with --set rolloutGuard.enabled=false, or roll back with --no-hooks." }}
     {{- $env := list (dict "name" "QUORUMGATE_ROLLOUT_HOOK" "value" $advice) }}
     {{- $env = append $env (dict "name" "QUORUMGATE_ROLLOUT_UNCHECKED" "value" (include "pushgateway.pendingAdvice" .)) }}

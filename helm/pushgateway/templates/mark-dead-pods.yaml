@@ -3,7 +3,6 @@
 {{- if eq $account "default" }}
 {{- fail "\n\nmarkDeadPods: every pod with the default service account would get its permission. Set serviceAccount.create to true, or name another account in serviceAccount.name.\n" }}
 {{- end }}
-{{- include "pushgateway.refuseOldImage" (dict "root" . "key" "markDeadPods") }}
 {{- if not (include "pushgateway.flag" (dict "root" . "name" "web.internal-listen-address") | regexMatch `^((0\.0\.0\.0|\[::\])?:\d+)?$`) }}
 {{- fail "\n\nmarkDeadPods: the sidecars need the internal listener on all addresses. Remove --web.internal-listen-address from extraArgs, and set internalListener.port.\n" }}
 {{- end }}

@@ -12,7 +12,7 @@ use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::pairs;
 use crate::ctl::{Answer, DRY_RUN, Failure, table};
-use crate::pb::internal::v1::{self, change_members_request::Change};
+use crate::pb::v1::{self, change_members_request::Change};
 use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
 
 const WARNING: &str = "\

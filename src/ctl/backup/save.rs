@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::overwrite::Overwrite;
-use super::target::{PartialFile, Target};
+use super::target::{Target, create_beside, publish};
 use super::{report, timestamped};
 use crate::client::{AGENT, ResponseStream};
 use crate::ctl::args::Save;
@@ -22,7 +22,7 @@ use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::{self, Lane, offline};
 
 pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Answer, Failure> {
@@ -57,14 +57,14 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     }
     let progress = Progress::new(args.output);
     let mut source = open(args, &progress).await?;
-    let mut part = PartialFile::create_beside(&target).map_err(path_error)?;
+    let mut part = create_beside(&target).map_err(path_error)?;
     while let Some(bytes) = source.next(args.remote.timeout).await? {
-        part.file.write_all(&bytes).map_err(path_error)?;
+        part.as_file_mut().write_all(&bytes).map_err(path_error)?;
         progress.advance(bytes.len());
     }
     progress.step("Verifying the snapshot");
-    part.file.sync_all().map_err(path_error)?;
-    let inspected = offline::inspect(&part.path)?;
+    part.as_file().sync_all().map_err(path_error)?;
+    let inspected = offline::inspect(part.path())?;
     let (mut overwrite, target) = if args.separate_empty && !inspected.has_client_data {
         (Overwrite::default(), target.with_file_name(timestamped::EMPTY))
     } else {
@@ -72,9 +72,9 @@ pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Ans
     };
     if !args.force {
         overwrite.protect_backups(&inspected).map_err(path_error)?;
-        overwrite.spare_other_clusters(&part.path).map_err(path_error)?;
+        overwrite.spare_other_clusters(part.path()).map_err(path_error)?;
     }
-    part.publish(&target).map_err(path_error)?;
+    publish(part, &target).map_err(path_error)?;
     overwrite.delete_old().map_err(path_error)?;
     let mut answer = overwrite.done(args, &target, &inspected);
     if let Err(err) = report::after_save(args).await {

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tempfile::{Builder, NamedTempFile};
 
 use super::timestamped;
 use crate::os::private;
@@ -67,69 +68,63 @@ pub(in crate::ctl) fn resolve_symlinks(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other("too many levels of symbolic links"))
 }
 
-/// The temporary file that is being written, to be removed if a signal ends the process.
+/// The last temporary file, to be removed if a signal ends the process.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 /// Removes this process's unfinished temporary files. Call it before exiting on a signal.
-pub fn drop_unfinished() {
+pub(crate) fn drop_unfinished() {
     crate::raft::offline::remove_temp_copies();
     if let Some(path) = UNFINISHED.lock().take() {
         fs::remove_file(path).unwrap_or(());
     }
 }
 
-/// A temporary file that is removed on drop, unless [`Self::publish`] has renamed it.
-pub(in crate::ctl) struct PartialFile {
-    pub(in crate::ctl) file: File,
-    pub(in crate::ctl) path: PathBuf,
+/// Creates a temporary file next to `target`: private, or with the owner and mode of `target`.
+pub(super) fn create_beside(target: &Path) -> io::Result<NamedTempFile> {
+    let name = target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
+    // Only digits, which tell an abandoned file from one of the user.
+    let mut part = name.to_owned();
+    part.push(format!("{PART}{}", rand::random::<u32>()));
+    let mode = Permissions::from_mode(private::restrict(target, 0o666));
+    let mut unfinished = UNFINISHED.lock();
+    let part = Builder::new()
+        .prefix(&part)
+        .rand_bytes(0)
+        .permissions(mode)
+        .tempfile_in(parent_dir(target))?;
+    *unfinished = Some(part.path().to_owned());
+    drop(unfinished);
+    if let Ok(replaced) = fs::metadata(target) {
+        copy_owner_and_mode(part.as_file(), &replaced)?;
+    }
+    remove_abandoned(&part, name).unwrap_or(());
+    Ok(part)
 }
 
-impl PartialFile {
-    /// Creates a temporary file next to `target`: private, or with the owner and mode of `target`.
-    pub(super) fn create_beside(target: &Path) -> io::Result<PartialFile> {
-        let name =
-            target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
-        let mut part = name.to_owned();
-        part.push(format!("{PART}{}", std::process::id()));
-        let path = target.with_file_name(part);
-        let replaced = fs::metadata(target).ok();
-        let mut unfinished = UNFINISHED.lock();
-        let file = private::create_file(&path)?;
-        *unfinished = Some(path.clone());
-        drop(unfinished);
-        let part = PartialFile { file, path };
-        if let Some(replaced) = replaced {
-            copy_owner_and_mode(&part.file, &replaced)?;
+/// Removes temporary files left by killed processes, since each can be as large as a snapshot:
+/// those for `name` and, if `name` is timestamped, those for any timestamped snapshot.
+fn remove_abandoned(part: &NamedTempFile, name: &OsStr) -> io::Result<()> {
+    let now = part.as_file().metadata()?.modified()?;
+    let timestamped = timestamped::is_timestamped(name);
+    for entry in fs::read_dir(parent_dir(part.path()))? {
+        let entry = entry?;
+        let other = entry.file_name();
+        let written = entry.metadata()?.modified()?;
+        let is_ours = finished_name(&other).is_some_and(|other| {
+            other == name || timestamped && timestamped::is_timestamped(other)
+        });
+        let idle = now.duration_since(written).unwrap_or_default();
+        if is_ours && idle > ABANDONED_AFTER {
+            fs::remove_file(entry.path())?;
         }
-        part.remove_abandoned(name).unwrap_or(());
-        Ok(part)
     }
+    Ok(())
+}
 
-    /// Removes temporary files left by killed processes, since each can be as large as a snapshot:
-    /// those for `name` and, if `name` is timestamped, those for any timestamped snapshot.
-    fn remove_abandoned(&self, name: &OsStr) -> io::Result<()> {
-        let now = self.file.metadata()?.modified()?;
-        let timestamped = timestamped::is_timestamped(name);
-        for entry in fs::read_dir(parent_dir(&self.path))? {
-            let entry = entry?;
-            let other = entry.file_name();
-            let written = entry.metadata()?.modified()?;
-            let is_ours = finished_name(&other).is_some_and(|other| {
-                other == name || timestamped && timestamped::is_timestamped(other)
-            });
-            let idle = now.duration_since(written).unwrap_or_default();
-            if is_ours && idle > ABANDONED_AFTER {
-                fs::remove_file(entry.path())?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Renames the file to `target` and syncs the directory.
-    pub(super) fn publish(&self, target: &Path) -> io::Result<()> {
-        fs::rename(&self.path, target)?;
-        File::open(parent_dir(target))?.sync_all()
-    }
+/// Renames a temporary file to `target` and syncs the directory.
+pub(super) fn publish(part: NamedTempFile, target: &Path) -> io::Result<()> {
+    part.persist(target)?;
+    File::open(parent_dir(target))?.sync_all()
 }
 
 /// Gives a file the owner and the mode of the one that it replaces.
@@ -139,25 +134,18 @@ pub(in crate::ctl) fn copy_owner_and_mode(file: &File, replaced: &Metadata) -> i
     file.set_permissions(Permissions::from_mode(replaced.mode()))
 }
 
-/// Separates the final name from the process id in a temporary file's name.
+/// Separates the final name from the random number in a temporary file's name.
 const PART: &str = ".part-";
 
 /// The final name of a temporary file, or `None` if `name` is not a temporary name.
 fn finished_name(name: &OsStr) -> Option<&OsStr> {
-    let (finished, process) = name.to_str()?.rsplit_once(PART)?;
-    process.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
+    let (finished, number) = name.to_str()?.rsplit_once(PART)?;
+    number.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
 }
 
 /// The directory that contains `path`; `.` for a bare file name.
 pub(in crate::ctl) fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
-}
-
-impl Drop for PartialFile {
-    fn drop(&mut self) {
-        // After `publish`, the temporary path no longer exists.
-        drop_unfinished();
-    }
 }
 
 #[cfg(test)]
@@ -225,9 +213,7 @@ mod tests {
             names.sort();
             names
         };
-        let part = PartialFile::create_beside(&at("file")).unwrap();
-        part.publish(&at("file")).unwrap();
-        drop(part);
+        publish(create_beside(&at("file")).unwrap(), &at("file")).unwrap();
         assert_eq!(fs::metadata(at("file")).unwrap().mode() & 0o7777, 0o600);
         assert_eq!(fs::read(at("file")).unwrap(), b"");
         let left = ["file", "file.part-2", "file.part-x", "other.part-1"].map(str::to_owned);
@@ -235,7 +221,7 @@ mod tests {
         assert_eq!(names(), [&left[..], &[timestamped]].concat());
 
         let next = "quorumgate-2020-01-02T00-00-00Z.snapshot";
-        drop(PartialFile::create_beside(&at(next)).unwrap());
+        drop(create_beside(&at(next)).unwrap());
         assert_eq!(names(), left);
     }
 }

@@ -29,14 +29,12 @@ pub(in crate::ctl) async fn list(args: &Groups) -> Result<Answer, Failure> {
     };
     let row = |group: &GroupEntry| {
         let has = |problem: &str| group.problems.iter().any(|it| it == problem);
-        // An older server lists no problems.
-        let is_rejected = has("rejected") || group.last_push_successful != Some(true);
         vec![
             selector(group),
             table::cell(group.series) + if group.aggregated { " aggregated" } else { "" },
             time(&group.last_push)
                 + if has("failed") { " failed" } else { "" }
-                + if is_rejected { " rejected" } else { "" },
+                + if has("rejected") { " rejected" } else { "" },
             time(&group.expires_at),
             time(&group.expected_by) + if group.overdue == Some(true) { " overdue" } else { "" },
         ]
@@ -134,10 +132,6 @@ async fn read(
     let response = response.map_err(|err| incomplete(err.to_string()))?;
     let error = match response.status {
         StatusCode::OK => None,
-        StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(
-            "selectors are not supported: the server is an older version, or the URL lacks its route prefix"
-                .into(),
-        ),
         _ => serde_json::from_slice(&response.body).ok().map(|ErrorBody { error }| error),
     };
     error.map(|text| response.rejection(text).into()).map_or(Ok(response), Err)

@@ -16,8 +16,8 @@ use crate::ctl::progress::{CONNECTING, Progress};
 use crate::ctl::remote::failover::RETRY_PAUSE;
 use crate::ctl::remote::peers::Cluster;
 use crate::ctl::{Answer, Failure};
-use crate::pb::internal::v1;
-use crate::pb::internal::v1::change_members_request::Change as MemberChange;
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::raft::Lane;
 
 /// How long after `--drain` a member stays unready, which leaves time to remove it.
@@ -88,8 +88,8 @@ async fn drain_and_remove(
     Ok(())
 }
 
-/// Sets the target voter count. A failure is only returned as a warning: older versions have no
-/// target count, and a cluster that is down must not block the rollout that repairs it.
+/// Sets the target voter count. A failure is only returned as a warning: a cluster that is down
+/// must not block the rollout that repairs it.
 async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<String> {
     let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
     let request = v1::ChangeMembersRequest {
@@ -133,7 +133,7 @@ async fn transfer_to_kept_member(cluster: &Cluster, keep: &[Member], remove: &[M
 }
 
 /// Makes members report unready for `duration`; zero cancels that. Returns whether any member
-/// accepted the request, which older versions do not support.
+/// accepted the request.
 async fn set_draining(cluster: &Cluster, members: &[Member], duration: Duration) -> bool {
     let for_ms = u32::try_from(duration.as_millis()).unwrap_or(u32::MAX);
     let requests = members.iter().filter(|member| member.reachable).map(|member| async move {

@@ -20,8 +20,7 @@ use crate::quorum::{Ability, Fault, STEADY_AFTER, majority};
 
 /// Makes `ctl rollout check` a deployment hook. Its value is the advice that follows a rejection.
 ///
-/// A hook ignores `--help`. The Helm chart passes that flag, so that an older image, which lacks the
-/// subcommand, succeeds without any effect.
+/// A hook ignores `--help`. The Helm chart of 0.5.0 passes that flag, and would otherwise skip the check.
 pub(in crate::ctl) const HOOK_VARIABLE: &str = "QUORUMGATE_ROLLOUT_HOOK";
 /// The advice of a hook that cannot read the cluster status.
 const UNCHECKED_VARIABLE: &str = "QUORUMGATE_ROLLOUT_UNCHECKED";
@@ -113,6 +112,9 @@ async fn attempt(args: &Rollout, names: &[&str]) -> Result<Verdict, Failure> {
     if info.known_members().is_empty() {
         return Err(Failure::NoCluster(format!("{url}: {}", cell(info.waits_for.as_ref()))));
     }
+    if let Err(why) = info.check_version() {
+        return Ok(Verdict::Rejected(format!("{url}: {why}.")));
+    }
     // A hook's names are generated. They may add members while others are about to be removed.
     if args.hook_advice.is_none() {
         check_spelling(names, info.known_members())?;
@@ -190,10 +192,6 @@ fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
     // Once pushes are rejected, only scrapes and deletes can be lost, and full disks still serve those.
     let is_full = info.has_issue("no_room");
     let needed = if is_full { Ability::Commit } else { Ability::AcceptPushes };
-    // An older server shows broken links only in its tolerance, which may rest on voters that do not stay.
-    let enough = if order.len() < info.voter_count() { usize::MAX } else { 1 };
-    let has_hidden_fault =
-        info.healthy && info.failure_tolerance < quorum.failure_tolerance().min(enough) as u64;
     let issues =
         info.troubles.iter().map(|issue| issue.text.clone()).chain(describe_unsteady(info));
     let stopping = info
@@ -202,7 +200,7 @@ fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
     let issues = issues.chain(stopping.map(|voter| format!("{} is stopping", voter.name)));
     let why: String = issues.flat_map(|text| ["; ".to_owned(), text]).collect();
     let unsafe_now = Verdict::Rejected(format!("the cluster may not survive a restart{why}."));
-    if has_hidden_fault || quorum.reliable().ability() < needed {
+    if quorum.reliable().ability() < needed {
         return unsafe_now;
     }
     let ids: Vec<u64> = order.iter().map(|voter| voter.id).collect();
@@ -239,25 +237,20 @@ fn judge(info: &ClusterInfo, order: &[&Member]) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::cluster::Issue;
+    use crate::api::cluster::{Evidence, Issue};
 
     /// In the order of restarts: `+` is up, `-` unreachable, `!` not replicating, and `f` full.
-    /// Without a tolerance, the cluster has no space for pushes.
-    fn allows(kinds: &str, tolerance: Option<u64>) -> bool {
-        let voter = |(kind, id)| Member {
-            id,
-            voter: true,
-            reachable: kind != '-',
-            detail: (kind == '!').then(String::new),
-            cause: (kind == 'f').then(|| "space".to_owned()),
-            ..Member::default()
+    fn allows(kinds: &str, has_room: bool) -> bool {
+        let voter = |(kind, id)| {
+            let faults = [('-', "unreachable"), ('!', "stopped"), ('f', "space")];
+            let fault = faults.iter().find(|it| it.0 == kind).map(|it| it.1.to_owned());
+            let evidence = Some(Evidence { fault, disk_full: !has_room, ..Evidence::default() });
+            Member { id, voter: true, reachable: kind != '-', evidence, ..Member::default() }
         };
         // Low memory must not affect the verdict: the rollout may raise the limit.
-        let reason = if tolerance.is_some() { "memory_low" } else { "no_room" };
+        let reason = if has_room { "memory_low" } else { "no_room" };
         let info = ClusterInfo {
             members: kinds.chars().zip(0..).map(voter).collect(),
-            healthy: tolerance.is_some(),
-            failure_tolerance: tolerance.unwrap_or(0),
             troubles: vec![Issue { reason: reason.to_owned(), ..Issue::default() }],
             ..ClusterInfo::default()
         };
@@ -294,14 +287,17 @@ mod tests {
 
     #[test]
     fn a_rollout_is_rejected_only_if_it_loses_a_quorum_that_it_could_keep() {
-        for (tolerance, allowed, rejected) in [
-            (Some(0), "+ ++ -++ f++ --+++ -+++-", "+++ ++- +-+ ++! ++f --+ !!! +++- +++-- +-+-+"),
-            (Some(1), "+++ ++++- +++++", ""),
-            (None, "+++ +ff fff -ff", "ff- +f!"),
+        for (has_room, allowed, rejected) in [
+            (
+                true,
+                "+ ++ +++ -++ f++ +++++ ++++- --+++ -+++-",
+                "++- +-+ ++! ++f --+ !!! +++- +++-- +-+-+",
+            ),
+            (false, "+++ +ff fff -ff", "ff- +f!"),
         ] {
             for (cases, expected) in [(allowed, true), (rejected, false)] {
                 for kinds in cases.split_whitespace() {
-                    assert_eq!(allows(kinds, tolerance), expected, "{kinds} {tolerance:?}");
+                    assert_eq!(allows(kinds, has_room), expected, "{kinds} {has_room}");
                 }
             }
         }

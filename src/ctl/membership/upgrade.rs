@@ -17,7 +17,7 @@ pub(in crate::ctl) async fn finish(args: &Finish) -> Result<Answer, Failure> {
     let rejected = |text: String| Failure::rejected(&cluster.endpoint, text);
     let upgrade = cluster.info.upgrade.clone();
     let upgrade = upgrade
-        .ok_or_else(|| rejected("the replica runs an older version: upgrade it first".into()))?;
+        .ok_or_else(|| rejected("the replica is not running Raft; see `ctl status`".into()))?;
     let from = upgrade.log_format;
     let to = upgrade.newest_log_format;
     let text = if upgrade.state == UpgradeState::Finished {

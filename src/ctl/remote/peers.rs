@@ -10,7 +10,7 @@ use crate::client::{self, Endpoint};
 use crate::ctl::Failure;
 use crate::ctl::table::cell;
 use crate::grpc::Connection;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::{Call, CallError, Lane, Peer as _, ResponseFuture, Route};
 use crate::tls::peers::PeerCredentials;
 
@@ -43,6 +43,7 @@ impl Cluster {
                 }
                 Ok(response) => {
                     let info: ClusterInfo = response.data()?;
+                    info.check_version().map_err(|why| Failure::rejected(&endpoint.url, why))?;
                     if !info.members.is_empty() {
                         let cluster = Cluster::new(info, endpoint, timeout);
                         return Ok(Cluster { endpoints: endpoints.to_vec(), ..cluster });
@@ -140,6 +141,7 @@ impl Cluster {
                     | CallError::NotListening(text)
                     | CallError::Refused(text),
                 ) => errors.push(format!("{address}: {text}")),
+                Err(err @ CallError::OlderVersion) => errors.push(format!("{address}: {err}")),
                 Err(err @ (CallError::Lost(_) | CallError::Timeout)) => {
                     return Err(Failure::UnknownOutcome(format!("{address}: {err}")));
                 }

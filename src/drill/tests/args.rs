@@ -37,8 +37,8 @@ fn bad_usage_is_one_line_and_code_2() {
     for (line, part) in [
         ("drill now", "unexpected argument 'now'"),
         ("drill --nope", "unexpected argument '--nope'"),
-        ("drill --round 2", "(did you mean '--rounds'?)"),
-        ("drill -html x", "(did you mean '--html'?)"),
+        ("drill --round 2", "a similar argument exists: '--rounds'"),
+        ("drill -html x", "unexpected argument '-h'"),
         ("drill --local 2", "possible values: 3, 5, 7"),
         ("drill --local 3 --endpoint a:1", "either --local or --endpoint"),
         ("drill --fault kill", "--fault kill needs --local"),

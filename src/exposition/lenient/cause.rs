@@ -135,11 +135,14 @@ fn document_kind(head: &[u8]) -> Option<&'static str> {
 fn encoding(line: &[u8], number: usize) -> Option<String> {
     if matches!(
         line,
-        [1..=255, 0, 1..=255, 0, ..] | [0, 1..=255, 0, 1..=255, ..] | [0xff, 0xfe, ..]
+        [1..=255, 0, 1..=255, 0, ..]
+            | [0, 1..=255, 0, 1..=255, ..]
+            | [0xff, 0xfe, ..]
+            | [0, 0, 0xfe, 0xff, ..]
     ) {
         return Some(format!(
-            "line {number} is UTF-16, and the body does not begin with its byte-order mark; save all \
-             of it as UTF-8"
+            "line {number} is UTF-32, or UTF-16 in a body that does not begin with its byte-order \
+             mark; save all of it as UTF-8"
         ));
     }
     let at = from_utf8(line).err()?.valid_up_to();

@@ -8,18 +8,15 @@ pub(super) mod normalize;
 pub(super) mod protocol;
 mod quoting;
 
-use std::borrow::Cow;
-
 use memchr::{memchr, memmem};
 
 use crate::exposition::alterations::Alteration;
 use crate::exposition::flat::{Copies, Family, FlatBody, Series};
 use crate::exposition::media::BodyFormat;
-use crate::exposition::meter::{Meter, ReserveMemory};
+use crate::exposition::meter::ReserveMemory;
 use crate::exposition::protobuf::parse_protobuf_metered;
 use crate::exposition::text::parse::parse_text_metered;
 use crate::exposition::{ParseError, ParseOptions, ParseRules};
-use crate::pb::client::MetricFamily;
 
 const MAY_BE_TRUNCATED: &str =
     "no newline after the last sample: it is stored, but the body may be truncated";
@@ -28,38 +25,8 @@ const ALL_COMMENT: &str = "the body has no samples, since its lines are joined i
 const NO_BREAK: &str = "a HELP or TYPE line has a no-break space (U+00A0) instead of a space, and is ignored as a comment";
 const WITH_NO_BREAK: [&str; 4] = ["#\u{a0}HELP", "#\u{a0}TYPE", "# HELP\u{a0}", "# TYPE\u{a0}"];
 
-/// A parsed body and the messages made of it take about this many times the memory of the former.
-const MESSAGES_FACTOR: usize = 4;
-
-/// The result of [`parse_lenient`].
-#[derive(Debug)]
-pub struct ParsedBody<'a> {
-    /// The families, in order of first appearance.
-    pub families: Vec<MetricFamily>,
-    /// The bytes that were parsed: the body itself, or its normalized copy.
-    pub clean: Cow<'a, [u8]>,
-    /// A warning for the client, if the body is probably not what was intended.
-    pub warning: Option<&'static str>,
-}
-
 /// Parses a pushed body, tolerating CRLF, trailing whitespace, a missing final newline, byte-order
-/// marks, UTF-16 and UTF-32. Fails when `reserve` denies the memory that parsing needs.
-pub fn parse_lenient<'a>(
-    format: BodyFormat,
-    body: &'a [u8],
-    rules: &ParseRules,
-    reserve: ReserveMemory<'_>,
-) -> Result<ParsedBody<'a>, ParseError> {
-    let copies = Copies::default();
-    let parsed = parse_push(format, body, rules, ParseOptions::default(), reserve, &copies)?;
-    Meter::new(reserve).charge(parsed.memory.saturating_mul(MESSAGES_FACTOR))?;
-    let warning = parsed.alterations.of_body;
-    let families = parsed.into_messages();
-    let clean = copies.normalized.into_inner().map_or_else(|| body.into(), Cow::Owned);
-    Ok(ParsedBody { families, clean, warning })
-}
-
-/// Like [`parse_lenient`], with options.
+/// marks and UTF-16. Fails when `reserve` denies the memory that parsing needs.
 pub(crate) fn parse_push<'a>(
     format: BodyFormat,
     body: &'a [u8],

@@ -1,28 +1,35 @@
 //! Normalizes a text body by removing what editors and shells add. Line numbers are preserved.
 
+use encoding_rs::{Encoding, UTF_8};
 use memchr::{memchr, memrchr};
 
 /// The UTF-8 byte-order mark. It can start any line, since files are concatenated with `cat`.
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+const CORRUPT_UTF16: &str = "the body begins as UTF-16 and is truncated or corrupt; save it as \
+                             UTF-8, and with curl use --data-binary";
 
 /// Upper bound on the size of the result of [`normalize`], plus one newline.
 pub(super) fn bytes_needed(body: &[u8]) -> usize {
-    let is_wide = matches!(body, [0xff | 0xfe | 0, ..]);
+    let is_wide = matches!(body, [0xff | 0xfe, ..]);
     // Two bytes of UTF-16 are up to three of UTF-8.
     body.len() + if is_wide { body.len() / 2 } else { 0 } + 1
 }
 
-/// Converts the body to UTF-8, and removes byte-order marks and each line's trailing CR, spaces and
-/// tabs. Fails with a cause if the body is not valid in the encoding of its byte-order mark.
+/// Converts UTF-16 to UTF-8, and removes byte-order marks and each line's trailing CR, spaces and
+/// tabs. Fails with a cause if the body has the byte-order mark of UTF-16, but is not valid in it.
 pub(crate) fn normalize(body: &[u8]) -> Result<Vec<u8>, String> {
-    let mut text = Vec::with_capacity(bytes_needed(body));
-    match body {
-        [0xff, 0xfe, 0, 0, rest @ ..] => utf32(rest, u32::from_le_bytes, &mut text)?,
-        [0, 0, 0xfe, 0xff, rest @ ..] => utf32(rest, u32::from_be_bytes, &mut text)?,
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes, &mut text)?,
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes, &mut text)?,
-        _ => text.extend_from_slice(body),
-    }
+    let mut text = match Encoding::for_bom(body) {
+        Some((encoding, _)) if encoding != UTF_8 => {
+            let text = encoding.decode_without_bom_handling_and_without_replacement(body);
+            text.ok_or(CORRUPT_UTF16)?.into_owned().into_bytes()
+        }
+        // Not decoded, because a help text may have invalid UTF-8.
+        _ => {
+            let mut text = Vec::with_capacity(bytes_needed(body));
+            text.extend_from_slice(body);
+            text
+        }
+    };
     trim_lines(&mut text);
     Ok(text)
 }
@@ -31,38 +38,6 @@ pub(crate) fn normalize(body: &[u8]) -> Result<Vec<u8>, String> {
 pub(crate) fn ends_within_sample(text: &[u8]) -> bool {
     let start = memrchr(b'\n', text).map_or(0, |at| at + 1);
     !matches!(text.get(start..).unwrap_or_default().trim_ascii_start(), [] | [b'#', ..])
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16, out: &mut Vec<u8>) -> Result<(), String> {
-    let (units, rest) = bytes.as_chunks();
-    let characters = char::decode_utf16(units.iter().copied().map(unit)).map(Result::ok);
-    write("UTF-16", characters.chain(rest.first().map(|_| None)), out)
-}
-
-fn utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32, out: &mut Vec<u8>) -> Result<(), String> {
-    let (units, rest) = bytes.as_chunks();
-    let characters = units.iter().copied().map(unit).map(char::from_u32);
-    write("UTF-32", characters.chain(rest.first().map(|_| None)), out)
-}
-
-/// Appends decoded characters as UTF-8. Fails at the first `None`, which marks invalid input.
-fn write(
-    encoding: &str,
-    characters: impl Iterator<Item = Option<char>>,
-    out: &mut Vec<u8>,
-) -> Result<(), String> {
-    let mut line = 1;
-    for character in characters {
-        let Some(character) = character else {
-            return Err(format!(
-                "the body begins as {encoding} and is truncated or corrupt in line {line}; save it as \
-                 UTF-8, and with curl use --data-binary"
-            ));
-        };
-        line += usize::from(character == '\n');
-        out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
-    }
-    Ok(())
 }
 
 /// Trims each line in place, to avoid a second copy of the body.

@@ -11,8 +11,8 @@ use std::borrow::Cow;
 
 use prost::encoding::{encode_varint, encoded_len_varint, message};
 
-pub use self::parse::parse_protobuf;
-use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
+pub(crate) use self::parse::parse_protobuf;
+use crate::exposition::name::Escaping;
 use crate::exposition::prototext::FamilyHeader;
 use crate::exposition::wire::{Fields, MetricRef, MetricsIter, put_delimited, write_metric};
 use crate::pb::client::LabelPair;
@@ -27,7 +27,7 @@ const METRIC_LABEL: u32 = 1;
 const LABEL_KEY: u8 = 0x0a;
 
 /// Writes one delimited family of stored metrics, its names escaped.
-pub fn write_delimited(
+pub(crate) fn write_delimited(
     out: &mut Vec<u8>,
     header: FamilyHeader<'_>,
     metrics: &[u8],
@@ -40,7 +40,7 @@ pub fn write_delimited(
 
 /// Writes the length prefix and header of a delimited family. The caller then appends
 /// `metrics_bytes` bytes of stored metrics, already escaped.
-pub fn write_delimited_header(
+pub(crate) fn write_delimited_header(
     out: &mut Vec<u8>,
     header: FamilyHeader<'_>,
     metrics_bytes: usize,
@@ -70,16 +70,8 @@ fn write_text_field(out: &mut Vec<u8>, key: u8, text: &str) {
     put_delimited(out, text.as_bytes());
 }
 
-/// Whether the family or one of its labels has a name outside the legacy character set. If not, the
-/// stored bytes can be copied under every escaping scheme.
-pub fn needs_escaping(name: &str, metrics: &[u8]) -> bool {
-    !is_legacy_metric_name(name)
-        || MetricsIter::new(metrics)
-            .any(|metric| metric.labels().any(|(name, _)| !is_legacy_label_name(name)))
-}
-
 /// Stored metrics with their label names escaped.
-pub fn escape_metrics(metrics: &[u8], escaping: Escaping) -> Cow<'_, [u8]> {
+pub(crate) fn escape_metrics(metrics: &[u8], escaping: Escaping) -> Cow<'_, [u8]> {
     let changes = MetricsIter::new(metrics)
         .any(|metric| metric.labels().any(|(name, _)| escaping.changes_label(name)));
     if !changes {

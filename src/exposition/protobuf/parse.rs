@@ -27,7 +27,10 @@ const VALUE_KEY: u8 = 0x12;
 
 /// Parses a delimited protobuf body. Families are in order of first appearance; a later family
 /// with the same name replaces the earlier one entirely, unless both have timestamps.
-pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
+pub(crate) fn parse_protobuf(
+    body: &[u8],
+    rules: &ParseRules,
+) -> Result<Vec<MetricFamily>, ParseError> {
     parse_protobuf_metered(body, &Bump::new(), rules, &mut |_| true).map(FlatBody::into_messages)
 }
 

@@ -262,11 +262,6 @@ fn names_are_escaped() {
             family_of(name, None, MetricType::Counter, vec![metric.clone(), other.clone()]);
         assert_eq!(encoded(header, &metrics, escaping), expected);
     }
-    assert!(needs_escaping("a", &metrics));
-    assert!(needs_escaping("foo.bar", &[]));
-    assert!(!needs_escaping("a:b", &encode_metrics(&[other])));
-    let colon = metric_of(MetricType::Counter, &[("x:y", "z")], 1.0);
-    assert!(needs_escaping("a", &encode_metrics(&[colon])));
 }
 
 proptest! {
@@ -297,6 +292,5 @@ proptest! {
     fn never_panics(body: Vec<u8>) {
         drop(parse_protobuf(&body, &rules()));
         drop(escape_metrics(&body, Escaping::Values));
-        needs_escaping("a", &body);
     }
 }

@@ -13,7 +13,7 @@ use crate::pb::client::{
 
 /// How the fields of a message are laid out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Layout {
+pub(crate) enum Layout {
     /// One line per field.
     Multiline,
     /// One line per family, one space between fields.
@@ -24,17 +24,17 @@ pub enum Layout {
 
 /// The metadata of a metric family.
 #[derive(Debug, Clone, Copy)]
-pub struct FamilyHeader<'a> {
+pub(crate) struct FamilyHeader<'a> {
     /// The family's name, not escaped.
-    pub name: &'a str,
+    pub(crate) name: &'a str,
     /// The help text; empty means none.
-    pub help: &'a str,
+    pub(crate) help: &'a str,
     /// The metric type.
-    pub kind: MetricType,
+    pub(crate) kind: MetricType,
 }
 
 /// Writes the header of a family. The caller then writes the metrics and the final newline.
-pub fn write_header(
+pub(crate) fn write_header(
     out: &mut Vec<u8>,
     layout: Layout,
     header: FamilyHeader<'_>,
@@ -49,7 +49,7 @@ pub fn write_header(
 }
 
 /// Writes one stored metric of the family whose header was written before.
-pub fn write_metric(out: &mut Vec<u8>, layout: Layout, metric: &Metric, escaping: Escaping) {
+pub(crate) fn write_metric(out: &mut Vec<u8>, layout: Layout, metric: &Metric, escaping: Escaping) {
     let mut writer = Writer { is_first: false, ..Writer::new(out, layout, escaping) };
     writer.message("metric", Some(metric), Writer::metric);
 }
@@ -57,7 +57,7 @@ pub fn write_metric(out: &mut Vec<u8>, layout: Layout, metric: &Metric, escaping
 /// Formats a metric for an error message: `{ label:{name:"job"  value:"j"}  untyped:{value:2}}`.
 /// Output stops shortly after `bytes_max` bytes, and only that prefix is exact: the full text of a
 /// metric from a small push can exceed the available memory.
-pub fn dump(metric: &Metric, bytes_max: usize) -> String {
+pub(crate) fn dump(metric: &Metric, bytes_max: usize) -> String {
     let mut out = b"{ ".to_vec();
     let writer = Writer::new(&mut out, Layout::Wide, Escaping::AllowUtf8);
     Writer { bytes_max, ..writer }.metric(metric);

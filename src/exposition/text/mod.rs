@@ -1,4 +1,4 @@
 //! Parser and renderer for the text format 0.0.4.
 
-pub mod parse;
-pub mod render;
+pub(crate) mod parse;
+pub(crate) mod render;

@@ -25,7 +25,7 @@ const METRIC_TIMESTAMP: u32 = 6;
 pub(crate) const METRIC_KEY: u8 = 0x22;
 
 /// Encodes metrics into the stored form, in the order given.
-pub fn encode_metrics(metrics: &[Metric]) -> Vec<u8> {
+pub(crate) fn encode_metrics(metrics: &[Metric]) -> Vec<u8> {
     let lengths: Vec<usize> = metrics.iter().map(Metric::encoded_len).collect();
     let capacity = lengths.iter().map(|len| 1 + encoded_len_varint(*len as u64) + len).sum();
     let mut out = Vec::with_capacity(capacity);
@@ -38,25 +38,25 @@ pub fn encode_metrics(metrics: &[Metric]) -> Vec<u8> {
 }
 
 /// Appends one metric to a stored form, given its encoded message.
-pub fn write_metric(out: &mut Vec<u8>, body: &[u8]) {
+pub(crate) fn write_metric(out: &mut Vec<u8>, body: &[u8]) {
     out.push(METRIC_KEY);
     put_delimited(out, body);
 }
 
 /// Iterates over the metrics of a stored form.
 #[derive(Debug, Clone)]
-pub struct MetricsIter<'a> {
+pub(crate) struct MetricsIter<'a> {
     fields: Fields<'a>,
 }
 
 impl<'a> MetricsIter<'a> {
     /// Reads what [`encode_metrics`] wrote.
-    pub fn new(metrics: &'a [u8]) -> Self {
+    pub(crate) fn new(metrics: &'a [u8]) -> Self {
         MetricsIter { fields: Fields::new(metrics) }
     }
 
     /// Whether every byte has been read. False after the last metric means corrupt bytes.
-    pub fn is_at_end(&self) -> bool {
+    pub(crate) fn is_at_end(&self) -> bool {
         self.fields.is_at_end()
     }
 }
@@ -66,44 +66,38 @@ impl<'a> Iterator for MetricsIter<'a> {
 
     fn next(&mut self) -> Option<MetricRef<'a>> {
         let mut ahead = self.fields.clone();
-        let (FAMILY_METRIC, Wire::Bytes(body), encoded) = ahead.next_encoded()? else {
+        let (FAMILY_METRIC, Wire::Bytes(body)) = ahead.next()? else {
             return None;
         };
         self.fields = ahead;
-        Some(MetricRef { body, encoded })
+        Some(MetricRef { body })
     }
 }
 
 /// One stored metric.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MetricRef<'a> {
+pub(crate) struct MetricRef<'a> {
     body: &'a [u8],
-    encoded: &'a [u8],
 }
 
 impl<'a> MetricRef<'a> {
-    /// A metric from its encoded message, without key and length. Its `encoded` is empty.
-    pub fn from_body(body: &'a [u8]) -> Self {
-        MetricRef { body, encoded: &[] }
+    /// A metric from its encoded message, without key and length.
+    pub(crate) fn from_body(body: &'a [u8]) -> Self {
+        MetricRef { body }
     }
 
     /// The encoded `Metric` message.
-    pub fn body(&self) -> &'a [u8] {
+    pub(crate) fn body(&self) -> &'a [u8] {
         self.body
     }
 
-    /// The metric's bytes in the stored form: key, length and message.
-    pub fn encoded(&self) -> &'a [u8] {
-        self.encoded
-    }
-
     /// Names and values of the labels, in stored order.
-    pub fn labels(&self) -> LabelsIter<'a> {
+    pub(crate) fn labels(&self) -> LabelsIter<'a> {
         LabelsIter { fields: Fields::new(self.body) }
     }
 
     /// The value, if the metric holds one of this kind.
-    pub fn value(&self, kind: MetricType) -> Option<ValueRef<'a>> {
+    pub(crate) fn value(&self, kind: MetricType) -> Option<ValueRef<'a>> {
         self.value_and_timestamp(kind).0
     }
 
@@ -121,11 +115,6 @@ impl<'a> MetricRef<'a> {
         };
         let is_value = *key == value_field(kind) << 3 | 2 && usize::from(*len) == 1 + fields.len();
         (is_bare && is_value).then(|| f64::from_le_bytes(*number))
-    }
-
-    /// The timestamp in milliseconds, if the metric has one.
-    pub fn timestamp_ms(&self) -> Option<i64> {
-        last_field(self.body, METRIC_TIMESTAMP)?.unsigned().map(u64::cast_signed)
     }
 
     /// Reads the value and the timestamp in one pass, for rendering.
@@ -159,7 +148,7 @@ impl<'a> MetricRef<'a> {
     }
 
     /// Decodes the full metric; `None` if it is malformed.
-    pub fn decode(&self) -> Option<Metric> {
+    pub(crate) fn decode(&self) -> Option<Metric> {
         Metric::decode(self.body).ok()
     }
 }
@@ -194,7 +183,7 @@ fn double_field(message: &[u8], number: u32) -> Option<f64> {
 
 /// Iterates over the labels of a metric.
 #[derive(Debug, Clone)]
-pub struct LabelsIter<'a> {
+pub(crate) struct LabelsIter<'a> {
     fields: Fields<'a>,
 }
 
@@ -223,7 +212,7 @@ impl<'a> Iterator for LabelsIter<'a> {
 
 /// The value of a metric.
 #[derive(Debug, Clone, Copy)]
-pub enum ValueRef<'a> {
+pub(crate) enum ValueRef<'a> {
     /// A counter, gauge or untyped value; 0 if missing.
     Number(f64),
     /// A summary.
@@ -266,7 +255,7 @@ impl ValueRef<'_> {
 
 /// A count of observations: an integer, except in float histograms.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Count {
+pub(crate) enum Count {
     /// An integer count.
     Integer(u64),
     /// The count of a float histogram.
@@ -284,7 +273,7 @@ impl Count {
 
     /// The count as a double, as the text format renders it.
     #[expect(clippy::cast_precision_loss, reason = "the text format has only doubles")]
-    pub fn as_f64(self) -> f64 {
+    pub(crate) fn as_f64(self) -> f64 {
         match self {
             Count::Integer(count) => count as f64,
             Count::Float(count) => count,
@@ -294,23 +283,23 @@ impl Count {
 
 /// A stored summary.
 #[derive(Debug, Clone, Copy)]
-pub struct SummaryRef<'a> {
+pub(crate) struct SummaryRef<'a> {
     message: &'a [u8],
 }
 
 impl<'a> SummaryRef<'a> {
     /// Number of observations.
-    pub fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         last_field(self.message, 1).and_then(Wire::unsigned).unwrap_or_default()
     }
 
     /// Sum of the observations.
-    pub fn sum(&self) -> f64 {
+    pub(crate) fn sum(&self) -> f64 {
         double_field(self.message, 2).unwrap_or_default()
     }
 
     /// Quantiles and their values, in stored order.
-    pub fn quantiles(&self) -> impl Iterator<Item = (f64, f64)> + use<'a> {
+    pub(crate) fn quantiles(&self) -> impl Iterator<Item = (f64, f64)> + use<'a> {
         Fields::new(self.message).filter(|(number, _)| *number == 3).map_while(|(_, value)| {
             let mut quantile = 0.0;
             let mut quantile_value = 0.0;
@@ -328,24 +317,24 @@ impl<'a> SummaryRef<'a> {
 
 /// The classic part of a stored histogram. Use [`MetricRef::decode`] for native buckets.
 #[derive(Debug, Clone, Copy)]
-pub struct HistogramRef<'a> {
+pub(crate) struct HistogramRef<'a> {
     message: &'a [u8],
 }
 
 impl<'a> HistogramRef<'a> {
     /// Number of observations.
-    pub fn count(&self) -> Count {
+    pub(crate) fn count(&self) -> Count {
         let integer = last_field(self.message, 1).and_then(Wire::unsigned);
         Count::new(integer, double_field(self.message, 4))
     }
 
     /// Sum of the observations.
-    pub fn sum(&self) -> f64 {
+    pub(crate) fn sum(&self) -> f64 {
         double_field(self.message, 2).unwrap_or_default()
     }
 
     /// Upper bounds and cumulative counts of the classic buckets, in stored order.
-    pub fn buckets(&self) -> impl Iterator<Item = (f64, Count)> + use<'a> {
+    pub(crate) fn buckets(&self) -> impl Iterator<Item = (f64, Count)> + use<'a> {
         Fields::new(self.message).filter(|(number, _)| *number == 3).map_while(|(_, value)| {
             let mut bound = 0.0;
             let mut integer = None;
@@ -363,7 +352,7 @@ impl<'a> HistogramRef<'a> {
     }
 
     /// Whether the histogram has native (sparse) buckets.
-    pub fn has_spans(&self) -> bool {
+    pub(crate) fn has_spans(&self) -> bool {
         Fields::new(self.message).any(|(number, _)| matches!(number, 9 | 12))
     }
 }

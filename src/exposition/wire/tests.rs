@@ -31,10 +31,12 @@ fn labels_values_and_timestamps() {
     assert_eq!(read.labels().collect::<Vec<_>>(), [("job", "j"), ("instance", "")]);
     assert!(matches!(read.value(MetricType::Counter), Some(ValueRef::Number(3.0))));
     assert!(read.value(MetricType::Gauge).is_none());
-    assert_eq!(read.timestamp_ms(), Some(-5));
+    assert_eq!(read.value_and_timestamp(MetricType::Gauge).1, Some(-5));
     assert_eq!(read.decode(), Some(metric));
-    assert_eq!(read.encoded(), stored);
-    assert_eq!(MetricRef::from_body(read.body()).timestamp_ms(), Some(-5));
+    assert_eq!(
+        MetricRef::from_body(read.body()).value_and_timestamp(MetricType::Gauge).1,
+        Some(-5)
+    );
 }
 
 #[test]
@@ -137,24 +139,21 @@ proptest! {
         // A NaN is not equal to itself, hence the comparison of encoded forms.
         prop_assert_eq!(&encode_metrics(&family.metric), &stored);
         let mut iter = MetricsIter::new(&stored);
-        let mut concatenated = Vec::new();
         for metric in &metrics {
             let read = iter.next().unwrap();
-            concatenated.extend_from_slice(read.encoded());
             let labels: Vec<_> = metric.label.iter().map(|l| (l.name(), l.value())).collect();
             prop_assert_eq!(read.labels().collect::<Vec<_>>(), labels);
-            prop_assert_eq!(read.timestamp_ms(), metric.timestamp_ms);
+            prop_assert_eq!(read.value_and_timestamp(MetricType::Gauge).1, metric.timestamp_ms);
             prop_assert_eq!(read.decode().unwrap().encode_to_vec(), metric.encode_to_vec());
         }
         prop_assert!(iter.next().is_none() && iter.is_at_end());
-        prop_assert_eq!(concatenated, stored);
     }
 
     #[test]
     fn never_panics(bytes: Vec<u8>) {
         for metric in MetricsIter::new(&bytes).chain([MetricRef::from_body(&bytes)]) {
             metric.labels().count();
-            metric.timestamp_ms();
+            metric.value_and_timestamp(MetricType::Gauge);
             for kind in 0..6 {
                 match metric.value(MetricType::try_from(kind).unwrap()) {
                     Some(ValueRef::Summary(summary)) => {

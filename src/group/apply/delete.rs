@@ -11,7 +11,7 @@ use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 impl Deletion {
     /// Creates a deletion that keeps none of the selected groups. `tried_on` is the view used for
     /// the selection's dry run.
-    pub fn new(selection: Selection, tried_on: &View) -> Deletion {
+    pub(crate) fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
             tried_bytes: Some(bytes_read(&selection, tried_on.groups())),

@@ -11,7 +11,7 @@ use crate::time::clock::UnixNanos;
 
 impl GroupStore {
     /// The earliest deadline of any group or writer: when the next expiry entry is needed.
-    pub fn next_deadline(&self) -> Option<UnixNanos> {
+    pub(crate) fn next_deadline(&self) -> Option<UnixNanos> {
         let of_groups = self.deadline_queue.iter().next().map(|(at, _)| *at);
         of_groups.into_iter().chain(self.next_writer_deadline()).min()
     }

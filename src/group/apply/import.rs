@@ -5,11 +5,11 @@
 //! merged with an existing group instead, by the rules of [`Timeline`].
 
 use crate::group::apply::{overdue, push::malformed};
-use crate::group::change::{BatchHeader, Change, Mutation, Push, PushKind, StateLimits};
+use crate::group::change::{BatchHeader, Push, PushKind};
 use crate::group::check::Plan;
 use crate::group::model::{
     BatchFormat, Deadlines, FamilyRef, GROUP_EXISTS, Group, GroupGauge, ImportTimes, Origin,
-    Outcome, PUSH_OVERDUE, RequestId, Timeline, encode_time,
+    Outcome, PUSH_OVERDUE, Timeline, encode_time,
 };
 use crate::group::state::GroupStore;
 use crate::limits::CLOCK_BEHIND_MAX;
@@ -75,31 +75,6 @@ impl GroupStore {
             }
         }
         (deadlines, deadlines.expected.map(|it| overdue::gauge(it.overdue)))
-    }
-
-    /// Translates an import to mutations of a log format before 4; `Err` is its outcome if it needs no
-    /// entry. The mutations are equivalent only if they are the next entry applied to this store.
-    pub(crate) fn import_in_older_format(
-        &self,
-        header: BatchHeader,
-        id: RequestId,
-        import: &Push,
-    ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
-        if let Some(earlier) = self.recent.find(&self.hashes, id, (0, &[])) {
-            return Err(earlier.outcome);
-        }
-        let deadlines = self.import_deadlines(header, import);
-        let plan = self.plan_import(header, import, &deadlines)?;
-        // A push would inherit the expiry settings of the group, or be rejected if that was added to.
-        let delete =
-            plan.group.filter(|it| it.is_scheduled() || it.is_aggregated()).map(|_| Mutation {
-                id: RequestId(id.0.map(|byte| !byte)),
-                change: Change::Delete { key: import.key.clone() },
-            });
-        let push = Mutation { id, change: Push { kind: PushKind::Plain, ..import.clone() }.into() };
-        // The limits have been checked; after the deletion the push would count as growth.
-        let header = BatchHeader { limits: StateLimits::default(), ..header };
-        Ok((header, delete.into_iter().chain([push]).collect()))
     }
 
     /// Checks an import without changing the state; `Err` is its outcome if it is rejected.

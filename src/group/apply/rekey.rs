@@ -10,7 +10,7 @@ use crate::group::state::{DirtyKeys, GroupItem, GroupStore, Totals, View};
 
 /// A copy of the state, rehashed under a new key.
 #[derive(Debug)]
-pub struct Rekeyed {
+pub(crate) struct Rekeyed {
     store: GroupStore,
     /// The state that `store` is a copy of.
     source: View,
@@ -19,7 +19,7 @@ pub struct Rekeyed {
 impl View {
     /// Rehashes the state under the key in a batch header; `None` if the header has no key or an earlier
     /// entry has set one. As expensive as loading the entire state.
-    pub fn rekeyed(&self, header: &BatchHeader) -> Option<Rekeyed> {
+    pub(crate) fn rekeyed(&self, header: &BatchHeader) -> Option<Rekeyed> {
         let key = header.hash_key.filter(|_| self.totals.hash_key.is_none())?;
         Some(self.rehash(key))
     }
@@ -85,7 +85,7 @@ fn changed_groups<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &
 
 impl GroupStore {
     /// Replaces the store with its rehashed copy, which must be up to date.
-    pub fn adopt(&mut self, Rekeyed { mut store, .. }: Rekeyed) {
+    pub(crate) fn adopt(&mut self, Rekeyed { mut store, .. }: Rekeyed) {
         store.set_largest_writes(|it| {
             self.groups.get(it.key()).map_or(0, |it| it.largest_write_kib)
         });

@@ -1,6 +1,6 @@
 //! Writes planned families into their group, and keeps the indexes, totals and digest in step.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use crate::group::check::{NewShape, Plan, PlannedFamily, Planner};
 use crate::group::model::footprint::kib;
@@ -34,7 +34,6 @@ impl GroupStore {
         let group = Arc::make_mut(&mut shared);
         self.dirty.mark_group(group);
         self.deadline_queue.remove(group);
-        group.keyed_families.take();
         self.totals.aggregated -= u64::from(group.is_aggregated);
         change(group);
         self.totals.aggregated += u64::from(group.is_aggregated);
@@ -71,7 +70,6 @@ impl GroupStore {
             mark: hasher.mark,
             digest: Digest::default(),
             largest_write_kib: 0,
-            keyed_families: OnceLock::new(),
         };
         self.totals.groups += 1;
         self.groups.list(&group);

@@ -5,12 +5,12 @@ use std::time::Duration;
 use crate::group::model::{
     BatchFormat, GroupingKey, MixedTypes, PackedFamilies, Rule, Schedule, WriterId, millis,
 };
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 /// The kind of request that an [`Addition`] comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AddMode {
+pub(crate) enum AddMode {
     /// `/add`: marks the group as aggregated, so that it rejects ordinary pushes.
     Add,
     /// `/set`: leaves that mark as it is.
@@ -19,16 +19,16 @@ pub enum AddMode {
 
 /// The receiving replica's limits on the result of an [`Addition`]; 0 means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct AddLimits {
+pub(crate) struct AddLimits {
     /// The most series in one family of the group.
-    pub family_series: u64,
+    pub(crate) family_series: u64,
     /// The most buckets in one histogram.
-    pub buckets: u64,
+    pub(crate) buckets: u64,
 }
 
-/// A push that changes only the series that it names. Needs log format 4.
+/// A push that changes only the series that it names.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Addition {
+pub(crate) struct Addition {
     pub(crate) key: GroupingKey,
     pub(crate) mode: AddMode,
     /// The series of each family are in the order of exposition.
@@ -37,7 +37,7 @@ pub struct Addition {
     pub(crate) rules: Vec<Rule>,
     pub(crate) limits: AddLimits,
     pub(crate) schedule: Schedule,
-    /// Set for `/sum` and OTLP. Needs log format 5.
+    /// Set for `/sum` and OTLP.
     pub(crate) sources: Option<Sources>,
     /// For the result of a run: how long ago the command ended.
     pub(crate) age_ms: u64,
@@ -45,6 +45,13 @@ pub struct Addition {
 }
 
 impl Addition {
+    /// The first log format that has such additions. An entry of an older one rejects it.
+    pub(crate) fn format(&self) -> BatchFormat {
+        let is_new = |rule: &Rule| rule.number() >= Rule::Cumulative.number();
+        let has_writers = self.sources.is_some() || self.rules.iter().any(is_new);
+        if has_writers { BatchFormat::V5 } else { BatchFormat::V4 }
+    }
+
     /// See [`Sources::is_export`].
     pub(crate) fn is_export(&self) -> bool {
         self.sources.as_ref().is_some_and(|it| it.is_export)

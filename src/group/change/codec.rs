@@ -15,15 +15,15 @@ use crate::group::model::{
     decode_hash_key, decode_kind, decode_request_id, kind_number, millis,
 };
 use crate::group::select::Selection;
-use crate::pb::internal::v1;
-use crate::pb::internal::v1::mutation::Change as Encoded;
-use crate::pb::internal::v1::scheduled::Change as Scheduled;
+use crate::pb::v1;
+use crate::pb::v1::mutation::Change as Encoded;
+use crate::pb::v1::scheduled::Change as Scheduled;
 use crate::time::clock::UnixNanos;
 
 /// Why a batch cannot be decoded. The replica must stop: skipping a log entry would make it diverge
 /// from the others.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-pub enum DecodeError {
+pub(crate) enum DecodeError {
     /// The bytes are not valid protobuf.
     #[error("malformed batch: {0}")]
     Protobuf(#[from] prost::DecodeError),
@@ -80,10 +80,6 @@ pub(crate) fn encode_batch<'a>(
     terms: &BatchHeader,
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Bytes {
-    with_header(terms, encode_mutations(terms.format, mutations))
-}
-
-pub(crate) fn with_header(terms: &BatchHeader, mutations: Vec<v1::Mutation>) -> Bytes {
     let BatchHeader { format, hash_key, at, agreed_at, limits } = *terms;
     let batch = v1::Batch {
         format: format.number(),
@@ -92,23 +88,20 @@ pub(crate) fn with_header(terms: &BatchHeader, mutations: Vec<v1::Mutation>) -> 
         groups_max: limits.groups,
         series_max: limits.series,
         bytes_max: limits.bytes,
-        mutations,
+        mutations: encode_mutations(mutations),
         hash_key: hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
     };
     Bytes::from(batch.encode_to_vec())
 }
 
-/// Encodes mutations that are stored or sent together, for a reader of this `format`.
-pub(crate) fn encode_mutations<'a>(
-    format: BatchFormat,
-    mutations: impl Iterator<Item = &'a Mutation>,
-) -> Vec<v1::Mutation> {
-    share_shapes(mutations.map(|it| encode_mutation(format, it)).collect())
-}
-
+/// Encodes mutations that are stored or sent together.
+///
 /// Jobs that run the same code often push at the same time, and shapes are most of a push, so equal
 /// shapes are encoded only once.
-pub(crate) fn share_shapes(mut encoded: Vec<v1::Mutation>) -> Vec<v1::Mutation> {
+pub(crate) fn encode_mutations<'a>(
+    mutations: impl Iterator<Item = &'a Mutation>,
+) -> Vec<v1::Mutation> {
+    let mut encoded: Vec<_> = mutations.map(encode_mutation).collect();
     let mut first_with = BTreeMap::new();
     for (mutation, position) in encoded.iter_mut().zip(0..) {
         if let Some(push) = packed_push_of(mutation) {
@@ -145,14 +138,19 @@ fn packed_push_of(mutation: &mut v1::Mutation) -> Option<&mut v1::PackedPush> {
     }
 }
 
-pub(crate) fn encode_mutation(format: BatchFormat, mutation: &Mutation) -> v1::Mutation {
+fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
     let change = match &mutation.change {
-        Change::Push(push) => encode_push(format, push),
+        Change::Push(push) => encode_push(push),
         Change::Addition(addition) => Encoded::Addition(encode_addition(addition)),
         Change::FailedPush { key, reason, schedule } => {
             let push = v1::FailedPush { key: Some(encode_key(key)), reason: reason.clone() };
             match schedule {
-                Some(schedule) => encode_scheduled(Scheduled::FailedPush(push), schedule),
+                Some(schedule) => Encoded::Scheduled(v1::Scheduled {
+                    change: Some(Scheduled::FailedPush(push)),
+                    ttl_ms: schedule.ttl.map(millis),
+                    ttl_by_rule_ms: millis(schedule.ttl_by_rule),
+                    expect_every_ms: schedule.expect_every.map(millis),
+                }),
                 None => Encoded::FailedPush(push),
             }
         }
@@ -180,20 +178,12 @@ pub(crate) fn encode_mutation(format: BatchFormat, mutation: &Mutation) -> v1::M
     }
 }
 
-fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
+fn encode_push(push: &Push) -> Encoded {
     let Push { key, families, schedule, .. } = push;
     let mode = encode_mode(push.mode);
     let packed = || v1::PackedPush { mode, ..encode_packed(key, families, schedule) };
-    let unpacked = || push.unpack().into_iter().map(encode_family).collect();
     match push.kind {
-        PushKind::Plain if format >= BatchFormat::V4 => Encoded::PackedPush(packed()),
-        PushKind::Plain => {
-            let push = v1::Push { key: Some(encode_key(key)), mode, families: unpacked() };
-            match schedule.if_set() {
-                Some(schedule) => encode_scheduled(Scheduled::Push(push), schedule),
-                None => Encoded::Push(push),
-            }
-        }
+        PushKind::Plain => Encoded::PackedPush(packed()),
         PushKind::Run { ref delay, age_ms } => Encoded::PackedPush(v1::PackedPush {
             shared: true,
             age_ms,
@@ -203,7 +193,7 @@ fn encode_push(format: BatchFormat, push: &Push) -> Encoded {
         }),
         PushKind::Import { replace, aggregated, ref times } => Encoded::ImportGroup(v1::Import {
             key: Some(encode_key(key)),
-            families: unpacked(),
+            families: push.unpack().into_iter().map(encode_family).collect(),
             ttl_ms: schedule.ttl.map(millis),
             ttl_by_rule_ms: millis(schedule.ttl_by_rule),
             expect_every_ms: schedule.expect_every.map(millis),
@@ -293,15 +283,6 @@ fn decode_mode(number: i32) -> Result<PushMode, DecodeError> {
         Ok(v1::PushMode::Merge) => Ok(PushMode::Merge),
         Err(_) => Err(DecodeError::UnknownValue("push mode")),
     }
-}
-
-fn encode_scheduled(push: Scheduled, schedule: &Schedule) -> Encoded {
-    Encoded::Scheduled(v1::Scheduled {
-        change: Some(push),
-        ttl_ms: schedule.ttl.map(millis),
-        ttl_by_rule_ms: millis(schedule.ttl_by_rule),
-        expect_every_ms: schedule.expect_every.map(millis),
-    })
 }
 
 fn encode_key(key: &GroupingKey) -> v1::GroupingKey {

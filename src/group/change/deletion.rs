@@ -1,10 +1,10 @@
-//! Deletion by selector in log format 4: it can exempt groups, and its cost is bounded.
+//! Deletion by selector, which can exempt groups, and its cost is bounded.
 
 use std::collections::BTreeSet;
 
 use crate::group::model::Group;
 use crate::group::select::Selection;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 /// A request to delete the groups that match a selection.
@@ -12,13 +12,13 @@ use crate::time::clock::UnixNanos;
 /// The proposer first times the selection in a dry run on a view, and proposes it only if it is fast
 /// enough. Groups created after the dry run have a separate matching budget.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Deletion {
+pub(crate) struct Deletion {
     /// The groups to delete, unless they are exempt.
-    pub selection: Selection,
+    pub(crate) selection: Selection,
     /// Whether to keep groups that have their own TTL or expect a push.
-    pub keep_scheduled: bool,
+    pub(crate) keep_scheduled: bool,
     /// Jobs whose groups are kept.
-    pub keep_jobs: BTreeSet<String>,
+    pub(crate) keep_jobs: BTreeSet<String>,
     /// The dry run covered the groups created up to this time.
     pub(crate) tried_until: UnixNanos,
     /// The most label value bytes that regular expressions may read in groups created later.
@@ -29,13 +29,8 @@ pub struct Deletion {
 
 impl Deletion {
     /// Whether a selected group is exempt from deletion.
-    pub fn keeps(&self, group: &Group) -> bool {
+    pub(crate) fn keeps(&self, group: &Group) -> bool {
         (self.keep_scheduled && group.is_scheduled()) || self.keep_jobs.contains(group.key().job())
-    }
-
-    /// Whether the deletion has any exemptions.
-    pub(crate) fn has_exemptions(&self) -> bool {
-        self.keep_scheduled || !self.keep_jobs.is_empty()
     }
 
     pub(super) fn to_pb(&self) -> v1::Deletion {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 
 /// The most series or groups that a job may have.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -22,7 +22,7 @@ pub(crate) struct JobQuota {
 
 /// The limits of the jobs that a log entry can grow. Other jobs are unlimited.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct JobLimits(pub(super) BTreeMap<String, JobQuota>);
+pub(crate) struct JobLimits(pub(super) BTreeMap<String, JobQuota>);
 
 impl JobLimits {
     pub(crate) fn get(&self, job: &str) -> Option<&JobQuota> {

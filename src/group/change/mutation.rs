@@ -28,7 +28,7 @@ pub(crate) enum Change {
     },
     /// Removes all groups.
     Wipe,
-    /// Removes the groups that match at apply time.
+    /// Removes the groups that match at apply time. Only log formats before 4 have it.
     DeleteSelected(Selection),
     /// The same, except for exempt groups.
     DeleteGroups(Box<Deletion>),
@@ -110,6 +110,14 @@ impl Change {
         }
     }
 
+    /// The oldest log format in which this change may be written.
+    pub(crate) fn format(&self) -> BatchFormat {
+        match self {
+            Change::Upgrade => BatchFormat::NEWEST,
+            _ => BatchFormat::OLDEST_WRITTEN,
+        }
+    }
+
     /// The key of the affected group, if the change targets a single group.
     pub(crate) fn key(&self) -> Option<&GroupingKey> {
         match self {
@@ -151,7 +159,7 @@ impl Change {
         let key_len =
             |key: &GroupingKey| FIELD + key.text_bytes() + key.labels().len().saturating_mul(FIELD);
         match self {
-            // Unpacked: that is what an older format logs, and what applying hashes.
+            // Unpacked: that is what an import logs, and what applying hashes.
             Change::Push(it) => {
                 let times = it.kind.import_times().map_or(0, |it| FIELD + 8 * it.numbers().count());
                 key_len(&it.key) + it.families.unpacked_len(&it.key) + times
@@ -178,33 +186,33 @@ impl Change {
 
 /// Limits on the size of the state; 0 means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct StateLimits {
+pub(crate) struct StateLimits {
     /// The maximum number of groups.
-    pub groups: u64,
+    pub(crate) groups: u64,
     /// The maximum number of series, including the push time series.
-    pub series: u64,
+    pub(crate) series: u64,
     /// The maximum size, as [`crate::group::View::state_bytes`] counts it.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The parameters that all mutations of a log entry share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchHeader {
+pub(crate) struct BatchHeader {
     /// The log format, which decides the rules for applying the entry.
-    pub format: BatchFormat,
+    pub(crate) format: BatchFormat,
     /// The secret hash key to use from this entry on. Ignored if an earlier entry has set one.
-    pub hash_key: Option<HashKey>,
+    pub(crate) hash_key: Option<HashKey>,
     /// The time of the proposing leader's clock.
-    pub at: UnixNanos,
+    pub(crate) at: UnixNanos,
     /// The time that a quorum of clocks agrees on, if it differs from `at`. Deadlines count from it.
-    pub agreed_at: Option<UnixNanos>,
+    pub(crate) agreed_at: Option<UnixNanos>,
     /// The proposing leader's limits, so that all replicas enforce the same ones.
-    pub limits: StateLimits,
+    pub(crate) limits: StateLimits,
 }
 
 impl BatchHeader {
     /// Creates a header in the newest format.
-    pub fn new(at: UnixNanos, limits: StateLimits) -> BatchHeader {
+    pub(crate) fn new(at: UnixNanos, limits: StateLimits) -> BatchHeader {
         BatchHeader { format: BatchFormat::NEWEST, hash_key: None, at, agreed_at: None, limits }
     }
 }

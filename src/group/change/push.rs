@@ -21,7 +21,7 @@ pub(crate) struct Push {
 
 /// What a push does with the stored families of its group that it does not contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PushMode {
+pub(crate) enum PushMode {
     /// `PUT`: they are removed.
     Replace,
     /// `POST`: they stay.
@@ -67,15 +67,15 @@ impl PushKind {
 
 /// The series of one metric family within one push, as they will be stored.
 #[derive(Debug, Clone, PartialEq)]
-pub struct PushedFamily {
+pub(crate) struct PushedFamily {
     /// The metric name.
-    pub name: String,
+    pub(crate) name: String,
     /// The help text, empty if there is none.
-    pub help: String,
+    pub(crate) help: String,
     /// The type of every metric in the family.
-    pub kind: MetricType,
+    pub(crate) kind: MetricType,
     /// The encoded `metric` fields in exposition order, with grouping labels set and labels sorted.
-    pub metrics: Bytes,
+    pub(crate) metrics: Bytes,
 }
 
 impl Push {

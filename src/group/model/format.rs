@@ -7,8 +7,7 @@
 
 /// The format of a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum BatchFormat {
+pub(crate) enum BatchFormat {
     /// The first 256 bytes of each rejection text, in the wording of version 0.1, are in the digest.
     V1 = 1,
     /// The digest covers each request's outcome, but not its text. Rejection texts show only the labels
@@ -29,15 +28,24 @@ pub enum BatchFormat {
 
 impl BatchFormat {
     /// The newest format that this version supports.
-    pub const NEWEST: BatchFormat = BatchFormat::V6;
+    pub(crate) const NEWEST: BatchFormat = BatchFormat::V6;
+
+    /// The oldest format that this version writes, and that its peers must support. Older data is only
+    /// read, and migrated at once. Unit tests use an older one, so that they cover the downgrade window.
+    pub(crate) const OLDEST_WRITTEN: BatchFormat = if cfg!(test) { Self::V5 } else { Self::V6 };
+
+    /// The format that continues a log whose newest entry has the format `written`.
+    pub(crate) fn continuing(written: Option<BatchFormat>) -> BatchFormat {
+        written.map_or(Self::OLDEST_WRITTEN, |it| it.max(Self::OLDEST_WRITTEN))
+    }
 
     /// The format's number on disk and on the wire.
-    pub fn number(self) -> u32 {
+    pub(crate) fn number(self) -> u32 {
         self as u32
     }
 
     /// The format with this number, if this version knows it.
-    pub fn of_number(number: u32) -> Option<BatchFormat> {
+    pub(crate) fn of_number(number: u32) -> Option<BatchFormat> {
         [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6]
             .into_iter()
             .find(|format| format.number() == number)
@@ -45,7 +53,7 @@ impl BatchFormat {
 }
 
 /// The key for all hashes of a state.
-pub type HashKey = [u8; 16];
+pub(crate) type HashKey = [u8; 16];
 
 /// Decodes a hash key; `None` unless there are exactly 16 bytes.
 pub(crate) fn decode_hash_key(bytes: &[u8]) -> Option<HashKey> {

@@ -18,7 +18,7 @@ pub(crate) const INSTANCE: &str = "instance";
 /// Keys are ordered by job, then by all labels. That order is the order of groups everywhere:
 /// in a scrape, in the API and in snapshots.
 #[derive(Clone)]
-pub struct GroupingKey {
+pub(crate) struct GroupingKey {
     /// The sort key, then the implied labels. Both are needed far more often than keys are created.
     bytes: Box<[u8]>,
     /// The length of the sort key.
@@ -37,7 +37,7 @@ impl GroupingKey {
     /// Creates a key. If a label name repeats, the last value wins.
     ///
     /// A key without `job` is treated as having an empty job; rejecting it is up to the HTTP layer.
-    pub fn new(labels: impl IntoIterator<Item = (String, String)>) -> Self {
+    pub(crate) fn new(labels: impl IntoIterator<Item = (String, String)>) -> Self {
         let mut labels = Vec::from_iter(labels);
         labels.reverse();
         labels.sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -82,13 +82,13 @@ impl GroupingKey {
     }
 
     /// The value of the label `job`.
-    pub fn job(&self) -> &str {
+    pub(crate) fn job(&self) -> &str {
         let rest = self.bytes.get(self.job_at as usize..).unwrap_or_default();
         Labels { rest }.next().map_or("", |job| as_text(job.value))
     }
 
     /// All labels as (name, value), sorted by name.
-    pub fn labels(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
+    pub(crate) fn labels(&self) -> impl ExactSizeIterator<Item = (&str, &str)> + Clone {
         let mut labels = self.encoded_labels();
         let next = move |_| labels.next().map(|it| (as_text(it.name), as_text(it.value)));
         (0..self.len).map(next).map(Option::unwrap_or_default)
@@ -100,7 +100,7 @@ impl GroupingKey {
     }
 
     /// The value of one label.
-    pub fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.encoded_labels().find(|it| it.name == name.as_bytes()).map(|it| as_text(it.value))
     }
 

@@ -27,7 +27,7 @@ const STANDALONE: u8 = 0x80;
 
 /// The families of a push in packed form, sorted by name.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct PackedFamilies {
+pub(crate) struct PackedFamilies {
     pub(crate) shapes: Bytes,
     pub(crate) values: Bytes,
     series: usize,

@@ -15,7 +15,7 @@ const NON_LEGACY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 impl GroupingKey {
     /// The relative URL path for pushing to or deleting this group. Values are base64 with a trailing
     /// `=`, so that they may be empty. `utf8_names` is whether the server unescapes label names.
-    pub fn push_path(&self, utf8_names: bool) -> String {
+    pub(crate) fn push_path(&self, utf8_names: bool) -> String {
         let encoded = |value: &str| URL_SAFE_NO_PAD.encode(value);
         let mut path = format!("metrics/job@base64/{}=", encoded(self.job()));
         for (name, value) in self.labels().filter(|(name, _)| *name != JOB) {

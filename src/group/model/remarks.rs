@@ -2,7 +2,7 @@
 
 use super::shorten;
 use crate::exposition::goquote::quote;
-pub(crate) use crate::pb::internal::v1::{Remark, remark::Kind as RemarkKind};
+pub(crate) use crate::pb::v1::{Remark, remark::Kind as RemarkKind};
 
 /// The deduplication window keeps remarks, so their texts are short.
 const NAME_BYTES_MAX: usize = 100;

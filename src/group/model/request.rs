@@ -2,7 +2,7 @@
 
 /// Identifies a client request. Retries reuse the id, so that the request takes effect at most once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct RequestId(pub [u8; 16]);
+pub(crate) struct RequestId(pub(crate) [u8; 16]);
 
 /// Decodes a request id; `None` unless there are exactly 16 bytes.
 pub(crate) fn decode_request_id(bytes: &[u8]) -> Option<RequestId> {
@@ -11,7 +11,7 @@ pub(crate) fn decode_request_id(bytes: &[u8]) -> Option<RequestId> {
 
 /// The result of applying a mutation. Identical on every replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub(crate) enum Outcome {
     /// The change took effect.
     Applied,
     /// The push is invalid or conflicts with stored series. At most the group's failure is recorded.
@@ -21,7 +21,7 @@ pub enum Outcome {
 }
 
 /// The rejection reason of an import whose group exists. Persisted and replicated: never change it.
-pub const GROUP_EXISTS: &str = "group_exists";
+pub(crate) const GROUP_EXISTS: &str = "group_exists";
 
 impl Outcome {
     /// Whether an import was rejected because its group exists. The log format fixes the text.

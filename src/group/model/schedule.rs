@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 /// The expiry settings of a push. A zero duration means never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Schedule {
+pub(crate) struct Schedule {
     /// The TTL that the client sets for this and later pushes; `None` keeps the previous one.
-    pub ttl: Option<Duration>,
+    pub(crate) ttl: Option<Duration>,
     /// The TTL from `--ttl.config.file` or `--ttl.default`, for this push only. Applies if no
     /// client has set a TTL.
-    pub ttl_by_rule: Duration,
+    pub(crate) ttl_by_rule: Duration,
     /// The expected interval between successful pushes; `None` keeps the previous one.
-    pub expect_every: Option<Duration>,
+    pub(crate) expect_every: Option<Duration>,
 }
 
 impl Schedule {
@@ -23,33 +23,28 @@ impl Schedule {
     pub(crate) fn if_set(&self) -> Option<&Schedule> {
         Some(self).filter(|it| **it != Schedule::default())
     }
-
-    /// Whether the client set a TTL or an expected interval.
-    pub fn is_set_by_client(&self) -> bool {
-        self.ttl.is_some() || self.expect_every.is_some()
-    }
 }
 
 /// A group's expiry state, derived from the [`Schedule`]s of its pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Deadlines {
+pub(crate) struct Deadlines {
     /// The last [`Schedule::ttl`] that a client set.
-    pub ttl: Option<Duration>,
+    pub(crate) ttl: Option<Duration>,
     /// When the group expires, unless a push comes first.
-    pub expires_at: Option<UnixNanos>,
+    pub(crate) expires_at: Option<UnixNanos>,
     /// The next expected push, if any.
-    pub expected: Option<Expected>,
+    pub(crate) expected: Option<Expected>,
 }
 
 /// The next push that a group expects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Expected {
+pub(crate) struct Expected {
     /// The last [`Schedule::expect_every`] that a client set.
-    pub every: Duration,
+    pub(crate) every: Duration,
     /// When the push is due.
-    pub by: UnixNanos,
+    pub(crate) by: UnixNanos,
     /// Whether an applied log entry has marked the push as overdue.
-    pub overdue: bool,
+    pub(crate) overdue: bool,
 }
 
 impl Deadlines {

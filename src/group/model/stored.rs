@@ -1,6 +1,6 @@
 //! Stored groups and their metric families.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use super::content::decode_index_entry;
 use super::footprint;
@@ -25,13 +25,6 @@ const FAMILY_BYTES: usize = 192;
 pub(crate) struct GroupFamily {
     pub(crate) shape: Arc<Shape>,
     pub(crate) content: Content,
-}
-
-/// One metric family of one group, with the group's key.
-#[derive(Debug, Clone)]
-pub struct StoredFamily {
-    pub(crate) key: Arc<GroupingKey>,
-    pub(crate) family: GroupFamily,
 }
 
 impl GroupFamily {
@@ -183,7 +176,7 @@ pub(crate) type Slot = u32;
 
 /// All metrics pushed under one grouping key.
 #[derive(Debug, Clone)]
-pub struct Group {
+pub(crate) struct Group {
     pub(crate) key: Arc<GroupingKey>,
     /// Sorted by name, including the two push time families.
     pub(crate) families: ShareableVec<GroupFamily>,
@@ -202,69 +195,66 @@ pub struct Group {
     pub(crate) digest: Digest,
     /// The memory that its largest write since it was last replaced has taken.
     pub(crate) largest_write_kib: u32,
-    /// What [`Group::families`] has built since the last change. The product never calls that.
-    #[expect(clippy::box_collection, reason = "a thin pointer keeps each group small")]
-    pub(crate) keyed_families: OnceLock<Box<Vec<StoredFamily>>>,
 }
 
 impl Group {
     /// The grouping key.
-    pub fn key(&self) -> &GroupingKey {
+    pub(crate) fn key(&self) -> &GroupingKey {
         &self.key
     }
 
     /// Whether no push failed since the last successful one.
-    pub fn last_push_successful(&self) -> bool {
+    pub(crate) fn last_push_successful(&self) -> bool {
         self.times.failed <= self.times.succeeded
     }
 
     /// When the first push was applied.
-    pub fn created_at(&self) -> UnixNanos {
+    pub(crate) fn created_at(&self) -> UnixNanos {
         self.times.created
     }
 
     /// When the last successful push was applied.
-    pub fn push_time(&self) -> Option<UnixNanos> {
+    pub(crate) fn push_time(&self) -> Option<UnixNanos> {
         self.times.succeeded
     }
 
     /// When the last failed push was applied.
-    pub fn push_failure_time(&self) -> Option<UnixNanos> {
+    pub(crate) fn push_failure_time(&self) -> Option<UnixNanos> {
         self.times.failed
     }
 
     /// When the last push, successful or failed, was applied.
-    pub fn last_push_at(&self) -> UnixNanos {
+    pub(crate) fn last_push_at(&self) -> UnixNanos {
         self.times.succeeded.max(self.times.failed).unwrap_or(self.times.created)
     }
 
     /// When the group expires, and when its next push is due.
-    pub fn deadlines(&self) -> Deadlines {
+    pub(crate) fn deadlines(&self) -> Deadlines {
         self.deadlines.as_deref().copied().unwrap_or_default()
     }
 
     /// Whether a client has set a TTL (including `never`) or an expected push interval.
-    pub fn is_scheduled(&self) -> bool {
+    pub(crate) fn is_scheduled(&self) -> bool {
         self.deadlines.as_ref().is_some_and(|it| it.ttl.is_some() || it.expected.is_some())
     }
 
     /// Whether the group has been added to, and so rejects ordinary pushes.
-    pub fn is_aggregated(&self) -> bool {
+    pub(crate) fn is_aggregated(&self) -> bool {
         self.is_aggregated
     }
 
     /// The reason of the last failed push, if it was applied since the state was loaded.
-    pub fn failure_reason(&self) -> Option<&str> {
+    pub(crate) fn failure_reason(&self) -> Option<&str> {
         self.failure.as_deref().map(|reason| &**reason)
     }
 
     /// Number of series, including the push time series.
-    pub fn series(&self) -> u64 {
+    pub(crate) fn series(&self) -> u64 {
         self.families.iter().map(|family| u64::from(family.series())).sum()
     }
 
     /// The group's share of [`crate::group::View::state_bytes`].
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.family_bytes() + self.writers.as_ref().map_or(0, |it| it.state_bytes)
     }
 

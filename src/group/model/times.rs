@@ -5,11 +5,11 @@ use crate::limits::CLOCK_BEHIND_MAX;
 use crate::time::clock::UnixNanos;
 
 /// The name of the family with each group's last successful push time.
-pub const PUSH_TIME: &str = "push_time_seconds";
+pub(crate) const PUSH_TIME: &str = "push_time_seconds";
 /// The name of the gauge that is 1 while a group's expected push is late.
-pub const PUSH_OVERDUE: &str = "push_overdue";
+pub(crate) const PUSH_OVERDUE: &str = "push_overdue";
 /// The name of the family with each group's last failed push time.
-pub const PUSH_FAILURE_TIME: &str = "push_failure_time_seconds";
+pub(crate) const PUSH_FAILURE_TIME: &str = "push_failure_time_seconds";
 
 /// The push time families, sorted. Each has one series per group.
 pub(crate) const TIME_FAMILIES: [&str; 2] = [PUSH_FAILURE_TIME, PUSH_TIME];

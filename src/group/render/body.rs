@@ -15,16 +15,16 @@ const SHARED_FRAME_MIN: usize = 512;
 
 /// The body of a scrape, ready to be sent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Exposition {
+pub(crate) struct Exposition {
     /// The body in pieces; most share their bytes with the state's caches.
-    pub frames: Vec<Bytes>,
+    pub(crate) frames: Vec<Bytes>,
     /// The total length of the frames.
-    pub len: usize,
+    pub(crate) len: usize,
 }
 
 impl Exposition {
     /// Copies the body into one buffer.
-    pub fn to_vec(&self) -> Vec<u8> {
+    pub(crate) fn to_vec(&self) -> Vec<u8> {
         self.frames.concat()
     }
 }

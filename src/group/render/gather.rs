@@ -24,7 +24,7 @@ impl View {
     /// Renders a scrape body, merging in the replica's `self_metrics`. If a self-metric has the
     /// name of a stored family, its header wins and its samples come first. It is omitted if the types
     /// differ, or if its sample names would collide with a stored family's.
-    pub fn exposition(
+    pub(crate) fn exposition(
         &self,
         self_metrics: &[MetricFamily],
         format: Format,
@@ -36,7 +36,7 @@ impl View {
 
     /// Like [`View::exposition`], within a memory budget. `reserve` is called repeatedly with the total
     /// bytes that the body does not share with the state; if it returns false, the result is `None`.
-    pub fn exposition_within(
+    pub(crate) fn exposition_within(
         &self,
         self_metrics: &[MetricFamily],
         format: Format,
@@ -88,7 +88,7 @@ impl View {
     }
 
     /// The size of all render caches in bytes. Visits every chunk.
-    pub fn cache_bytes(&self) -> u64 {
+    pub(crate) fn cache_bytes(&self) -> u64 {
         self.families.cache_bytes() as u64
     }
 
@@ -100,11 +100,11 @@ impl View {
 
 /// Options for rendering a scrape body.
 #[derive(Debug, Clone, Copy)]
-pub struct RenderOptions {
+pub(crate) struct RenderOptions {
     /// Whether to compress the body.
-    pub gzip: bool,
+    pub(crate) gzip: bool,
     /// Whether to cache new renderings for the next scrape. Existing caches are used either way.
-    pub keep: bool,
+    pub(crate) keep: bool,
 }
 
 /// Splits sorted self-metrics before the first one whose name fails `is_first`.

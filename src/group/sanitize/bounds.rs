@@ -25,7 +25,7 @@ pub(super) fn check(kind: MetricType, metric: &Metric) -> Result<(), SeriesError
 }
 
 /// Drops duplicate quantiles and buckets, keeping the first as Prometheus does. For migrated data.
-pub fn drop_repeated_bounds(metric: &mut Metric) {
+pub(crate) fn drop_repeated_bounds(metric: &mut Metric) {
     if let Some(summary) = &mut metric.summary {
         let mut is_new = first_occurrence();
         summary.quantile.retain(|quantile| is_new(quantile.quantile()));

@@ -1,7 +1,6 @@
 //! Prepares pushes from protobuf messages instead of a body.
 
-use super::{AddOptions, ParsedPush, PushRules};
-use crate::exposition::alterations::Alterations;
+use super::{ParsedPush, PushRules};
 use crate::exposition::flat::{Copies, FlatBody};
 use crate::group::change::{Change, PushMode};
 use crate::group::model::GroupingKey;
@@ -19,16 +18,17 @@ pub(crate) fn prepare_push(
 }
 
 /// Turns a push into a [`Change::Addition`], or into a [`Change::FailedPush`] if it is invalid.
+#[cfg(any(test, fuzzing))]
 pub(crate) fn prepare_addition(
     key: GroupingKey,
     families: Vec<MetricFamily>,
-    options: &AddOptions,
+    options: &super::AddOptions,
     rules: &PushRules<'_>,
 ) -> Change {
     ParsedPush::new(key, FlatBody::from_messages(families, &Copies::default())).into_addition(
         options,
         None,
         rules,
-        &mut Alterations::default(),
+        &mut crate::exposition::alterations::Alterations::default(),
     )
 }

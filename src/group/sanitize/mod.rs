@@ -14,14 +14,16 @@ mod pack;
 mod push;
 mod rules;
 
-pub use addition::AddOptions;
-pub(crate) use addition::{is_run_result, packed_addition};
+pub(crate) use addition::AddOptions;
+pub(crate) use addition::is_run_result;
 pub(crate) use altered::find_alterations;
-pub use bounds::drop_repeated_bounds;
-pub(crate) use messages::{prepare_addition, prepare_push};
-pub use names::is_valid_key;
+pub(crate) use bounds::drop_repeated_bounds;
+#[cfg(any(test, fuzzing))]
+pub(crate) use messages::prepare_addition;
+pub(crate) use messages::prepare_push;
+pub(crate) use names::is_valid_key;
 pub(crate) use push::ParsedPush;
-pub use rules::PushRules;
+pub(crate) use rules::PushRules;
 
 #[cfg(test)]
 mod tests;

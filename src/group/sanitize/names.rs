@@ -13,7 +13,7 @@ const ESCAPINGS: [Escaping; 3] = [Escaping::Underscores, Escaping::Dots, Escapin
 
 /// Whether the key's label names are valid under every escaping scheme. A push to an invalid key must
 /// not reach the state machine, since even its failure time series would break scrapes.
-pub fn is_valid_key(key: &GroupingKey) -> bool {
+pub(crate) fn is_valid_key(key: &GroupingKey) -> bool {
     key.is_exposable() && check_escaped(&key.labels().map(|(name, _)| name)).is_ok()
 }
 

@@ -6,16 +6,16 @@ use crate::pb::client::MetricType;
 
 /// The rules that the receiving replica checks a push against.
 #[derive(Debug, Clone, Copy)]
-pub struct PushRules<'a> {
+pub(crate) struct PushRules<'a> {
     /// The most labels per metric, including grouping labels.
-    pub labels_max: usize,
+    pub(crate) labels_max: usize,
     /// Names and types of the self-metrics, sorted by name. A push may add series of the same type.
-    pub own: &'a [(&'static str, MetricType)],
+    pub(crate) own: &'a [(&'static str, MetricType)],
 }
 
 impl PushRules<'_> {
     /// Returns an error text if a family conflicts with a self-metric by type or by sample names.
-    pub fn collision(&self, name: &str, kind: MetricType) -> Option<String> {
+    pub(crate) fn collision(&self, name: &str, kind: MetricType) -> Option<String> {
         let self_metric_kind = |name: &str| {
             let at = self.own.binary_search_by(|(other, _)| (*other).cmp(name)).ok()?;
             self.own.get(at).map(|(_, kind)| *kind)

@@ -59,12 +59,6 @@ impl Expression {
         Ok(Expression { expanded, states: states(&hir), longest })
     }
 
-    /// Builds an expression that matches exactly these strings, in one step per byte.
-    pub(super) fn any_of<'a>(texts: impl Iterator<Item = &'a str>) -> Expression {
-        let hir = Hir::alternation(texts.map(|text| Hir::literal(text.as_bytes())).collect());
-        Expression { expanded: expand(&hir), states: 1, longest: usize::MAX }
-    }
-
     /// Reads an expanded expression from the log; `None` if it does not compile.
     pub(super) fn from_log(expanded: String) -> Option<Expression> {
         compile(&expanded)?;
@@ -126,7 +120,7 @@ fn states(hir: &Hir) -> usize {
     }
 }
 
-/// Prints the expression anchored and without captures, which use much memory on older versions.
+/// Prints the expression anchored and without captures.
 fn expand(hir: &Hir) -> String {
     let anchored =
         Hir::concat(vec![Hir::look(Look::Start), strip_captures(hir), Hir::look(Look::End)]);

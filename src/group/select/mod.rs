@@ -11,27 +11,25 @@ mod parse;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use crate::group::model::{Group, GroupingKey, JOB};
-use crate::limits::{SELECTION_EXCEPTED_BYTES_MAX, SELECTION_EXPRESSIONS_MAX};
-use crate::pb::internal::v1;
+use crate::group::model::{Group, GroupingKey};
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 use expression::Expression;
 
 /// A filter on groups: label selectors and a minimum age.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Selection {
+pub(crate) struct Selection {
     /// A group must match at least one selector. An empty list matches all groups.
-    pub selectors: Vec<Selector>,
+    pub(crate) selectors: Vec<Selector>,
     /// Selects only groups whose last push, successful or failed, was before this time.
-    pub before: Option<UnixNanos>,
+    pub(crate) before: Option<UnixNanos>,
 }
 
 /// A list of label matchers, all of which must match.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Selector(Vec<Matcher>);
+pub(crate) struct Selector(Vec<Matcher>);
 
 #[derive(Debug, Clone, PartialEq)]
 struct Matcher {
@@ -49,7 +47,8 @@ enum Value {
 impl Selection {
     /// Whether the group is selected. Compiles the regular expressions on each call: for more than one
     /// group, use [`Selection::find`].
-    pub fn has(&self, group: &Group) -> bool {
+    #[cfg(any(test, fuzzing))]
+    pub(crate) fn has(&self, group: &Group) -> bool {
         self.find([group], || true).is_some_and(|found| !found.is_empty())
     }
 
@@ -57,7 +56,7 @@ impl Selection {
     /// before each match, returns false.
     ///
     /// Only one regular expression is compiled at a time, so memory does not grow with their number.
-    pub fn find<G: Deref<Target = Group>>(
+    pub(crate) fn find<G: Deref<Target = Group>>(
         &self,
         groups: impl IntoIterator<Item = G>,
         mut may_continue: impl FnMut() -> bool,
@@ -89,7 +88,7 @@ impl Selection {
     }
 
     /// The worst-case number of regex steps for this key. Needed because a match cannot be interrupted.
-    pub fn steps(&self, key: &GroupingKey) -> usize {
+    pub(crate) fn steps(&self, key: &GroupingKey) -> usize {
         let steps = self.expressions_for(key).map(|(expression, text)| expression.steps(text));
         steps.fold(0, usize::saturating_add)
     }
@@ -122,26 +121,6 @@ impl Selection {
         };
         let matchers = self.selectors.iter().filter(is_reached).flat_map(|selector| &selector.0);
         matchers.filter_map(|matcher| Some((matcher.expression()?, matcher.value_in(key))))
-    }
-
-    /// Returns a selection that also excludes these jobs; `None` if it would be too large.
-    pub(crate) fn except_jobs(&self, jobs: &BTreeSet<&str>) -> Option<Selection> {
-        let mut selection = self.clone();
-        if jobs.is_empty() {
-            return Some(selection);
-        }
-        if selection.selectors.is_empty() {
-            selection.selectors.push(Selector(Vec::new()));
-        }
-        let copies = selection.selectors.len();
-        let bytes = jobs.iter().map(|job| job.len() + 1).sum::<usize>();
-        if copies > SELECTION_EXPRESSIONS_MAX || copies * bytes > SELECTION_EXCEPTED_BYTES_MAX {
-            return None;
-        }
-        let value = Value::Regex(Expression::any_of(jobs.iter().copied()));
-        let matcher = Matcher { label: JOB.to_owned(), negated: true, value };
-        selection.selectors.iter_mut().for_each(|selector| selector.0.push(matcher.clone()));
-        Some(selection)
     }
 
     pub(super) fn to_pb(&self) -> v1::Selection {
@@ -195,13 +174,8 @@ impl Selector {
     }
 
     /// Whether the selector matches a key without labels, as when a script's variable was unset.
-    pub fn is_unconstrained(&self) -> bool {
+    pub(crate) fn is_unconstrained(&self) -> bool {
         self.cheapest_first().all(|matcher| matcher.compile()(""))
-    }
-
-    /// The job that the selector requires by an exact match, if any.
-    pub fn job(&self) -> Option<&str> {
-        self.exact(JOB)
     }
 
     /// The value that the selector requires of a label by an exact match, if any.

@@ -12,7 +12,7 @@ const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 impl Selector {
     /// Parses the selectors of one request, which share the size and regex limits.
-    pub fn parse_all(texts: &[&str]) -> Result<Vec<Selector>, String> {
+    pub(crate) fn parse_all(texts: &[&str]) -> Result<Vec<Selector>, String> {
         if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTION_BYTES_MAX {
             return Err(format!("selectors may have at most {SELECTION_BYTES_MAX} bytes in total"));
         }

@@ -95,27 +95,12 @@ fn the_log_gets_no_capture_groups() {
     assert!(expression.compile().matches("(?P<repeated>"));
 }
 
-#[test]
-fn thousands_of_jobs_can_be_excluded_from_one_selector_only() {
-    let names: Vec<_> = (0..5000).map(|n| format!("monthly.report-{n}")).collect();
-    let jobs = names.iter().map(String::as_str).collect();
-    let except = Selection::default().except_jobs(&jobs).unwrap();
-    let (read, memory) =
-        crate::instrument::peak_memory::measure(|| Selection::from_pb(except.to_pb()).unwrap());
-    assert!(memory.peak < 32 << 20, "{memory:?}");
-    let matches = |job| read.selectors[0].matches(&key(job));
-    let found = ["monthly.report-42", "monthly.report-42x", "monthly-report-42"].map(matches);
-    assert_eq!(found, [false, true, true]);
-    let many = Selection { selectors: Selector::parse_all(&["a='b'"; 2]).unwrap(), before: None };
-    assert_eq!(many.except_jobs(&jobs), None);
-}
-
 proptest! {
     #[test]
     fn quoted_values_round_trip(value in any::<Vec<char>>()) {
         let value = String::from_iter(value);
         let selector = logged(&format!("{{job={}}}", quote(value.as_bytes()))).unwrap();
-        prop_assert_eq!(selector.job(), Some(&*value));
+        prop_assert_eq!(selector.exact("job"), Some(&*value));
     }
 
     #[test]

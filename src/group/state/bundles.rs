@@ -13,7 +13,7 @@ use super::group_items::{
 use super::groups::Listed;
 use crate::group::chunked::{Chunk, Entry as _};
 use crate::group::model::{Group, GroupingKey};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 
 /// It sorts after the key of the metadata, without which a restore cannot load groups.
 pub(super) const BUNDLE: u8 = b's';

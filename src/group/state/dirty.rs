@@ -23,7 +23,7 @@ pub(crate) struct DirtyKeys {
     marked: Vec<u64>,
     /// The names of the families that groups have lost, if these may have items of their own.
     dropped: BTreeMap<Arc<GroupingKey>, BTreeSet<Arc<str>>>,
-    /// Groups removed in bulk. [`Dirty::into_items`] lists their items later, off the apply path.
+    /// Groups removed in bulk. [`Dirty::encode`] lists their items later, off the apply path.
     removed: Vec<Arc<Group>>,
     writers: BTreeSet<(WriterId, Arc<GroupingKey>)>,
     recent: BTreeSet<u64>,
@@ -160,7 +160,7 @@ impl DirtyKeys {
 
 /// The changed items with a view of their values. Encoding is deferred, so it does not block applying.
 #[derive(Debug)]
-pub struct Dirty {
+pub(crate) struct Dirty {
     pub(super) keys: DirtyKeys,
     pub(super) view: View,
 }
@@ -186,13 +186,13 @@ impl Dirty {
         outdated + self.keys.removed.iter().map(items).sum::<u64>()
     }
 
-    /// Encodes the changed items as keys and values, with `None` for a deleted item. The last item is
-    /// always the state's metadata.
-    pub fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    #[cfg(test)]
+    pub(crate) fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         self.encode().collect()
     }
 
-    /// Like [`Dirty::into_items`], but encodes one item at a time. Each key occurs once.
+    /// Encodes the changed items as keys and values, with `None` for a deleted item. Each key occurs once,
+    /// and the last item is always the state's metadata.
     pub(crate) fn encode(&mut self) -> impl Iterator<Item = ChangedItem> {
         let (mut keys, view) = (std::mem::take(&mut self.keys), &self.view);
         let mut changed = keys.take_groups(view);

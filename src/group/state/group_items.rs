@@ -12,7 +12,7 @@ use crate::group::model::{
     decode_kind, kind_number,
 };
 use crate::instrument::fault_injection::{self, Bug};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 pub(super) const FAMILY: u8 = b'f';

@@ -24,7 +24,7 @@ use crate::group::model::{
     BatchFormat, Digest, GroupFamily, GroupingKey, HashKey, Outcome, Writer, Writers,
     decode_hash_key, decode_request_id, is_time_family,
 };
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 const META: u8 = b'm';
@@ -126,11 +126,11 @@ impl Totals {
 
 /// One persisted key-value pair of the state. Opaque to the storage layer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Item {
+pub(crate) struct Item {
     /// The item's key.
-    pub key: Bytes,
+    pub(crate) key: Bytes,
     /// The encoded value.
-    pub value: Bytes,
+    pub(crate) value: Bytes,
 }
 
 impl Item {
@@ -139,7 +139,7 @@ impl Item {
     }
 
     /// Encodes key and value as one message, as snapshots store them.
-    pub fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         v1::Item { key: self.key.clone(), value: self.value.clone() }.encode_to_vec()
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::group::model::{GroupingKey, Remark, RequestId};
 
 /// The keys of the groups that one change removed.
-pub type RemovedKeys = Arc<[Arc<GroupingKey>]>;
+pub(crate) type RemovedKeys = Arc<[Arc<GroupingKey>]>;
 
 /// The report of one log entry.
 #[derive(Debug, Clone, Default)]
@@ -31,27 +31,4 @@ pub(crate) enum RemovalCause {
     Expiry,
     Selector,
     Wipe,
-}
-
-/// The groups that a log entry removed by expiry or selector.
-#[derive(Debug, Clone, Default)]
-pub struct RemovedGroups {
-    /// Groups that expired.
-    pub expired: Vec<Arc<GroupingKey>>,
-    /// Groups deleted by selector, per request.
-    pub selected: Vec<(RequestId, RemovedKeys)>,
-}
-
-impl RemovedGroups {
-    pub(crate) fn from_report(report: EntryReport) -> RemovedGroups {
-        let mut removed = RemovedGroups::default();
-        for Removal { id, cause, keys } in report.removals {
-            match cause {
-                RemovalCause::Expiry => removed.expired.extend(keys.iter().cloned()),
-                RemovalCause::Selector => removed.selected.push((id, keys)),
-                RemovalCause::Wipe => {}
-            }
-        }
-        removed
-    }
 }

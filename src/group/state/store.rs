@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::groups::GroupMemory;
 use super::{
     DeadlineQueue, DedupWindow, Dirty, DirtyKeys, EntryReport, Families, Groups, JobUsage,
-    RemovedGroups, SeriesIndex, Shapes, Totals, View, WriterQueue,
+    SeriesIndex, Shapes, Totals, View, WriterQueue,
 };
 use crate::group::change::JobLimits;
 use crate::group::chunked::Chunked;
@@ -14,7 +14,7 @@ use crate::group::model::{BatchFormat, Group, GroupingKey, HashKey, Hashes, Slot
 
 /// The replicated state: all groups, their indexes and the deduplication window.
 #[derive(Debug, Clone)]
-pub struct GroupStore {
+pub(crate) struct GroupStore {
     pub(crate) hashes: Hashes,
     pub(crate) groups: Groups,
     pub(crate) group_memory: GroupMemory,
@@ -39,7 +39,7 @@ pub struct GroupStore {
 impl GroupStore {
     /// Creates an empty store. `hash_key` must be the same on all replicas; an early log entry replaces
     /// it with a key that clients cannot know.
-    pub fn new(hash_key: HashKey) -> Self {
+    pub(crate) fn new(hash_key: HashKey) -> Self {
         GroupStore::empty(Hashes::new(&hash_key), Totals::new(BatchFormat::V1, None))
     }
 
@@ -74,12 +74,12 @@ impl GroupStore {
     }
 
     /// Like [`View::digest`], without creating a view.
-    pub fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         self.totals.digest.to_u128()
     }
 
     /// Returns an immutable view of the current state. Costs only a few reference count increments.
-    pub fn view(&self) -> View {
+    pub(crate) fn view(&self) -> View {
         View {
             hashes: self.hashes,
             groups: self.groups.clone(),
@@ -118,14 +118,9 @@ impl GroupStore {
         std::mem::take(&mut self.report)
     }
 
-    /// Takes the keys of the groups that the last entry removed by expiry or selector.
-    pub fn take_removed(&mut self) -> RemovedGroups {
-        RemovedGroups::from_report(self.take_report())
-    }
-
     /// Takes the items that changed since the last call. The caller encodes them with
-    /// [`Dirty::into_items`], off the apply path.
-    pub fn take_dirty(&mut self) -> Dirty {
+    /// [`Dirty::encode`], off the apply path.
+    pub(crate) fn take_dirty(&mut self) -> Dirty {
         Dirty { keys: std::mem::take(&mut self.dirty), view: self.view() }
     }
 }

@@ -13,28 +13,28 @@ const CHUNK_JOBS: u32 = 16;
 
 /// The totals of one job. Removed with the job's last group, so the group limit bounds their number.
 #[derive(Debug, Clone)]
-pub struct JobUsage {
+pub(crate) struct JobUsage {
     /// The key of a current or former group of the job, which avoids a copy of the name.
     key: Arc<GroupingKey>,
     /// The hash that decides chunk boundaries, taken from the group that `key` belongs to.
     mark: u32,
     /// Groups stored.
-    pub groups: u64,
+    pub(crate) groups: u64,
     /// Series stored, including the push time series.
-    pub series: u64,
+    pub(crate) series: u64,
     /// The job's share of [`crate::group::View::state_bytes`].
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// The baselines of its cumulative writers.
     pub(crate) baselines: u64,
     /// Pushes processed since the state was loaded, including rejected ones.
-    pub pushes: u64,
+    pub(crate) pushes: u64,
     /// Pushes rejected since the state was loaded.
-    pub refused: u64,
+    pub(crate) refused: u64,
 }
 
 impl JobUsage {
     /// The value of the label `job`.
-    pub fn job(&self) -> &str {
+    pub(crate) fn job(&self) -> &str {
         self.key.job()
     }
 

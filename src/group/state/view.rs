@@ -15,7 +15,7 @@ use crate::time::clock::UnixNanos;
 
 /// The state after some log entry. Cheap to clone; readers and the writer never block each other.
 #[derive(Debug, Clone)]
-pub struct View {
+pub(crate) struct View {
     pub(crate) hashes: Hashes,
     pub(crate) groups: Groups,
     pub(super) jobs: Chunked<JobUsage>,
@@ -44,17 +44,17 @@ impl View {
     }
 
     /// All groups, sorted by key.
-    pub fn groups(&self) -> impl Iterator<Item = &Group> {
+    pub(crate) fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.iter().map(|group| &**group)
     }
 
     /// The group with this key.
-    pub fn group(&self, key: &GroupingKey) -> Option<&Group> {
+    pub(crate) fn group(&self, key: &GroupingKey) -> Option<&Group> {
         self.groups.get(key).map(|group| &**group)
     }
 
     /// The usage of each job, sorted by job name.
-    pub fn jobs(&self) -> impl Iterator<Item = &JobUsage> {
+    pub(crate) fn jobs(&self) -> impl Iterator<Item = &JobUsage> {
         self.jobs.iter()
     }
 
@@ -64,58 +64,58 @@ impl View {
     }
 
     /// Number of jobs.
-    pub fn job_count(&self) -> u64 {
+    pub(crate) fn job_count(&self) -> u64 {
         self.jobs.len() as u64
     }
 
     /// Number of groups.
-    pub fn group_count(&self) -> u64 {
+    pub(crate) fn group_count(&self) -> u64 {
         self.totals.groups
     }
 
     /// Number of metric names, including the two push time families.
-    pub fn family_count(&self) -> u64 {
+    pub(crate) fn family_count(&self) -> u64 {
         self.names
     }
 
     /// Number of series, including the push time series.
-    pub fn series_count(&self) -> u64 {
+    pub(crate) fn series_count(&self) -> u64 {
         self.totals.series
     }
 
     /// The accounted size of the state: uncompressed metrics, names, help texts and a fixed overhead per
     /// family, and the cumulative writers. Excludes indexes, caches and allocator overhead.
-    pub fn state_bytes(&self) -> u64 {
+    pub(crate) fn state_bytes(&self) -> u64 {
         self.totals.state_bytes
     }
 
     /// The log index of the last applied batch; 0 before the first.
-    pub fn applied_index(&self) -> u64 {
+    pub(crate) fn applied_index(&self) -> u64 {
         self.totals.applied_index
     }
 
     /// The time of the last applied batch.
-    pub fn last_at(&self) -> UnixNanos {
+    pub(crate) fn last_at(&self) -> UnixNanos {
         self.totals.last_at
     }
 
     /// The time of the oldest request whose retry would be recognised; `None` if there is none.
-    pub fn oldest_request_at(&self) -> Option<UnixNanos> {
+    pub(crate) fn oldest_request_at(&self) -> Option<UnixNanos> {
         self.recent.iter().next().map(|entry| entry.at)
     }
 
     /// The highest format of any applied batch; `None` before the first.
-    pub fn newest_format(&self) -> Option<BatchFormat> {
+    pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
         (self.totals.applied_index > 0).then_some(self.totals.format)
     }
 
     /// Whether a batch has replaced the initial hash key.
-    pub fn has_hash_key(&self) -> bool {
+    pub(crate) fn has_hash_key(&self) -> bool {
         self.totals.hash_key.is_some()
     }
 
     /// A hash of the entire state: replicas that applied the same entries have the same digest.
-    pub fn digest(&self) -> u128 {
+    pub(crate) fn digest(&self) -> u128 {
         self.totals.digest.to_u128()
     }
 
@@ -145,7 +145,7 @@ impl View {
     }
 
     /// Encodes the entire state as items, for a snapshot.
-    pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
+    pub(crate) fn items(&self) -> impl Iterator<Item = Item> + '_ {
         let recent = self.recent.iter().filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
         let layout = self.totals.layout();
         let bundles = (layout == Layout::Bundles).then(|| self.groups.bundles());

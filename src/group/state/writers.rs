@@ -12,7 +12,7 @@ use super::group_items::item_key;
 use super::groups::GroupMemory;
 use crate::exposition::wire::{Fields, put_delimited};
 use crate::group::model::{Baseline, Group, GroupingKey, Writer, WriterId};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
 pub(super) const WRITER: u8 = b'w';

@@ -13,7 +13,7 @@ use crate::group::{
     AddLimits, AddMode, Addition, DecodeError, Group, PackedFamilies, Schedule, decode_mutations,
     encode_mutations,
 };
-use crate::pb::internal::v1::mutation::Change as Encoded;
+use crate::pb::v1::mutation::Change as Encoded;
 
 /// The series of a valid push as an addition, with these rules over and over.
 pub(super) fn addition_of(push: &Change, mode: AddMode, rules: &[Rule]) -> Addition {
@@ -268,7 +268,8 @@ fn an_expired_series_returns_at_zero_with_a_new_created_time() {
     let (first, second) = ("c{k=\"1\"} 1\n", "c{k=\"2\"} 1\n");
     let both = || counters(&[first, second].concat());
     let state = |fixture: &Fixture| -> Vec<_> {
-        let metrics = fixture.group().families().next().unwrap().decode().metric;
+        let group = fixture.group();
+        let metrics = group.families.iter().next().unwrap().decode(group.key()).metric;
         let counters = metrics.into_iter().map(|it| it.counter.unwrap());
         counters.map(|it| (it.value().to_string(), it.created_timestamp.unwrap().seconds)).collect()
     };
@@ -394,14 +395,13 @@ fn malformed_additions_are_rejected() {
 fn additions_share_shapes_in_an_entry_and_need_format_4() {
     let changes = [add("j", "m 1\n"), post("k", "m 2\n"), set("l", "m 3\n").scheduled(ttl(1))];
     let mutations = changes.map(|change| Mutation { id: id(1), change });
-    let mut encoded = encode_mutations(BatchFormat::NEWEST, mutations.iter());
+    let mut encoded = encode_mutations(mutations.iter());
     assert_eq!(decode_mutations(encoded.clone()).unwrap(), mutations);
     let Some(Encoded::Addition(last)) = &mut encoded[2].change else { panic!("no addition") };
     assert_eq!(last.push.as_ref().unwrap().shapes_of, Some(0));
     last.rules = vec![8].into();
     assert_eq!(decode_mutations(encoded), Err(DecodeError::UnknownValue("rule")));
 
-    assert_eq!(mutations[0].change.format(), BatchFormat::V4);
     let mut batch = Batch::new(UnixNanos(0), StateLimits::default(), mutations[..1].to_vec());
     batch.terms.format = BatchFormat::V3;
     assert_eq!(

@@ -8,7 +8,7 @@ use super::writers::{counters, sum};
 use super::*;
 use crate::group::{Deletion, Schedule, Selection, Selector};
 use crate::instrument::peak_memory::measure;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 
 const GROUPS: usize = 1000;
 /// The memory allowed for the regular expressions of an entry.
@@ -77,10 +77,9 @@ fn each_kind_of_entry_stays_within_its_bound() {
         ("the end of an upgrade", entry([Change::Upgrade, Change::AnnounceHashKey([3; 16])]), 0),
         ("a hash key", Batch { terms: rehash, mutations: Vec::new() }, 3 * state),
     ] {
-        let mut unpacked = batch.clone();
-        unpacked.terms.format = BatchFormat::V3;
+        let unpacked: usize = batch.mutations.iter().map(Mutation::encoded_len).sum();
         let (peak_bytes, max) =
-            (peak(&store, &batch), (64 << 10) + 32 * unpacked.encode().len() + state_allowance);
+            (peak(&store, &batch), (64 << 10) + 32 * unpacked + state_allowance);
         assert!(peak_bytes <= max, "{name} takes {peak_bytes} bytes, not {max}");
     }
 }

@@ -150,6 +150,6 @@ fn a_selection_deletes_matching_groups_that_are_old_enough() {
     let before = Some(UnixNanos(5 * SECOND));
     fixture.apply(Change::DeleteSelected(Selection { selectors, before }));
     assert_eq!(jobs(&fixture), "ace");
-    let deleted = fixture.store.take_removed().selected.remove(0).1;
+    let deleted = fixture.store.take_report().removals.remove(0).keys;
     assert_eq!(deleted.iter().map(|key| key.job()).collect::<String>(), "bd");
 }

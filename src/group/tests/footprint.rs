@@ -13,7 +13,7 @@ use super::*;
 use crate::group::change::WriterLimits;
 use crate::group::{Footprint, Group, Restore, Schedule, Sink};
 use crate::instrument::peak_memory::measure;
-use crate::pb::internal::v1::StoredWriter;
+use crate::pb::v1::StoredWriter;
 
 fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
     (0..count).map(line).collect::<Vec<_>>().concat()

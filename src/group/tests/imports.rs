@@ -154,11 +154,10 @@ fn a_push_is_due_by_the_old_time_and_the_ttl_starts_again() {
 }
 
 #[test]
-fn future_times_and_older_formats_are_rejected() {
+fn future_times_are_rejected() {
     let mut source = Fixture { next: 100, ..Fixture::new() };
     source.apply(put("j", "a 1\n"));
-    let mut import = import_of(source.store.view().groups().next().unwrap(), false);
-    assert!(!import.downgrade(BatchFormat::V5, true) && !import.downgrade(BatchFormat::V3, true));
+    let import = import_of(source.store.view().groups().next().unwrap(), false);
     let mut target = Fixture::new();
     assert!(matches!(target.apply(import), Outcome::Rejected(why) if why.contains("future")));
     assert_eq!(target.store.view().group_count(), 0);

@@ -7,7 +7,7 @@ use super::additions::addition_of;
 use super::persistence::{assert_same, restore};
 use super::writers::from_writer;
 use super::*;
-use crate::group::{AddMode, MixedTypes, Restore, Rule, Subset};
+use crate::group::{AddMode, MixedTypes, Rule, Subset};
 
 const KINDS: &[&str] = &["untyped", "counter", "gauge", "summary", "histogram"];
 
@@ -159,12 +159,6 @@ proptest! {
         }
         parse(&shared.text());
         assert_same(&shared.store, &restore(shared.store.view().items()).unwrap());
-        let mut older_tool = Restore::new(HASH_KEY);
-        for item in shared.store.view().portable_items(HASH_KEY) {
-            let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
-            older_tool.push(&item.key, &item.value).unwrap();
-        }
-        older_tool.finish().unwrap();
         let others = shared.store.groups.iter().filter(|it| it.key().job() != "a").cloned().collect();
         shared.store.remove_in_one_pass(others);
         prop_assert_eq!(shared.text(), alone.text());

@@ -1,7 +1,5 @@
 //! Tests of the complete store, and shared fixtures.
 
-#![expect(clippy::disallowed_methods, reason = "it also tests the released `Group::families`")]
-
 mod additions;
 mod bundles;
 mod costs;

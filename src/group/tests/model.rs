@@ -335,14 +335,14 @@ impl Model {
 /// Like [`Model::contents`], for a real view.
 pub(crate) fn contents(view: &View) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
     let families = |group: &crate::group::Group| {
-        let family = |f: &crate::group::StoredFamily| Family {
+        let family = |f: &crate::group::GroupFamily| Family {
             help: f.help().to_owned(),
             kind: f.kind(),
-            metrics: f.decode().metric,
+            metrics: f.decode(group.key()).metric,
             pushed_at: f.pushed_at(),
-            times: f.family.series_times().iter().copied().map(decode_time).collect(),
+            times: f.series_times().iter().copied().map(decode_time).collect(),
         };
-        group.families().map(|f| (f.name().to_owned(), family(f))).collect()
+        group.families.iter().map(|f| (f.name().to_owned(), family(f))).collect()
     };
     view.groups().map(|g| (g.key().clone(), families(g), g.last_push_successful())).collect()
 }

@@ -10,7 +10,7 @@ use super::*;
 use crate::group::model::{FamilyRef, Packer, ShapeRef};
 use crate::group::{DecodeError, Item, PackedFamilies, decode_mutations, encode_mutations};
 use crate::instrument::peak_memory::measure;
-use crate::pb::internal::v1::mutation::Change as Encoded;
+use crate::pb::v1::mutation::Change as Encoded;
 
 fn packed_push(families: PackedFamilies) -> Change {
     Push::new(key("j/i=1"), PushMode::Merge, families).into()
@@ -33,12 +33,9 @@ proptest! {
 
     #[test]
     #[ignore = "slow"]
-    fn a_push_is_the_same_after_either_encoding(batches in batches(1..30)) {
+    fn a_push_is_the_same_after_its_encoding(batches in batches(1..30)) {
         for Batch { mutations, .. } in &batches {
-            for format in [BatchFormat::V3, BatchFormat::NEWEST] {
-                let encoded = encode_mutations(format, mutations.iter());
-                prop_assert_eq!(&decode_mutations(encoded).unwrap(), mutations);
-            }
+            prop_assert_eq!(&decode_mutations(encode_mutations(mutations.iter())).unwrap(), mutations);
         }
     }
 }
@@ -69,7 +66,7 @@ fn equal_shapes_are_encoded_once_in_a_batch() {
     let push = |help, value| packed_push(families_of(&many_families(3, help, value)));
     let changes = [Change::Wipe, push("a", 1), push("b", 2), push("a", 3), push("b", 4)];
     let mutations = changes.map(|change| Mutation { id: RequestId([0; 16]), change });
-    let encoded = encode_mutations(BatchFormat::NEWEST, mutations.iter());
+    let encoded = encode_mutations(mutations.iter());
     let pushes = encoded.iter().filter_map(|mutation| match &mutation.change {
         Some(Encoded::PackedPush(push)) => Some((push.shapes.is_empty(), push.shapes_of)),
         _ => None,

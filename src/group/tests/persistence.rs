@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use prost::Message as _;
 
 use super::additions::add;
-use super::generate::{addition_batches, batches};
+use super::generate::batches;
 use super::*;
 use crate::group::{Item, Restore, RestoreError};
 
@@ -52,32 +51,6 @@ proptest! {
             prop_assert_eq!(store.apply_entry(index, batch), restored.apply_entry(index, batch));
         }
         assert_same(&store, &restored);
-    }
-
-    #[test]
-    fn a_portable_snapshot_loses_nothing_and_is_also_valid_in_format_3(
-        batches in prop_oneof![batches(1..20), addition_batches(1..20)],
-    ) {
-        let mut store = GroupStore::new(HASH_KEY);
-        for (batch, index) in batches.iter().zip(1..) {
-            store.apply_entry(index, batch);
-        }
-        let (mut new, mut old) = (Restore::new(HASH_KEY), Restore::new(HASH_KEY));
-        for item in store.view().portable_items(HASH_KEY) {
-            new.push_encoded(&item).unwrap();
-            let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
-            old.push(&item.key, &item.value).unwrap();
-        }
-        assert_same(&store, &new.finish().unwrap());
-        let old = old.finish().unwrap().view();
-        prop_assert_eq!(old.newest_format(), Some(BatchFormat::V3));
-        // gzip blocks end by the stored size, which includes the series notes of format 5.
-        let [old, new] = [old, store.view()].map(|view| {
-            let mut bodies = all_bodies(&view, &[]);
-            bodies.retain(|body| !body.starts_with(b"\x1f\x8b"));
-            bodies
-        });
-        prop_assert_eq!(old, new);
     }
 
     #[test]

@@ -63,8 +63,8 @@ fn an_absent_and_an_empty_label_make_different_groups() {
 
 fn times(group: &Group) -> (f64, f64) {
     let value = |name| {
-        let family = group.families().find(|f| f.name() == name).unwrap();
-        let metric: Metric = family.decode().metric.remove(0);
+        let family = group.families.iter().find(|f| f.name() == name).unwrap();
+        let metric: Metric = family.decode(group.key()).metric.remove(0);
         metric.gauge.unwrap().value.unwrap()
     };
     (value(PUSH_TIME), value(PUSH_FAILURE_TIME))
@@ -99,7 +99,8 @@ fn only_pushed_families_get_a_new_time() {
     fixture.apply(post("j", "a 1 1\n"));
     let view = fixture.store.view();
     let group = view.group(&key("j")).unwrap();
-    let stamps: Vec<_> = group.families().map(|f| (f.name(), f.pushed_at().0 / SECOND)).collect();
+    let stamps: Vec<_> =
+        group.families.iter().map(|f| (f.name(), f.pushed_at().0 / SECOND)).collect();
     assert_eq!(stamps, [("a", 1), ("b", 2), (PUSH_FAILURE_TIME, 3), (PUSH_TIME, 2)]);
 }
 
@@ -358,9 +359,9 @@ fn families_without_metrics_are_kept_but_not_exposed() {
     let fixture = Fixture::with([change]);
     let view = fixture.store.view();
     let group = view.group(&key("j")).unwrap();
-    let family = group.families().next().unwrap();
+    let family = group.families.iter().next().unwrap();
     assert_eq!((family.name(), family.help(), family.series()), ("e", "h", 0));
-    assert_eq!(family.decode().metric, vec![]);
+    assert_eq!(family.decode(group.key()).metric, vec![]);
     assert_eq!(samples(&view), Vec::<String>::new());
     assert!(!fixture.text().contains('e') || !fixture.text().contains("# TYPE e "));
 }

@@ -42,10 +42,8 @@ fn released_entries_produce_the_recorded_digests() {
             let (digest, entry) = line.split_once(' ').unwrap();
             let entry = STANDARD_NO_PAD.decode(entry).unwrap();
             let entry = snap::raw::Decoder::new().decompress_vec(&entry).unwrap();
-            let batch = Batch::decode(entry.clone().into()).unwrap();
+            let batch = Batch::decode(entry.into()).unwrap();
             newest = newest.max(Some(batch.terms.format));
-            let public = crate::compat::change::Batch::decode(entry.clone().into()).unwrap();
-            assert_eq!(public.encode(), entry, "entry {number} is written as it was");
             store.apply_entry(store.view().applied_index() + 1, &batch);
             assert_eq!(format!("{:032x}", store.view().digest()), digest, "{format:?}, {number}");
         }

@@ -1,11 +1,10 @@
-//! Each fast path and older encoding leads to the same state as the plain implementation.
+//! Each fast path leads to the same state as the plain implementation.
 
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::generate::{batches, import};
-use super::model::contents;
+use super::generate::batches;
 use super::persistence::assert_same;
 use super::usage::sizes;
 use super::*;
@@ -57,28 +56,4 @@ proptest! {
         assert_same(&plain, &store);
     }
 
-    #[test]
-    fn an_import_has_the_same_effect_in_format_3(batches in batches(5..30), import in import()) {
-        let (mut newest, mut older) = (store_after(&batches), store_after(&batches));
-        let last = batches.last().unwrap().terms;
-        let terms = BatchHeader::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
-        let mutation = Mutation { id: id(999), change: import.clone().into() };
-        let outcome = newest.apply_entry(99, &Batch { terms, mutations: vec![mutation] }).pop();
-        let terms = BatchHeader { format: BatchFormat::V3, ..terms };
-        match older.import_in_older_format(terms, id(999), &import) {
-            Ok((terms, mutations)) => {
-                prop_assert!(mutations.iter().all(|it| it.change.format() <= BatchFormat::V3));
-                prop_assert_eq!(older.apply_entry(99, &Batch { terms, mutations }).pop(), outcome);
-                let again = older.import_in_older_format(terms, id(999), &import);
-                prop_assert_eq!(again, Err(Outcome::Applied), "a retry writes nothing");
-            }
-            Err(decided) => {
-                prop_assert_eq!(Some(decided), outcome);
-                prop_assert_eq!(contents(&older.view()), contents(&newest.view()));
-            }
-        }
-        prop_assert_eq!(samples(&older.view()), samples(&newest.view()));
-        let deadlines = |store: &GroupStore| store.view().group(&import.key).map(Group::deadlines);
-        prop_assert_eq!(deadlines(&older), deadlines(&newest));
-    }
 }

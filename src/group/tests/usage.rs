@@ -19,7 +19,8 @@ pub(super) fn recount(view: &View) -> Vec<(String, u64, u64, u64)> {
     for group in view.groups() {
         let [groups, series, bytes] = jobs.entry(group.key().job()).or_default();
         *groups += 1;
-        *series += group.families().map(|it| it.decode().metric.len() as u64).sum::<u64>();
+        *series +=
+            group.families.iter().map(|it| it.decode(group.key()).metric.len() as u64).sum::<u64>();
         *bytes += group.bytes();
     }
     jobs.into_iter().map(|(job, [a, b, c])| (job.to_owned(), a, b, c)).collect()

@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use http::StatusCode;
-use http::header::{CONTENT_TYPE, USER_AGENT};
+use http::header::CONTENT_TYPE;
 
 use crate::group::Outcome;
 use crate::group::change::Change;
@@ -36,16 +36,10 @@ pub(crate) async fn snapshot(
     ctx: RequestContext,
 ) -> ApiResult<Reply> {
     ctx.caller.check_export().map_err(ApiError::Denied)?;
-    // The `ctl` of 0.2.0 and 0.3.0 sends no `User-Agent`; later ones send their version.
-    let max_format = match ctx.head.headers.get(USER_AGENT) {
-        None => 3,
-        Some(agent) if agent.as_bytes().starts_with(b"quorumgate/0.4.") => 5,
-        Some(_) => u32::MAX,
-    };
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
-        Some("stale") => state.replica.export_stale(max_format)?,
-        _ => state.replica.export(max_format, state.read_deadline(&ctx)).await?,
+        Some("stale") => state.replica.export_stale()?,
+        _ => state.replica.export(state.read_deadline(&ctx)).await?,
     };
     let SnapshotExport { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);

@@ -41,10 +41,8 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::group::{
-        Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushedFamily, RequestId,
-        StateLimits, View,
-    };
+    use crate::group::change::{Batch, Mutation, Push, PushedFamily};
+    use crate::group::{GroupStore, GroupingKey, PushMode, RequestId, StateLimits, View};
     use crate::pb::client::MetricType;
     use crate::time::clock::UnixNanos;
 
@@ -56,12 +54,12 @@ mod tests {
             kind: MetricType::Gauge,
             metrics: Bytes::new(),
         };
-        let families = families.iter().map(pushed).collect();
-        let change = Change::Push { key, mode: PushMode::Merge, families, schedule: None };
+        let families: Vec<_> = families.iter().map(pushed).collect();
+        let change = Push::pack(key, PushMode::Merge, &families).into();
         let mutations = vec![Mutation { id: RequestId([1; 16]), change }];
         let mut store = GroupStore::new([0; 16]);
         let at = UnixNanos(1_700_000_000_120_000_000);
-        store.apply(1, &Batch::new(at, StateLimits::default(), mutations));
+        store.apply_entry(1, &Batch::new(at, StateLimits::default(), mutations));
         store.view()
     }
 

@@ -139,13 +139,10 @@ async fn find(
     view: View,
 ) -> ApiResult<(Vec<Arc<Group>>, Summary, Deletion)> {
     let rules = state.options.ttl.clone();
-    let format = state.replica.log_format();
     let work = move || {
-        let MatchedGroups { groups, kept, postponed, deletion } =
-            query.find(&view, now, &rules, format)?;
-        let kept_until_upgraded = Some(postponed).filter(|count| *count > 0);
+        let MatchedGroups { groups, kept, deletion } = query.find(&view, now, &rules)?;
         let summary =
-            Summary { dry_run: None, count: Some(groups.len()), kept, kept_until_upgraded };
+            Summary { dry_run: None, count: Some(groups.len()), kept, kept_until_upgraded: None };
         Ok((
             groups.iter().filter_map(|it| view.groups.at(it.slot)).cloned().collect(),
             summary,

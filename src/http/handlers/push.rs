@@ -13,7 +13,7 @@ use super::push_body::{Notes, PendingPush};
 use super::push_request::{Action, PushKey, PushRequest};
 use crate::exposition::alterations::reports_loss;
 use crate::group::change::Change;
-use crate::group::{Addition, GroupingKey, Outcome, Remark, RemarkKind};
+use crate::group::{GroupingKey, Outcome, Remark, RemarkKind};
 use crate::http::access::Verb;
 use crate::http::request::import::IMPORT;
 use crate::http::request::path::PathLabels;
@@ -65,9 +65,6 @@ async fn prepare(
     let pushed = PendingPush::new(&state.options, &ctx.head.headers, key, request);
     let start = Instant::now();
     let deadline = ctx.write_deadline();
-    if let Action::Add { writer: Some(_), .. } = request.action {
-        Box::pin(state.replica.format_at_least(Addition::first_format(true), deadline)).await?;
-    }
     let parsed = Box::pin(parse_body(state, pushed, encoded, deadline)).await;
     ctx.waited += start.elapsed();
     parsed.map_err(|error| protocol::explain(full(error), &ctx.head))
@@ -81,13 +78,8 @@ async fn propose(
 ) -> ApiResult<Applied> {
     let (mut change, mut deadline) = (request.complete(change)?, ctx.write_deadline());
     change.set_mixed_types(state.options.mixed_types.clone());
-    if let Action::Add { writer, .. } = request.action {
+    if let Action::Add { .. } = request.action {
         deadline = deadline.min(Instant::now() + ADDITION_RETRY_MAX);
-        // Every log format can record a failure, so proposing this one would not get 409.
-        if matches!(change, Change::FailedPush { .. }) {
-            let format = Addition::first_format(writer.is_some());
-            Box::pin(state.replica.format_at_least(format, deadline)).await?;
-        }
     }
     let key = change.key().expect("every push has a grouping key");
     let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, key, request.mode_name);

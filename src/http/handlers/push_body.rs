@@ -148,7 +148,7 @@ impl BodyParser for PendingPush {
             Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
                 Err(ApiError::Rejected(reason))
             }
-            // Applying works through the unpacked form, and an older log format copies it twice.
+            // Applying works through the unpacked form, which an import copies twice.
             change if !reserve(change.encoded_len().saturating_mul(2)) => {
                 Err(ApiError::OutOfBodyMemory)
             }

@@ -90,8 +90,8 @@ impl JobLimitRules {
     pub(crate) fn open(settings: &Settings, metrics: &Metrics) -> Result<JobLimitRules, String> {
         let file = Rules::open("limits", settings.limits_config_file.as_deref(), metrics);
         Ok(JobLimitRules {
-            groups: settings.groups_per_job,
-            series: settings.series_per_job,
+            groups: settings.limits.groups_per_job,
+            series: settings.limits.series_per_job,
             file: file.map_err(|error| format!("{error} (--limits.config.file)"))?,
         })
     }

@@ -33,12 +33,12 @@ impl AddRules {
             jobs,
             sum_gauges: settings.sum_gauges,
             limits: AddLimits {
-                family_series: settings.series_per_added_family,
+                family_series: settings.limits.series_per_added_family,
                 buckets: settings.limits.buckets_per_series as u64,
             },
             writer_limits: WriterLimits {
                 retention: settings.writer_retention,
-                baselines: settings.writer_series,
+                baselines: settings.limits.writer_series,
             },
         }
     }

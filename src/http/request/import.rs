@@ -7,7 +7,7 @@ use crate::group::change::{Push, PushKind};
 use crate::group::{AddMode, ImportTimes, PushMode};
 use crate::http::response::error::{ApiError, ApiResult};
 
-/// The response echoes this header, so a client can detect an older version that ignores it.
+/// The response echoes this header, so a client can detect a server that ignores it.
 pub(crate) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 
 /// Parses the mode, optionally followed by `;aggregated`. `None` without the header. The times of a timed

@@ -104,7 +104,7 @@ fn compute_id(head: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestI
     // Every replica must compute the same id, so the hash is not keyed.
     let mut hasher = SipHasher13::new();
     let method = head.method.as_str().as_bytes();
-    // An anonymous principal is not hashed, because the retry may reach an older version.
+    // An anonymous principal is not hashed, because stored ids were computed without it.
     if *principal != Principal::Anonymous {
         hasher.write_usize(usize::MAX);
         hasher.write(principal.identity().as_bytes());

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::parameters::Parameters;
 use super::schedule::TtlRules;
-use crate::group::{BatchFormat, Deletion, Group, Selection, Selector, View};
+use crate::group::{Deletion, Group, Selection, Selector, View};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::time::clock::UnixNanos;
@@ -33,8 +33,6 @@ pub(crate) struct MatchedGroups<'a> {
     pub(crate) groups: Vec<&'a Group>,
     /// How many groups `keep_scheduled` excludes; `None` if it is not set.
     pub(crate) kept: Option<usize>,
-    /// How many of `kept` are kept only because log format 3 must exclude their entire job.
-    pub(crate) postponed: usize,
     /// The change that deletes `groups`.
     pub(crate) deletion: Deletion,
 }
@@ -94,40 +92,27 @@ impl GroupQuery {
 
     /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
     ///
-    /// Only `older_than` uses `now`, the cluster's agreed time. The cluster's log `format` limits what
-    /// the deletion can express.
+    /// Only `older_than` uses `now`, the cluster's agreed time.
     pub(crate) fn find<'a>(
         self,
         view: &'a View,
         now: UnixNanos,
         rules: &TtlRules,
-        format: BatchFormat,
     ) -> ApiResult<MatchedGroups<'a>> {
         let before = self.older_than.map(|age| now.minus(age));
         let selection = Selection { selectors: self.selectors, before };
         let matched = find(|| view.groups(), &selection)?;
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
-            return Ok(MatchedGroups { groups: matched, kept: None, postponed: 0, deletion });
+            return Ok(MatchedGroups { groups: matched, kept: None, deletion });
         }
-        let (kept, mut groups): (Vec<&Group>, Vec<&Group>) =
+        let (kept, groups): (Vec<&Group>, Vec<&Group>) =
             matched.iter().partition(|group| is_scheduled(group, rules));
         let jobs: BTreeSet<_> = kept.iter().map(|group| group.key().job()).collect();
-        let unscheduled = groups.len();
-        // Format 3 can exclude only entire jobs. A group that gets a schedule in the meantime has
-        // just been pushed, so `older_than` protects it.
-        let by_job = format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero());
-        if let Some(selection) = by_job.then(|| deletion.selection.except_jobs(&jobs)).flatten() {
-            deletion = Deletion::new(selection, view);
-            groups = find(|| view.groups(), &deletion.selection)?;
-        } else {
-            deletion.keep_scheduled = true;
-            let permanent = jobs.into_iter().filter(|job| rules.never_expires(job));
-            deletion.keep_jobs = permanent.map(str::to_owned).collect();
-        }
-        let kept = Some(matched.len() - groups.len());
-        let postponed = unscheduled - groups.len();
-        Ok(MatchedGroups { groups, kept, postponed, deletion })
+        deletion.keep_scheduled = true;
+        let permanent = jobs.into_iter().filter(|job| rules.never_expires(job));
+        deletion.keep_jobs = permanent.map(str::to_owned).collect();
+        Ok(MatchedGroups { groups, kept: Some(kept.len()), deletion })
     }
 }
 

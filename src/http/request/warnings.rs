@@ -55,7 +55,7 @@ pub(crate) fn explain_types(
 ) -> String {
     /// How many groups are searched for one that the client may read.
     const GROUPS_MAX: usize = 10_000;
-    let format = view.newest_format().unwrap_or(BatchFormat::NEWEST);
+    let format = BatchFormat::continuing(view.newest_format());
     let cause = reason.lines().find_map(|line| {
         let (pushed, name, stored) = type_conflict(line)?;
         // Then the group contradicts itself.
@@ -75,10 +75,9 @@ pub(crate) fn explain_types(
             stored == Some("UNTYPED") && name.ends_with("_total") && line.contains("counter:{");
         let why =
             if is_counter { " (it has no TYPE line, or needs --push.openmetrics)" } else { "" };
-        let upgrade = if format < BatchFormat::V6 { " and finish the upgrade" } else { "" };
         Some(format!(
             "\ncause: {group} stores {name} as {kind}{why}; allow that with \
-             --push.mixed-types{upgrade}, or delete all groups that have the metric, then push again"
+             --push.mixed-types, or delete all groups that have the metric, then push again"
         ))
     });
     reason + cause.as_deref().unwrap_or_default()

@@ -105,9 +105,6 @@ fn inconsistent_histograms_are_rejected_alone() {
         assert_rejected(make(DELTA, json!({ "count": 777, "zeroCount": 777 })), "no sum");
         assert_rejected(make(0, json!({})), "temporality");
     }
-    let both_forms = [classic(DELTA, json!({})), exponential(DELTA, json!({}))];
-    let result = export_with(&mut Fixture::new(), &both_forms, &format_4());
-    assert_eq!((result.accepted, result.rejected), (1, 1));
 }
 
 #[test]

@@ -32,13 +32,8 @@ fn options() -> Options {
         group_by: GroupBy::default(),
         writer_limits: WriterLimits::default(),
         sum_cumulative: false,
-        format: BatchFormat::NEWEST,
         now: UnixNanos(0),
     }
-}
-
-fn format_4() -> Options {
-    Options { format: BatchFormat::V4, ..options() }
 }
 
 fn attributes(pairs: &[(&str, &str)]) -> Value {

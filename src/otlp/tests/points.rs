@@ -49,25 +49,6 @@ fn a_summary_keeps_its_quantiles_also_beside_deltas() {
 }
 
 #[test]
-fn in_format_4_a_repeated_series_is_added_or_the_later_point_wins() {
-    let at = |time: u64, value: i32| json!({ "timeUnixNano": time, "asInt": value });
-    let sum = |temporality, points: &[Value]| metric("m", "sum", temporality, points);
-    for (metrics, first, second) in [
-        (vec![sum(DELTA, &[at(2, 1), at(1, 2)]), sum(DELTA, &[point(&[("job", "x")], 4)])], 7, 14),
-        (vec![sum(CUMULATIVE, &[at(1, 2), at(1, 1)])], 1, 1),
-        (vec![sum(CUMULATIVE, &[at(2, 2), at(1, 1)])], 2, 2),
-        (vec![sum(DELTA, &[at(1, 2)]), sum(CUMULATIVE, &[at(1, 5)])], 5, 5),
-        (vec![sum(CUMULATIVE, &[at(1, 5)]), sum(DELTA, &[at(1, 2)])], 2, 4),
-    ] {
-        let mut store = Fixture::new();
-        for expected in [first, second] {
-            assert_eq!(export_with(&mut store, &metrics, &format_4()).rejected, 0);
-            assert_eq!(scrape(&store), [format!("m_total {expected}")], "{metrics:?}");
-        }
-    }
-}
-
-#[test]
 fn one_family_may_have_delta_and_cumulative_series() {
     let mut store = Fixture::new();
     let mut metrics = [("m", "2", DELTA), ("m.total", "1", CUMULATIVE)]

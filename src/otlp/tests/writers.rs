@@ -68,8 +68,7 @@ fn export_as(store: &mut Fixture, id: &str, host: &str, metric: Value) -> String
     let mut pairs = vec![("service.name", "j"), ("service.instance.id", id), ("host.name", host)];
     pairs.retain(|(_, value)| !value.is_empty());
     let change = translated(&[resource(&pairs, &[metric])], &summing()).remove(0).change.unwrap();
-    let encoded =
-        encode_mutations(store.format, [Mutation { id: RequestId([0; 16]), change }].iter());
+    let encoded = encode_mutations([Mutation { id: RequestId([0; 16]), change }].iter());
     store.apply(decode_mutations(encoded).unwrap().remove(0).change);
     store.store.report.remarks.iter().flat_map(|it| &it.1).map(|it| &*it.text).collect()
 }
@@ -180,7 +179,6 @@ fn a_point_that_loses_its_value_to_another_is_reported() {
     for (metrics, options, sample, warning) in [
         ([at(2, "x"), at(1, "x")], options(), "m 2", None),
         ([at(2, "x"), at(1, "y")], options(), "m 2", Some("different attributes")),
-        ([at(2, "x"), at(1, "y")], format_4(), "m 2", Some("different attributes")),
         ([total(&[], 1, 5), total(&[], 2, 3)], options(), "m_total 3", Some("cumulative=sum")),
         ([total(&[], 1, 3), total(&[], 1, 5)], summing(), "m_total 5", Some("same time")),
         ([total(&[], 1, 5), total(&[], 1, 5)], summing(), "m_total 5", Some("same time")),
@@ -194,7 +192,7 @@ fn a_point_that_loses_its_value_to_another_is_reported() {
 }
 
 #[test]
-fn the_resources_of_a_group_share_an_addition_from_format_5_on() {
+fn the_resources_of_a_group_share_an_addition() {
     let delta = [metric("m", "sum", DELTA, &[point(&[], 1)])];
     let mut resources: Vec<_> = (0..3000).map(|id| process(&id.to_string(), &delta)).collect();
     resources[1] = resource(&[("service.name", "k")], &delta);
@@ -202,11 +200,7 @@ fn the_resources_of_a_group_share_an_addition_from_format_5_on() {
     let summary =
         |it: &Resource| (it.position, addition(it).sources.as_ref().unwrap().series[0].points);
     assert_eq!(found.iter().map(summary).collect::<Vec<_>>(), [(0, 2999), (1, 1)]);
-
-    let older = translated(&resources, &format_4());
-    assert!(older.iter().map(|it| it.position).eq(0..3000));
-    assert!(older.iter().all(|it| addition(it).format() == BatchFormat::V4));
-    assert_eq!(scrape_after(&found), scrape_after(&older));
+    assert_eq!(scrape_after(&found), ["m_total 2999", r#"m_total{job="k"} 1"#]);
 }
 
 #[test]

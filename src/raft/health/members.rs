@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::quorum::slots::slot_for;
 use crate::quorum::{ALIVE_FOR, Evidence, Fault, Quorum};
 use crate::raft::node::running::Running;

@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 
 use super::exit::ExitDetector;
-use crate::pb::internal::v1::IdentifyRequest;
+use crate::pb::v1::IdentifyRequest;
 use crate::quorum::{Fault, majority};
 use crate::raft::peers::core::Core;
 use crate::raft::peers::network::Network;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::pb::internal::v1::IdentifyRequest;
+use crate::pb::v1::IdentifyRequest;
 use crate::raft::peers::core::Core;
 use crate::raft::runtime::watch;
 use crate::raft::transport::{CallError, Lane};

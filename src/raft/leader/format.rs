@@ -3,6 +3,8 @@
 //! Every member, learners included, must be able to read what is written, and after an upgrade the
 //! operator must be able to roll back for a while. So a cluster stays with the format that it has until
 //! all members support the newest one and `--storage.downgrade-window` has ended.
+//!
+//! Data in a format before [`BatchFormat::OLDEST_WRITTEN`] has no such window: the leader upgrades it at once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +16,7 @@ use super::{contact::commit_known_to, view::Leader, window::DowngradeWindow};
 use crate::group::BatchFormat;
 use crate::group::change::Change;
 use crate::raft::peers::core::Core;
-use crate::raft::runtime::{log_throttle::LogThrottle, random::random};
+use crate::raft::runtime::random::random;
 
 /// How long a change waits for the version of a member that has never responded.
 const VERSION_WAIT: Duration = Duration::from_secs(2);
@@ -37,7 +39,6 @@ pub(in crate::raft) struct FormatSelector {
     pub(in crate::raft) window: DowngradeWindow,
     /// The format in the cluster's id. No older version has run the cluster, so none needs a rollback.
     pub(in crate::raft) created_with: Option<BatchFormat>,
-    log_throttle: LogThrottle,
 }
 
 /// The format of the next entry.
@@ -83,29 +84,28 @@ impl FormatSelector {
     ) -> Self {
         let created_with =
             BatchFormat::of_number(cluster[15].into()).filter(|_| cluster[12..15] == FOUNDING_MARK);
-        FormatSelector { core, window, created_with, log_throttle: LogThrottle::default() }
+        FormatSelector { core, window, created_with }
     }
 
     /// The format in which these changes can be written here, or sent to the leader.
     pub(in crate::raft) fn choose<'a>(
         &self,
         leader: &Leader,
-        changes: impl Iterator<Item = &'a Change> + Clone,
+        mut changes: impl Iterator<Item = &'a Change> + Clone,
     ) -> FormatChoice {
         let written = self.core.machine.newest_format();
-        if written == Some(BatchFormat::NEWEST) {
+        let format = BatchFormat::continuing(written);
+        if format == BatchFormat::NEWEST {
             return FormatChoice::Newest;
         }
-        let at_least = written.unwrap_or(BatchFormat::V1);
-        let needs_newer = changes.clone().any(|change| change.format() > at_least);
-        let UpgradeStatus { format, phase } = match leader {
+        let needs_newer = changes.clone().any(|change| change.format() > format);
+        let phase = match leader {
             Leader::Unknown => return FormatChoice::Newest,
             Leader::Remote(peer) => match self.core.peer_table.batch_format_max(peer.id) {
                 None if needs_newer => return FormatChoice::Undecided,
-                Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
-                    format: common_format([Some(known)].into_iter()),
-                    phase: UpgradePhase::OlderMember(peer.name().to_owned()),
-                },
+                Some(known) if known < BatchFormat::NEWEST.number() => {
+                    UpgradePhase::OlderMember(peer.name().to_owned())
+                }
                 _ => return FormatChoice::Newest,
             },
             // Wait: a first entry in an old format would put a new cluster through a full downgrade window.
@@ -115,22 +115,12 @@ impl FormatSelector {
             {
                 return FormatChoice::Undecided;
             }
-            Leader::Local(_) => self.status(),
+            Leader::Local(_) => self.status().phase,
         };
         let ends_window = matches!(phase, UpgradePhase::Window(_))
-            && changes.clone().any(|change| matches!(change, Change::Upgrade));
-        let Some(why) = phase.reason().filter(|_| !ends_window) else {
-            return FormatChoice::Newest;
-        };
-        let loses_deadlines =
-            format < BatchFormat::V3 && { changes }.any(|c| c.schedule().is_some());
-        if loses_deadlines && self.log_throttle.is_due("upgrade") {
-            tracing::warn!(
-                err = why,
-                "TTLs and push intervals are not applied until the upgrade has ended"
-            );
-        }
-        FormatChoice::Older { format, why }
+            && changes.any(|change| matches!(change, Change::Upgrade));
+        let why = phase.reason().filter(|_| !ends_window);
+        why.map_or(FormatChoice::Newest, |why| FormatChoice::Older { format, why })
     }
 
     /// Whether this replica has applied all entries of earlier leaders.
@@ -147,11 +137,15 @@ impl FormatSelector {
         if written == Some(BatchFormat::NEWEST) {
             return finished;
         }
+        // A follower's leader may run the previous version, which keeps such a format during its own window.
+        let migrates = written.or(self.created_with) < Some(BatchFormat::OLDEST_WRITTEN)
+            && matches!(self.core.current(), Leader::Local(_));
         let peers = self.peers();
         let silent = peers.iter().find(|peer| peer.format.is_none());
         let phase = match (peers.iter().find(|peer| peer.is_older()), silent, written) {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
             (None, _, None) if self.created_with == Some(BatchFormat::NEWEST) => return finished,
+            _ if migrates => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
             (None, None, _) => {
                 match self.window.phase(&self.core, peers.iter().map(|peer| peer.id)) {
@@ -160,16 +154,7 @@ impl FormatSelector {
                 }
             }
         };
-        // Every member has to read the format already in use, whether or not it responds.
-        let formats =
-            peers.iter().map(|it| it.format.or_else(|| self.created_with.map(BatchFormat::number)));
-        let known = || common_format(formats).min(self.created_with.unwrap_or(BatchFormat::V3));
-        UpgradeStatus { format: written.unwrap_or_else(known), phase }
-    }
-
-    /// Whether a member is known to run an older version.
-    pub(in crate::raft) fn has_older_member(&self) -> bool {
-        self.peers().iter().any(Peer::is_older)
+        UpgradeStatus { format: written.unwrap_or(BatchFormat::OLDEST_WRITTEN), phase }
     }
 
     /// Whether a member's first report of its version may come any moment.
@@ -193,31 +178,5 @@ impl FormatSelector {
                 }),
             })
             .collect()
-    }
-}
-
-/// The newest format that all members support. A member that has not reported one counts as format 1.
-fn common_format(members: impl Iterator<Item = Option<u32>>) -> BatchFormat {
-    let newest = BatchFormat::NEWEST.number();
-    let all = members.map(|known| known.unwrap_or(0).min(newest)).min().unwrap_or(newest);
-    BatchFormat::of_number(all).unwrap_or(BatchFormat::V1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_oldest_member_decides_the_format() {
-        for (members, expected) in [
-            (&[][..], BatchFormat::NEWEST),
-            (&[Some(2), Some(2)], BatchFormat::V2),
-            (&[Some(2), Some(7)], BatchFormat::V2),
-            (&[Some(2), Some(1)], BatchFormat::V1),
-            (&[Some(2), None], BatchFormat::V1),
-            (&[Some(0)], BatchFormat::V1),
-        ] {
-            assert_eq!(common_format(members.iter().copied()), expected, "{members:?}");
-        }
     }
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
-use super::format::FormatSelector;
 use crate::raft::log::votes::Votes;
 use crate::raft::peers::core::Core;
 
@@ -17,7 +16,7 @@ use crate::raft::peers::core::Core;
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Sends heartbeats while this replica is the leader.
-pub(in crate::raft) async fn run(core: Arc<Core>, votes: Votes, formats: Arc<FormatSelector>) {
+pub(in crate::raft) async fn run(core: Arc<Core>, votes: Votes) {
     let Core { raft, timing, ticks, .. } = &*core;
     let mut pace = Pace::new(timing.heartbeat, timing.election);
     let mut timer = ticks.every(timing.heartbeat);
@@ -33,8 +32,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>, votes: Votes, formats: Arc<For
         if is_leader && raft.trigger().heartbeat().await.is_err() {
             return;
         }
-        let has_older_follower = is_leader && formats.has_older_member();
-        let period = pace.period(last_index, has_older_follower, Instant::now());
+        let period = pace.period(last_index, Instant::now());
         if period != timer.period() {
             timer = ticks.every(period);
         }
@@ -56,17 +54,11 @@ impl Pace {
         Pace { busy: interval, idle, last_index: None, changed_at: Instant::now() }
     }
 
-    /// An older follower gets every heartbeat: it fails a stale read instead of asking the leader.
-    fn period(
-        &mut self,
-        last_index: Option<u64>,
-        has_older_follower: bool,
-        now: Instant,
-    ) -> Duration {
+    fn period(&mut self, last_index: Option<u64>, now: Instant) -> Duration {
         if std::mem::replace(&mut self.last_index, last_index) != last_index {
             self.changed_at = now;
         }
-        if has_older_follower || now < self.changed_at + IDLE_AFTER { self.busy } else { self.idle }
+        if now < self.changed_at + IDLE_AFTER { self.busy } else { self.idle }
     }
 }
 
@@ -82,13 +74,8 @@ mod tests {
             for (at, index, period) in
                 [(0, 7, 50), (999, 7, 50), (1000, 7, idle), (5000, 8, 50), (6000, 8, idle)]
             {
-                assert_eq!(
-                    pace.period(Some(index), false, start + ms(at)),
-                    ms(period),
-                    "{election} {at}"
-                );
+                assert_eq!(pace.period(Some(index), start + ms(at)), ms(period), "{election} {at}");
             }
-            assert_eq!(pace.period(Some(8), true, start + ms(7000)), ms(50), "an older follower");
         }
     }
 }

@@ -122,7 +122,7 @@ impl LeaderPeer {
             CallError::Unreachable(_) | CallError::NotListening(_) => "is unreachable",
             CallError::Lost(_) => "closed the connection",
             CallError::Timeout => "did not respond in time",
-            CallError::Refused(_) => "rejected the call",
+            CallError::Refused(_) | CallError::OlderVersion => "rejected the call",
             CallError::Failed(_) => "returned an error",
         };
         tracing::debug!(leader = self.name(), err = %err, "a call to the leader failed");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::pb::internal::v1::change_members_request::Change;
+use crate::pb::v1::change_members_request::Change;
 use crate::quorum::ALIVE_FOR;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::types::{Membership, Metrics, voters_of};

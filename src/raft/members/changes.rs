@@ -13,8 +13,8 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, error::Elapsed, timeout};
 
 use crate::group;
-use crate::pb::internal::v1;
-use crate::pb::internal::v1::change_members_request::Change;
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change;
 use crate::quorum::{ALIVE_FOR, Objection, Quorum};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;

@@ -1,6 +1,6 @@
 //! The error of a membership change, and its wire form.
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 
 /// Why a membership change was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

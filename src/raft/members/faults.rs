@@ -8,8 +8,9 @@ use super::changes::{CHANGE_TIMEOUT, Members};
 use super::error::MembershipError::{self, Permanent, Retryable, Unconfirmed};
 use super::error::error_from_pb;
 use crate::limits::SILENCE_MAX;
-use crate::pb::internal::v1::{self, change_members_request::Change};
+use crate::pb::v1::{self, change_members_request::Change};
 use crate::quorum::Quorum;
+use crate::raft::runtime::task::spawn;
 use crate::raft::transport::Lane;
 use crate::raft::types::{Metrics, name_of};
 
@@ -73,7 +74,7 @@ impl Members {
         if silence > Some(SILENCE_MAX) {
             return Err(Permanent(format!("a silence may last at most {SILENCE_MAX:?}")));
         }
-        tokio::spawn(async move {
+        spawn(async move {
             tokio::time::sleep(DELAY).await;
             hook(silence);
         });

@@ -6,9 +6,10 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::quorum::ALIVE_FOR;
 use crate::raft::peers::followers::is_member_alive;
+use crate::raft::peers::info::check_version;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Member, Membership, Metrics, NodeId};
 
@@ -32,7 +33,7 @@ impl Members {
         let failed =
             |err: CallError| Retryable(format!("{address}: {}", err.describe_first_call()));
         let v1::IdentifyResponse { node_id, name, address: advertised, initialized, .. } =
-            response.await.map_err(failed)?;
+            response.await.and_then(|it| check_version(&it).map(|()| it)).map_err(failed)?;
         if initialized {
             return Err(Permanent(format!(
                 "{name} at {address} belongs to a cluster already; only a replica with a new \

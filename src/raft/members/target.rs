@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::raft::types::{Member, Membership};
 
-/// The target stored in the membership; 0: never set, or dropped by an older version that wrote it last.
+/// The target stored in the membership; 0: never set.
 pub(super) fn stored_target(membership: &Membership) -> usize {
     membership.nodes().map(|(_, member)| member.voters_wanted).max().unwrap_or(0)
 }

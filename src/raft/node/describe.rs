@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::group::BatchFormat;
 use crate::memory::{self, Limit};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::peers::followers::QUORUM_AGE_UNKNOWN;
 use crate::raft::peers::info::lineage_to_pb;
 use crate::raft::peers::table::PeerTable;

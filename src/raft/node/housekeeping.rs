@@ -123,7 +123,7 @@ impl Housekeeper {
         if is_idle && (is_oversized || newest > older.map(|older| older + 1)) {
             // Another snapshot needs another entry, and no push is coming, so write an empty batch.
             let view = self.core.machine.view();
-            let format = view.newest_format().unwrap_or(BatchFormat::V1);
+            let format = BatchFormat::continuing(view.newest_format());
             let header =
                 BatchHeader { format, ..BatchHeader::new(view.last_at(), StateLimits::default()) };
             let batch = Batch { terms: header, mutations: Vec::new() };

@@ -9,6 +9,7 @@ use crate::quorum::Fault;
 use crate::raft::peers::info::Mismatch;
 use crate::raft::peers::round::{Cause, SilentAddress};
 use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
+use crate::raft::transport::CallError;
 use crate::storage::{Fence, FenceKind, NO_CLUSTER, ReplicaRef};
 
 use super::reason::{
@@ -76,10 +77,8 @@ impl NodeState {
                     "waiting {CALL_WAIT:?} for calls from an existing cluster before forming a new one"
                 )
             }
-            Reason::AnonymousCaller => {
-                "a cluster that runs an older version calls this address: add its \
-                members to --cluster.join to join it, or use another address"
-                    .to_owned()
+            Reason::OlderPeer(peer) => {
+                format!("{peer} runs an older version, and {}", CallError::OlderVersion)
             }
             Reason::DiskFull => format!(
                 "{}: free some space on the volume of {}; the replica then starts by itself",

@@ -29,8 +29,8 @@ pub(in crate::raft) enum Reason {
     SilentPeers(Vec<SilentAddress>),
     /// A replica that would run alone waits for calls from an existing cluster.
     AwaitingCalls,
-    /// A cluster of an older version has called, which does not report the member that it expects.
-    AnonymousCaller,
+    /// This peer runs a version that cannot read the log formats that this one writes.
+    OlderPeer(String),
 
     /// The disk has no space for the writes of a start.
     DiskFull,

@@ -7,8 +7,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::RwLock;
-use tokio::task::{JoinHandle, spawn};
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::api::cluster::Failover;
@@ -42,10 +41,11 @@ use crate::raft::peers::table::PeerTable;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::requests::admission::Admission;
 use crate::raft::requests::committer::Committer;
-use crate::raft::requests::job_limits::{JobLimiter, QuotaLookup};
+use crate::raft::requests::committer::QuotaLookup;
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::requests::reader::Reader;
 use crate::raft::requests::{expiry, upkeep};
+use crate::raft::runtime::task::spawn;
 use crate::raft::runtime::{blocking, ticks::Ticks};
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::writer::StateWriter;
@@ -166,11 +166,10 @@ impl Running {
             core: core.clone(),
             formats: formats.clone(),
             limits: options.limits,
-            job_limiter: JobLimiter::new(options.job_limits),
+            quotas: options.job_limits,
             admission: Admission::new(),
             log: Arc::downgrade(&log),
             metrics: options.metrics,
-            log_access: RwLock::default(),
             lacks_time_since: Mutex::default(),
         });
         let proposer = Proposer::start(committer.clone());
@@ -188,7 +187,7 @@ impl Running {
             spawn(link_monitor::run(core.clone())),
             spawn(autopilot::run(members.clone(), options.clean_up)),
             spawn(step_down::run(members.clone())),
-            spawn(heartbeat::run(core.clone(), votes.clone(), formats.clone())),
+            spawn(heartbeat::run(core.clone(), votes.clone())),
             spawn(Campaign { core: core.clone(), exits: exits.clone(), network }.run()),
             spawn(stall.clone().run(core.clone())),
             spawn(expiry::run(core.clone(), proposer.clone())),

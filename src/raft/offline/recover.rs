@@ -96,7 +96,7 @@ impl OfflineReplica {
     /// The state as a snapshot file of the old cluster. Needs a Tokio runtime.
     pub(crate) fn export(&self) -> SnapshotExport {
         let state = (self.machine.view(), self.machine.last_applied());
-        SnapshotExport::start(state, self.identity.cluster, u32::MAX)
+        SnapshotExport::start(state, self.identity.cluster)
     }
 
     /// Makes this replica the only voter of a new cluster, with a new node id and its full state.

@@ -18,7 +18,7 @@ async fn replica_and_file(dir: &TempDir) -> (Replica, PathBuf) {
         replica.propose(id(n), push(&format!("job{n}"), 1.0), soon()).await.unwrap();
     }
     let path = dir.path().join("file");
-    let mut exported = replica.export(u32::MAX, soon()).await.unwrap();
+    let mut exported = replica.export(soon()).await.unwrap();
     let mut file = File::create(&path).unwrap();
     while let Some(block) = exported.blocks.recv().await {
         file.write_all(&block).unwrap();

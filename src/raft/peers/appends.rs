@@ -9,7 +9,7 @@ use openraft::network::RPCTypes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::transport::{Call, CallError, ResponseStream, Route};
 use crate::raft::types::{AppendResult, Entry, Member, convert, traces};
 use crate::telemetry::trace::CancelGuard;

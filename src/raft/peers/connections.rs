@@ -1,6 +1,6 @@
 //! The pool of connections to peers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,6 +30,8 @@ pub(in crate::raft) struct PeerPool {
     open: Mutex<BTreeMap<(String, Lane), Connection>>,
     /// Addresses at which members were observed, by node id. They override those in the membership.
     observed: Mutex<BTreeMap<u64, ObservedAddress>>,
+    /// The members whose last probe response showed [`CallError::OlderVersion`]. Raft does not call them.
+    pub(super) older: Mutex<BTreeSet<u64>>,
 }
 
 struct ObservedAddress {
@@ -48,7 +50,8 @@ struct Connection {
 impl PeerPool {
     /// `route` identifies this replica as the sender.
     pub(in crate::raft) fn new(transport: Arc<dyn Transport>, route: Route) -> PeerPool {
-        PeerPool { transport, route, open: Mutex::default(), observed: Mutex::default() }
+        let (open, observed, older) = Default::default();
+        PeerPool { transport, route, open, observed, older }
     }
 
     /// Sends a request to `address`. A failure may drop the connection: it may lead to the wrong
@@ -150,9 +153,12 @@ impl PeerPool {
                 connection.responded_at.unwrap_or(connection.created_at).elapsed()
                     >= NO_RESPONSE_TIMEOUT
             }
-            Some(CallError::Refused(_) | CallError::Lost(_) | CallError::Failed(_)) => {
-                connection.created_at.elapsed() >= MIN_LIFETIME
-            }
+            Some(
+                CallError::Refused(_)
+                | CallError::OlderVersion
+                | CallError::Lost(_)
+                | CallError::Failed(_),
+            ) => connection.created_at.elapsed() >= MIN_LIFETIME,
         };
         if should_drop {
             open.remove(&key);

@@ -10,6 +10,7 @@ use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
+use crate::raft::runtime::task::spawn;
 use crate::raft::types::{Metrics, TypeConfig};
 use crate::telemetry::trace::{Context, Span, key};
 
@@ -30,7 +31,7 @@ impl ElectionTracer {
             let span = Span::always_sampled("election");
             if span.is_recorded() {
                 *newest = (span.context().clone(), Some(u64::MAX));
-                tokio::spawn(self.clone().finish_span(span, term, metrics.clone()));
+                spawn(self.clone().finish_span(span, term, metrics.clone()));
             }
         }
         newest.0.clone()

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::quorum::{Evidence, Fault};
 use crate::raft::timings::REACHABLE_FOR;
 use crate::raft::transport::CallError;

@@ -62,7 +62,7 @@ mod tests {
         assert!(known.admits(1, one) && !known.admits(1, first));
         assert!(known.admits(1, other) && !known.admits(1, one));
         assert!(known.admits(2, first), "each node has its own incarnations");
-        assert!(known.admits(1, 0), "older versions send no incarnation");
+        assert!(known.admits(1, 0), "tools send no incarnation");
         assert!(
             known.admits(0, other) && known.admits(0, one),
             "any replica forwards operator requests"

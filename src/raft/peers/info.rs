@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::pb::internal::v1;
+use crate::group::BatchFormat;
+use crate::pb::v1;
 use crate::raft::log::sample::Sample;
 use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
@@ -43,7 +44,7 @@ pub(in crate::raft) struct PeerInfo {
     /// The address at which it responded, or else the one that it advertises.
     pub(in crate::raft) reached_at: String,
     pub(in crate::raft) node: u64,
-    /// Random id of its process; 0 for older versions.
+    /// Random id of its process.
     pub(in crate::raft) process: u64,
     pub(in crate::raft) member: Member,
     pub(in crate::raft) label: String,
@@ -77,9 +78,9 @@ pub(in crate::raft) struct PeerInfo {
     /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(in crate::raft) quorum_age: Duration,
     pub(in crate::raft) last_index: u64,
-    /// The term of its last log entry; `None` for older versions.
+    /// The term of its last log entry; `None` without a log.
     pub(in crate::raft) last_term: Option<u64>,
-    /// The leader that wrote that entry; `None` for older versions. One term can have several.
+    /// The leader that wrote that entry. One term can have several.
     pub(in crate::raft) last_leader: Option<u64>,
     /// A sample of the newest entry with changes that it knows to be committed.
     pub(in crate::raft) committed: Option<Sample>,
@@ -110,6 +111,7 @@ impl PeerInfo {
         pb: &v1::IdentifyResponse,
         me: &Self,
     ) -> Result<Self, CallError> {
+        check_version(pb)?;
         let cluster = match pb.cluster_id.as_ref() {
             [] => NO_CLUSTER,
             id => id.try_into().map_err(|_| CallError::Failed("malformed cluster id".into()))?,
@@ -117,12 +119,11 @@ impl PeerInfo {
         let membership = convert::membership_from_pb(pb.members.clone().unwrap_or_default())
             .map_err(|err| CallError::Failed(err.to_string()))?;
         let claim = pb.claim.clone().unwrap_or_default();
-        let mut lineage = lineage_from_pb(&claim, pb.lives);
+        let mut lineage = lineage_from_pb(&claim);
         lineage.settled |= membership.nodes().any(|(_, member)| !member.address.is_empty());
         let is_fenced = !pb.distrusted.is_empty();
-        // Older versions lack some fields, so infer them from the others.
+        // A replica that waits for disk space has not read its disk either.
         let is_unread = !pb.initialized && pb.incarnation == 0 && !is_fenced;
-        let is_older = claim.served.is_none();
         let name = pb.name.clone();
         let address = pb.address.clone();
         Ok(PeerInfo {
@@ -142,7 +143,7 @@ impl PeerInfo {
             has_cluster_id: pb.adopted,
             is_loading: cluster != NO_CLUSTER && (pb.loading || is_unread),
             is_fenced,
-            is_provisional: pb.provisional || is_older && (!lineage.settled || lineage.unserved),
+            is_provisional: pb.provisional,
             lineage,
             leader: Some(pb.leader_id).filter(|id| *id != 0),
             quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
@@ -155,8 +156,7 @@ impl PeerInfo {
             agrees_with: pb.agrees_with.iter().copied().collect(),
             differs_from: pb.differs_from.iter().copied().collect(),
             sees: pb.sees.iter().copied().collect(),
-            lists_me: pb.listed.contains(&me.process)
-                || cluster_ids(&pb.rivals).contains(&me.cluster),
+            lists_me: pb.listed.contains(&me.process),
             known_index: pb.known_index,
             known_incarnation: pb.incarnation_met,
             contradicts: pb.contradicts,
@@ -261,9 +261,9 @@ impl PeerInfo {
         self.has_leader_within(LEADER_WITHIN)
     }
 
-    /// Whether the replica runs Raft. The oldest version does not report this, and always does.
+    /// Whether the replica runs Raft.
     pub(in crate::raft) fn is_running(&self) -> bool {
-        self.incarnation > 0 || self.process == 0
+        self.incarnation > 0
     }
 
     pub(in crate::raft) fn is_only_voter(&self) -> bool {
@@ -277,6 +277,12 @@ impl PeerInfo {
     }
 }
 
+/// Rejects a replica that cannot read the log formats that this version writes.
+pub(in crate::raft) fn check_version(peer: &v1::IdentifyResponse) -> Result<(), CallError> {
+    let is_supported = peer.batch_format_max >= BatchFormat::OLDEST_WRITTEN.number();
+    if is_supported { Ok(()) } else { Err(CallError::OlderVersion) }
+}
+
 /// Compares `--cluster.label` values. An unset one matches all, so a rolling restart can add one.
 pub(in crate::raft) fn labels_differ(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && one != other
@@ -286,7 +292,7 @@ pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Optio
     id.map(|id| Sample { id: convert::log_id_from_pb(id), crc })
 }
 
-/// Encodes a cluster's origin. A copy uses `copy_of`: older versions stop if `replaces` names them.
+/// Encodes a cluster's origin.
 pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
     let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
     let sources = bytes(&lineage.sources);
@@ -306,13 +312,11 @@ pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
     }
 }
 
-/// Older versions do not distinguish `recover` from a plain restore, so both count as copies.
-fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
-    let never_started = last_incarnation == 0 && !pb.replaces.is_empty();
+fn lineage_from_pb(pb: &v1::Claim) -> Lineage {
     Lineage {
         sources: [cluster_ids(&pb.replaces), cluster_ids(&pb.copy_of)].concat(),
-        replaces_sources: pb.served.is_some() && !pb.replaces.is_empty(),
-        unserved: pb.served.map_or(never_started, |served| !served),
+        replaces_sources: !pb.replaces.is_empty(),
+        unserved: pb.served == Some(false),
         overridden: cluster_ids(&pb.overridden),
         groups: pb.groups,
         name: pb.name.clone(),
@@ -331,22 +335,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_replacement_is_announced_to_older_versions() {
+    fn a_lineage_survives_its_encoding() {
         for replaces_sources in [false, true] {
             let lineage =
                 Lineage { sources: vec![[1; 16]], replaces_sources, ..Lineage::default() };
             let pb = lineage_to_pb(&lineage);
             assert_eq!(pb.replaces.is_empty(), !replaces_sources);
-            assert_eq!(lineage_from_pb(&pb, 0), lineage);
+            assert_eq!(lineage_from_pb(&pb), lineage);
         }
-    }
-
-    #[test]
-    fn a_restore_by_an_older_version_is_a_copy_that_has_served_once_it_was_started() {
-        let older = v1::Claim { replaces: vec![vec![1; 16].into()], ..v1::Claim::default() };
-        assert!(lineage_from_pb(&older, 0).unserved);
-        let started = lineage_from_pb(&older, 1);
-        assert!(!started.unserved && !started.replaces_sources);
-        assert_eq!(started.sources, [[1; 16]]);
     }
 }

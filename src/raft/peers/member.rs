@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::timings::{REACHABLE_AFTER_FAILURE, REACHABLE_FOR};
 use crate::raft::transport::CallError;
 use crate::time::clock::UnixNanos;

@@ -18,7 +18,7 @@ use prost::Message as _;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::log::store::{LogStore, read_bytes_max};
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::timings::{DISK_TIMEOUT, Timing};
@@ -121,6 +121,9 @@ impl Connection {
         lane: Lane,
         send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
+        if self.network.peers.older.lock().contains(&self.target) {
+            return Err(CallError::OlderVersion);
+        }
         self.network.peers.request_node(self.target, &self.member.address, lane, send).await
     }
 

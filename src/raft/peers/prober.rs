@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::limits::{PEER_CONNECTIONS_MAX, PEER_LOOKUP_OVERDUE, PEER_LOOKUP_TIMEOUT};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
 use crate::raft::transport::resolver::{KnownAddresses, Resolver};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
@@ -103,7 +103,6 @@ impl Prober {
         let sample = probe.me.committed.filter(|_| probe.is_full);
         let (applied_index, digest) = probe.raft.as_ref().map(|raft| raft.machine.digest()).unzip();
         let request = v1::IdentifyRequest {
-            sees: probe.sender.sees.clone(),
             committed: sample.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: sample.map_or(0, |sample| sample.crc),
             applied_index: applied_index.unwrap_or(0),
@@ -339,6 +338,11 @@ async fn probe_member(
         let agrees = agrees.or(response.agrees).filter(|_| *response.cluster_id == me.cluster);
         v1::IdentifyResponse { agrees, ..response }
     });
+    match &response {
+        Err(CallError::OlderVersion) => _ = raft.peers.older.lock().insert(id),
+        Ok(_) => _ = raft.peers.older.lock().remove(&id),
+        Err(_) => {}
+    }
     (found.get().cloned(), response)
 }
 

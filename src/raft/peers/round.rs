@@ -48,8 +48,8 @@ pub(in crate::raft) struct ProbeRound {
     pub(in crate::raft) silent: Vec<SilentAddress>,
     /// A cluster that has called this replica by its node id, and therefore counts it as a member.
     pub(in crate::raft) invited_to: Option<[u8; 16]>,
-    /// Whether an older version's cluster member has just called, without identifying itself.
-    pub(in crate::raft) has_anonymous_caller: bool,
+    /// Whether a replica has just called, and was rejected for its version.
+    pub(in crate::raft) has_older_caller: bool,
 }
 
 impl ProbeRound {
@@ -63,7 +63,7 @@ impl ProbeRound {
             clones: Vec::new(),
             silent: Vec::new(),
             invited_to: None,
-            has_anonymous_caller: false,
+            has_older_caller: false,
         }
     }
 

@@ -19,6 +19,7 @@ pub(super) fn rpc_error(err: CallError, action: RPCTypes, call: Call) -> RPCErro
         CallError::Unreachable(_)
         | CallError::NotListening(_)
         | CallError::Lost(_)
+        | CallError::OlderVersion
         | CallError::Refused(_) => RPCError::Unreachable(Unreachable::new(&AnyError::error(err))),
         CallError::Timeout => RPCError::Timeout(Timeout { action, id, target, timeout }),
         CallError::Failed(_) => protocol_error(&err),

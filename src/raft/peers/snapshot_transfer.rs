@@ -10,9 +10,10 @@ use futures_util::{Stream, StreamExt, stream};
 use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::runtime::blocking;
+use crate::raft::runtime::task::spawn;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::transport::{CallError, RequestStream};
 use crate::raft::types::{Vote, convert};
@@ -32,7 +33,7 @@ pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::Snaps
     let file = SnapshotData::clone(file);
     let header = v1::SnapshotHeader { vote: Some(convert::vote_to_pb(&vote)), bytes: file.bytes };
     // The task ends at the end of the file, on an error, or when the receiver is dropped.
-    tokio::spawn(async move {
+    spawn(async move {
         if let Err(err) = read_chunks(&file, header, &sender).await {
             tracing::warn!(
                 path = %file.path.display(),

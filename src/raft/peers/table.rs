@@ -7,12 +7,12 @@ use prost::Message as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::timings::{CALL_WAIT, FOREIGN_FOR};
-use crate::raft::transport::Route;
+use crate::raft::transport::{CallError, Route};
 use crate::storage::{NO_CLUSTER, ReplicaRef};
 
-use super::info::{Contact, Mismatch, PeerInfo};
+use super::info::{Contact, Mismatch, PeerInfo, check_version};
 use super::links::Links;
 use super::member::MemberHealth;
 use super::round::ProbeRound;
@@ -49,7 +49,8 @@ pub(super) struct Entries {
     empty: BTreeSet<u64>,
     /// A node id of this replica, and the cluster that has addressed a call to that id.
     invitation: Option<(u64, [u8; 16])>,
-    anonymous_call: Option<Instant>,
+    /// When a replica of a rejected version last called.
+    older_call: Option<Instant>,
 }
 
 /// What this replica knows of its peers. The queries about members are in `health.rs`.
@@ -86,8 +87,7 @@ impl PeerTable {
         if info.process == entries.local.process {
             return;
         }
-        // The oldest version has no process id.
-        let key = if info.process == 0 { info.node } else { info.process };
+        let key = info.process;
         let mut process =
             Process { info, last_seen: Instant::now(), mismatch: None, has_diverged: false };
         process.compare_with(&entries.local);
@@ -100,32 +100,27 @@ impl PeerTable {
     }
 
     /// Records an incoming probe. `me` is this replica's response, which may be newer than `local`.
+    /// Fails if the caller's version is too old, so that its disk is not confirmed and it does not start Raft.
     pub(in crate::raft) fn record_call(
         &self,
-        route: Route,
         request: &v1::IdentifyRequest,
         me: &v1::IdentifyResponse,
-    ) {
+    ) -> Result<(), CallError> {
         let sender = request.sender.as_ref().filter(|it| it.encoded_len() <= SENDER_BYTES_MAX);
-        let Some(sender) = sender else {
-            // Only a probe between members has both a cluster id and a target node id.
-            if route.cluster != NO_CLUSTER && route.to != 0 && route.process == 0 {
-                self.lock().anonymous_call = Some(Instant::now());
-            }
-            return;
-        };
+        let Some(sender) = sender else { return Ok(()) };
+        check_version(sender).inspect_err(|_| self.lock().older_call = Some(Instant::now()))?;
         // A call may be outdated: the kernel queues calls while this process is paused, and the last call of
         // the previous process on this disk may still be in flight. Where that matters, only a caller that
         // has had a response from this process counts.
         let matters = me.incarnation > 0 || sender.node_id == me.node_id;
-        if matters && !request.answered.contains(&me.process) {
-            return;
-        }
-        let Ok(me) = PeerInfo::from_pb(me, &PeerInfo::default()) else { return };
-        if let Ok(info) = PeerInfo::from_pb(sender, &me) {
+        if (!matters || request.answered.contains(&me.process))
+            && let Ok(me) = PeerInfo::from_pb(me, &PeerInfo::default())
+            && let Ok(info) = PeerInfo::from_pb(sender, &me)
+        {
             self.set_local(&me);
             self.record_peer(info);
         }
+        Ok(())
     }
 
     /// Records that a cluster has called this replica by its node id while Raft is not running.
@@ -153,8 +148,7 @@ impl PeerTable {
         }
         let invitation = entries.invitation.filter(|(node, _)| *node == round.me.node);
         round.invited_to = invitation.map(|(_, cluster)| cluster);
-        round.has_anonymous_caller =
-            entries.anonymous_call.is_some_and(|at| at.elapsed() < CALL_WAIT);
+        round.has_older_caller = entries.older_call.is_some_and(|at| at.elapsed() < CALL_WAIT);
         let clones = round.clones.iter().filter(|peer| peer.contact == Contact::Listed);
         entries.listed = round.listed().chain(clones).map(|peer| peer.process).collect();
         entries.empty = round.listed().filter(|p| !p.initialized).map(|peer| peer.node).collect();
@@ -167,7 +161,7 @@ impl PeerTable {
     }
 
     /// Whether a caller has identified itself, and has no other label, cloned cluster or diverged log.
-    /// Tools and older versions have no process id, and are checked by their cluster id alone.
+    /// Tools have no process id, and are checked by their cluster id alone.
     pub(in crate::raft) fn admits(&self, process: u64) -> bool {
         let is_admitted = |known: &Process| {
             matches!(known.mismatch, None | Some(Mismatch::ClusterId)) && !known.has_diverged
@@ -180,11 +174,6 @@ impl PeerTable {
         let entries = self.lock();
         let clones = entries.processes.values().filter(|it| it.mismatch == Some(Mismatch::Cloned));
         clones.map(|it| (it.info.node, it.info.last_incarnation)).collect()
-    }
-
-    /// Whether a probe has found this node without a label.
-    pub(in crate::raft) fn is_unlabelled(&self, node: u64) -> bool {
-        self.lock().processes.values().any(|it| it.info.node == node && it.info.label.is_empty())
     }
 
     /// The recently seen replicas of other clusters, one per address.

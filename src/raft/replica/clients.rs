@@ -10,8 +10,8 @@ use super::read::{self, Consistency, ReadResult};
 use super::timeouts::diagnose;
 use crate::group::Footprint;
 use crate::group::change::{Change, Mutation};
-use crate::group::{BatchFormat, RequestId, View};
-use crate::pb::internal::v1::{Fault, change_members_request::Change as PbChange};
+use crate::group::{RequestId, View};
+use crate::pb::v1::{Fault, change_members_request::Change as PbChange};
 use crate::raft::error::Unavailable;
 use crate::raft::members::{changes::MembershipRequest, error::MembershipError};
 use crate::raft::node::running::Running;
@@ -47,29 +47,18 @@ impl Replica {
     pub(crate) async fn propose(
         &self,
         id: RequestId,
-        mut change: Change,
+        change: Change,
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         check_size(&running, &change)?;
         self.local().mark_served([&change]);
-        // A leader of 0.3.0 would ignore the fields of format 5, and its last report may predate a rollback.
-        if running.machine.newest_format() < Some(BatchFormat::V5)
-            && change.format() >= BatchFormat::V5
-        {
-            match Box::pin(self.format_at_least(BatchFormat::V5, deadline)).await {
-                Ok(_) => {}
-                Err(Unavailable::NotUpgraded(_)) if change.downgrade(BatchFormat::V4, false) => {}
-                Err(err) => return Err(err),
-            }
-        }
         let started = Instant::now();
         let proposed = running.proposer.propose(Mutation { id, change }, deadline).await;
         proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
     }
 
-    /// Commits several changes in their order, and returns the result of each. They must not need a newer
-    /// format than [`Replica::format_at_least`] has returned.
+    /// Commits several changes in their order, and returns the result of each.
     pub(crate) async fn propose_in_order(
         &self,
         mutations: Vec<Mutation>,
@@ -83,32 +72,6 @@ impl Replica {
         Ok(results
             .map(|it| it.map_err(|err| diagnose(&running, &self.state(), started, err)))
             .collect())
-    }
-
-    /// The log format in use, never an older one than that of a committed entry, except that requests
-    /// need not distinguish formats 5 and 6. Fails below `needed`.
-    pub(crate) async fn format_at_least(
-        &self,
-        needed: BatchFormat,
-        deadline: Instant,
-    ) -> Result<BatchFormat, Unavailable> {
-        let running = self.wait_until_running(deadline).await?;
-        if running.machine.newest_format() < Some(needed.max(BatchFormat::V5)) {
-            // This replica may not have applied the end of the upgrade yet.
-            self.read(Consistency::Linearizable, deadline).await?;
-        }
-        // Prefer what is written: the leader's downgrade window may end later than this replica's.
-        if let Some(written) = running.machine.newest_format().filter(|it| *it >= needed) {
-            return Ok(written);
-        }
-        let status = running.formats.status();
-        let reason = status.phase.reason().filter(|_| status.format < needed);
-        reason.map_or(Ok(status.format), |why| Err(Unavailable::NotUpgraded(why)))
-    }
-
-    /// The format of the next log entry, as far as this replica knows.
-    pub(crate) fn log_format(&self) -> BatchFormat {
-        self.upgrade().map_or(BatchFormat::NEWEST, |upgrade| upgrade.format)
     }
 
     /// Reads the state with the requested consistency.

@@ -34,23 +34,18 @@ pub(crate) struct SnapshotExport {
 }
 
 impl Replica {
-    /// Exports a state that includes every change acknowledged before the call, for a client that
-    /// reads formats up to `max_format`.
-    pub(crate) async fn export(
-        &self,
-        max_format: u32,
-        deadline: Instant,
-    ) -> Result<SnapshotExport, Unavailable> {
+    /// Exports a state that includes every change acknowledged before the call.
+    pub(crate) async fn export(&self, deadline: Instant) -> Result<SnapshotExport, Unavailable> {
         self.read(Consistency::Linearizable, deadline).await?;
-        Ok(SnapshotExport { age: None, ..self.export_stale(max_format)? })
+        Ok(SnapshotExport { age: None, ..self.export_stale()? })
     }
 
     /// Exports the state that this replica has applied, however old. Needs no quorum.
-    pub(crate) fn export_stale(&self, max_format: u32) -> Result<SnapshotExport, Unavailable> {
+    pub(crate) fn export_stale(&self) -> Result<SnapshotExport, Unavailable> {
         let running = self.running()?;
         let age = running.staleness();
         let state = running.machine.view_at().ok_or_else(Unavailable::installing)?;
-        let export = SnapshotExport::start(state, running.identity.cluster, max_format);
+        let export = SnapshotExport::start(state, running.identity.cluster);
         Ok(SnapshotExport { age, ..export })
     }
 }
@@ -60,7 +55,6 @@ impl SnapshotExport {
     pub(in crate::raft) fn start(
         (view, last_applied): (View, LastApplied),
         cluster: [u8; 16],
-        max_format: u32,
     ) -> SnapshotExport {
         let (index, term) = last_applied.index_and_term();
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
@@ -68,12 +62,8 @@ impl SnapshotExport {
         tokio::task::spawn_blocking(move || {
             let out = ChannelWriter { sender, patience: PATIENCE };
             let meta = last_applied.encode_with_cluster(cluster);
-            let written = if view.newest_format().is_some_and(|it| it.number() > max_format) {
-                encode_snapshot(out, (index, term), &meta, view.portable_items(cluster))
-            } else {
-                encode_snapshot(out, (index, term), &meta, view.items().map(|item| item.encode()))
-            };
-            match written {
+            let items = view.items().map(|item| item.encode());
+            match encode_snapshot(out, (index, term), &meta, items) {
                 Ok(()) => tracing::info!(index, "snapshot exported"),
                 Err(err) => tracing::warn!(index, err = %err, "snapshot export aborted"),
             }

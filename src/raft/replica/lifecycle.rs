@@ -10,6 +10,7 @@ use super::Replica;
 use crate::raft::error::Error;
 use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
+use crate::raft::runtime::task::spawn;
 
 impl Replica {
     /// Publishes the started Raft instance and wakes the waiting requests.
@@ -26,7 +27,7 @@ impl Replica {
     /// Runs a task until the replica stops. The task's result ends the process.
     pub(in crate::raft) fn supervise(&self, task: impl Future<Output = Error> + Send + 'static) {
         let replica = self.clone();
-        let task = tokio::spawn(async move { replica.fail(&task.await) }).abort_handle();
+        let task = spawn(async move { replica.fail(&task.await) }).abort_handle();
         *self.inner.supervisor.lock() = Some(task);
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Replica;
-use crate::group::{BatchFormat, RemovedKeys, RequestId};
+use crate::group::{RemovedKeys, RequestId};
 use crate::raft::error::Unavailable;
 use crate::time::clock::UnixNanos;
 
@@ -20,9 +20,6 @@ impl Replica {
             let running = self.running()?;
             match running.time_lower_bound() {
                 Some(now) => return Ok(now),
-                None if running.peer_table.knows_of_format_below(BatchFormat::V3.number()) => {
-                    return Err(Unavailable::NotUpgraded("members run an older version".into()));
-                }
                 None if Instant::now() < deadline => {
                     running.peer_table.request_probe();
                     tokio::time::sleep(POLL_INTERVAL).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Replica;
 use super::status::{self, ClusterStatus};
 use crate::api::cluster::Heartbeats;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::health::placement::shared_nodes;
 use crate::raft::health::ready::{self, Health};
 use crate::raft::health::{
@@ -15,6 +15,7 @@ use crate::raft::health::{
 use crate::raft::leader::upgrade::UpgradeStatus;
 use crate::raft::node::running::Running;
 use crate::raft::runtime::blocking;
+use crate::raft::runtime::task::spawn;
 use crate::telemetry::StateGauges;
 
 /// How often health issues are evaluated for the log.
@@ -120,7 +121,7 @@ impl Replica {
     /// Spawns a task that logs health issues for as long as the current Raft instance runs.
     pub(in crate::raft) fn spawn_health_logger(&self) {
         let replica = self.clone();
-        tokio::spawn(async move {
+        spawn(async move {
             let Ok(running) = replica.running() else { return };
             let mut logger = HealthLogger::default();
             let mut ticks = running.ticks.every(HEALTH_LOG_INTERVAL);

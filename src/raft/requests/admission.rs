@@ -20,6 +20,7 @@ use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::raft::error::Unavailable;
 use crate::raft::peers::capacity::Capacity;
 use crate::raft::peers::core::Core;
+use crate::raft::runtime::task::spawn;
 use crate::raft::runtime::{blocking, random::random};
 
 /// The parts into which the memory for entries in flight is divided. A smaller entry never waits.
@@ -96,7 +97,7 @@ impl Reservation {
     /// Keeps the reservation of an entry without a result, which may still be committed.
     pub(super) fn hold_until_applied(self, core: &Core) {
         let (mut applied, last) = (core.machine.applied(), core.last_log().map(|id| id.index));
-        tokio::spawn(async move {
+        spawn(async move {
             drop(applied.wait_for(|applied| *applied >= last).await);
             drop(self);
         });

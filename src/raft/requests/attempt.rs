@@ -1,8 +1,8 @@
 //! The result of one attempt to commit a batch, and its wire form for forwarded proposals.
 
 use crate::group::{Outcome, Remark};
-use crate::pb::internal::v1::unavailable::Kind;
-use crate::pb::internal::v1::{self, ProposeReply};
+use crate::pb::v1::unavailable::Kind;
+use crate::pb::v1::{self, ProposeReply};
 use crate::raft::error::Unavailable;
 
 /// The result of a committed and applied change.

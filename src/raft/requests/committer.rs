@@ -6,30 +6,26 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use openraft::errors::decompose::DecomposeResult as _;
-use openraft::errors::{ClientWriteError, Fatal, RaftError};
-use openraft::impls::ProgressResponder;
-use openraft::raft::ClientWriteResult;
+use openraft::errors::ClientWriteError;
+use openraft::errors::decompose::DecomposeResult;
 use parking_lot::Mutex;
-use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
-use crate::group::change::{Mutation, Push};
+use crate::group::change::Mutation;
 use crate::group::{
-    BatchFormat, BatchHeader, Outcome, StateLimits, encode_batch, encode_mutations,
+    BatchFormat, BatchHeader, JobLimits, JobQuota, StateLimits, encode_batch, encode_mutations,
 };
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::quorum::{Ability, Fault};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer};
 use crate::raft::log::backpressure::{make_room, wait_for_capacity};
 use crate::raft::peers::core::Core;
-use crate::raft::runtime::blocking;
 use crate::raft::transport::{CallError, Lane};
-use crate::raft::types::{Command, LogId, Reply, TypeConfig, convert};
+use crate::raft::types::{Command, Reply, convert};
 use crate::storage::RaftLog;
 use crate::telemetry;
 use crate::telemetry::trace::key;
@@ -37,7 +33,6 @@ use crate::time::clock::UnixNanos;
 
 use super::admission::{Admission, first_entry};
 use super::attempt::{Applied, Attempt, MutationResult};
-use super::job_limits::JobLimiter;
 use super::{pending::PendingChange, spans::BatchSpan};
 
 /// How long changes that set no expiry time wait for the other voters to report their clocks.
@@ -45,17 +40,19 @@ const CLOCK_WAIT: Duration = Duration::from_secs(2);
 const NO_QUORUM: &str = "the leader cannot reach a quorum";
 const NO_MEMORY: &str = "earlier pushes are using the memory for log entries (--limits.memory)";
 
+/// Returns the limits that are currently configured for a job. It must not block.
+pub(crate) type QuotaLookup = Arc<dyn Fn(&str) -> JobQuota + Send + Sync>;
+
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
     pub(in crate::raft) core: Arc<Core>,
     pub(in crate::raft) formats: Arc<FormatSelector>,
     pub(in crate::raft) limits: Limits,
-    pub(in crate::raft) job_limiter: JobLimiter,
+    /// Each entry carries the leader's limits on its jobs, so that all replicas enforce the same ones.
+    pub(in crate::raft) quotas: Option<QuotaLookup>,
     pub(in crate::raft) admission: Admission,
     pub(in crate::raft) log: Weak<RaftLog>,
     pub(in crate::raft) metrics: telemetry::Metrics,
-    /// Writers take this lock shared, except one that must know the exact state its entry applies to.
-    pub(in crate::raft) log_access: RwLock<()>,
     /// Since when changes have been waiting for the agreed time.
     pub(in crate::raft) lacks_time_since: Mutex<Option<Instant>>,
 }
@@ -71,10 +68,7 @@ impl Committer {
             let leader = self.core.current();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
             if let FormatChoice::Older { format, why } = &choice {
-                let is_leader = matches!(leader, Leader::Local(_));
-                for one in
-                    waiting.extract_if(.., |it| !it.mutation.change.downgrade(*format, is_leader))
-                {
+                for one in waiting.extract_if(.., |it| it.mutation.change.format() > *format) {
                     one.decide(Err(Unavailable::NotUpgraded(why.clone())));
                 }
             }
@@ -123,12 +117,12 @@ impl Committer {
         // the push and the later its expiry, so that no alert fires late and no group expires early.
         let is_behind = || self.core.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
         let at = if early == late || is_behind() { late } else { early };
-        let agreed_at = Some(late).filter(|late| *late != at && format >= BatchFormat::V3);
+        let agreed_at = Some(late).filter(|late| *late != at);
         let Limits { groups, series, state_bytes, .. } = self.limits;
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
         let hash_key =
-            self.core.machine.next_hash_key(format).filter(|_| self.core.capacity().can_rehash());
+            self.core.machine.next_hash_key().filter(|_| self.core.capacity().can_rehash());
         Some(BatchHeader { format, hash_key, at, agreed_at, limits })
     }
 
@@ -144,11 +138,8 @@ impl Committer {
         let sets_deadlines = waiting.iter().any(|w| w.mutation.change.schedule().is_some())
             || self.core.machine.next_deadline().is_some()
             || !self.formats.is_current();
-        // Versions before format 3 report no time.
-        let peers_report_no_time = self.core.machine.newest_format() < Some(BatchFormat::V3)
-            && self.core.peer_table.knows_of_format_below(BatchFormat::V3.number());
         let local = self.core.clock.now();
-        (peers_report_no_time || (has_waited && !sets_deadlines)).then_some((local, local))
+        (has_waited && !sets_deadlines).then_some((local, local))
     }
 
     /// Triggers a probe of the peers, and retries the batch: their clocks or versions are unknown.
@@ -188,7 +179,7 @@ impl Committer {
             }
             Leader::Remote(peer) => tokio::select! {
                 biased;
-                attempt = Box::pin(forward(&self.core, &peer, waiting, deadline)) => attempt,
+                attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
                 () = self.core.wait_for_change(Some(peer.id)) => {
                     Attempt::retry(count, true, "the leader has changed")
                 }
@@ -258,13 +249,8 @@ impl Committer {
         let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).chain(records).collect();
         let mut written = if mutations.is_empty() {
             Attempt::retry(0, false, NO_QUORUM)
-        } else if header.format < BatchFormat::V4 && waiting.iter().any(|w| import_of(w).is_some())
-        {
-            Box::pin(self.write_with_imports(header, &waiting, deadline)).await
-        } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
-            self.append(header, &mutations, &waiting, None, deadline).await.0
         } else {
-            Attempt::retry(waiting.len(), false, "the log is overloaded")
+            self.append(header, &mutations, &waiting, deadline).await
         };
         if written.results.iter().any(|it| matches!(it, MutationResult::Retry { proposed: true })) {
             reservation.hold_until_applied(&self.core);
@@ -279,92 +265,27 @@ impl Committer {
         written
     }
 
-    /// Writes a batch with imports in a format that does not support them.
-    ///
-    /// The leader blocks all other entries, evaluates each import against its state, and writes the result
-    /// as the very next entry of its term. So no push can come between evaluation and effect.
-    async fn write_with_imports(
-        &self,
-        header: BatchHeader,
-        waiting: &[&PendingChange],
-        deadline: Instant,
-    ) -> Attempt {
-        let Ok(_exclusive) = timeout_at(deadline, self.log_access.write()).await else {
-            return Attempt::retry(waiting.len(), false, "the log is overloaded");
-        };
-        // Written even if it is empty: once it is applied, so is everything proposed before it.
-        let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
-        let mutations: Vec<_> = others.iter().map(|w| &w.mutation).collect();
-        let (first, mut last) = self.append(header, &mutations, &others, None, deadline).await;
-        let mut other_results = first.results.into_iter();
-        let mut detail = first.detail;
-        let mut results = Vec::with_capacity(waiting.len());
-        for one in waiting {
-            match (import_of(one), last) {
-                (None, _) => results.extend(other_results.next()),
-                (Some(_), None) => results.push(MutationResult::Retry { proposed: false }),
-                (Some(import), Some(after)) => {
-                    let (mut attempt, written) =
-                        self.write_import(header, one, import, after, deadline).await;
-                    results.extend(attempt.results.pop());
-                    (last, detail) = (written, attempt.detail);
-                }
-            }
-        }
-        Attempt { results, detail }
-    }
-
-    /// Writes one import, whose result is the attempt's last. Also returns the last entry known to be applied.
-    async fn write_import(
-        &self,
-        header: BatchHeader,
-        one: &PendingChange,
-        import: &Push,
-        after: LogId,
-        deadline: Instant,
-    ) -> (Attempt, Option<LogId>) {
-        let decide = || self.core.machine.import_in_older_format(header, one.mutation.id, import);
-        match blocking::in_place(decide) {
-            Ok((header, mutations)) => {
-                let mutations: Vec<_> = mutations.iter().collect();
-                self.append(header, &mutations, &[one], Some(after), deadline).await
-            }
-            Err(outcome) => {
-                // An import succeeds without an entry only if it has been applied before.
-                let repeat = outcome == Outcome::Applied;
-                let applied = Applied {
-                    outcome,
-                    index: after.index,
-                    term: after.leader_id.term,
-                    repeat,
-                    remarks: Vec::new(),
-                };
-                (Attempt::decided(vec![MutationResult::Decided(Ok(applied))]), Some(after))
-            }
-        }
-    }
-
-    /// Writes one entry with `mutations` on behalf of `waiting`. With `after`, only in that entry's term.
-    /// Also returns its log id, if it was applied.
+    /// Writes one entry with `mutations` on behalf of `waiting`.
     async fn append(
         &self,
         header: BatchHeader,
         mutations: &[&Mutation],
         waiting: &[&PendingChange],
-        after: Option<LogId>,
         deadline: Instant,
-    ) -> (Attempt, Option<LogId>) {
+    ) -> Attempt {
         let count = mutations.len();
         if !self.core.has_quorum() {
-            return (Attempt::retry(count, false, NO_QUORUM), None);
+            return Attempt::retry(count, false, NO_QUORUM);
         }
         let mut batch = BatchSpan::new(waiting.iter().map(|w| &w.trace));
-        let job_limits = self.job_limiter.for_entry(header.format, mutations);
+        let quotas = self.quotas.as_deref();
+        let job_limits = quotas.and_then(|it| JobLimits::for_entry(mutations.iter().copied(), it));
         let bytes = encode_batch(&header, mutations.iter().copied().chain(&job_limits));
         batch.span.set_number("quorumgate.changes", count).set_number(key::BYTES, bytes.len());
         let _lease = make_room(bytes.len()).await;
         let command = Command(bytes, batch.span.context().clone());
-        let failed = match timeout_at(deadline, self.client_write(command, after)).await {
+        let written = timeout_at(deadline, self.core.raft.client_write(command)).await;
+        match written.map(DecomposeResult::decompose) {
             Ok(Ok(Ok(response))) => {
                 let index = response.log_id.index;
                 let term = response.log_id.leader_id.term;
@@ -380,7 +301,7 @@ impl Committer {
                     remarks: remarks.next_if(|it| it.0 == at).map(|it| it.1).unwrap_or_default(),
                 });
                 let results = applied.map(|applied| MutationResult::Decided(Ok(applied))).collect();
-                return (Attempt::decided(results), Some(response.log_id));
+                Attempt::decided(results)
             }
             Ok(Ok(Err(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
@@ -393,27 +314,8 @@ impl Committer {
             Err(_elapsed) => {
                 Attempt::retry(count, true, *batch.failure.insert("not committed in time"))
             }
-        };
-        (failed, None)
+        }
     }
-
-    /// Proposes `command` to Raft. With `after`, only under the leader that wrote that entry.
-    async fn client_write(
-        &self,
-        command: Command,
-        after: Option<LogId>,
-    ) -> Result<ClientWriteResult<TypeConfig>, RaftError<TypeConfig>> {
-        let Some(after) = after else {
-            return self.core.raft.client_write(command).await.decompose();
-        };
-        let (responder, response) = ProgressResponder::complete_only();
-        self.core.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
-        response.await.map_err(|_closed| Fatal::Stopped.into())
-    }
-}
-
-fn import_of(pending: &PendingChange) -> Option<&Push> {
-    pending.mutation.change.as_import()
 }
 
 /// Fails the changes that have timed out or whose client is gone, and returns the others.
@@ -428,16 +330,9 @@ fn without_expired(waiting: Vec<PendingChange>, detail: &str) -> Vec<PendingChan
 }
 
 /// Forwards a batch to the leader.
-async fn forward(
-    core: &Core,
-    peer: &LeaderPeer,
-    waiting: &[PendingChange],
-    deadline: Instant,
-) -> Attempt {
+async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
-    // The leader may have been rolled back since it reported its version, but it can read the log.
-    let format = core.machine.newest_format().unwrap_or(BatchFormat::V1);
-    let mutations = encode_mutations(format, waiting.iter().map(|w| &w.mutation));
+    let mutations = encode_mutations(waiting.iter().map(|w| &w.mutation));
     let traces =
         waiting.iter().enumerate().filter_map(|(at, w)| w.trace.step()?.to_pb(at)).collect();
     let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };

@@ -66,9 +66,7 @@ fn eviction(core: &Core) -> Option<Change> {
     };
     let until = core.time_lower_bound()?.minus(idle);
     let is_due = || core.machine.with_store(|it| it.evictable_writer(until).is_some());
-    let change = Change::EvictWriters { until, most: EVICTED_AT_ONCE };
-    (core.machine.newest_format()? >= change.format() && blocking::in_place(is_due)?)
-        .then_some(change)
+    blocking::in_place(is_due)?.then_some(Change::EvictWriters { until, most: EVICTED_AT_ONCE })
 }
 
 /// Whether any group has expired by `now`.

@@ -10,7 +10,6 @@ mod batch;
 pub(super) mod committer;
 pub(super) mod expiry;
 mod growth;
-pub(super) mod job_limits;
 pub(super) mod pending;
 pub(super) mod proposer;
 pub(super) mod reader;

@@ -33,14 +33,9 @@ impl PendingChange {
     /// Replies with an attempt's result. If an earlier attempt may still commit, a failure becomes a
     /// timeout, unless the state machine remembers it and so gives that attempt the same outcome.
     pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
-        // Before format 4, the leader rejects an import without a log entry.
-        let is_import = self.mutation.change.as_import().is_some();
         match result {
             Err(err) if self.proposed => self.give_up(&err.cause()),
             Ok(Applied { outcome: Outcome::OverLimit(why), .. }) if self.proposed => {
-                self.give_up(&why);
-            }
-            Ok(Applied { outcome: Outcome::Rejected(why), .. }) if self.proposed && is_import => {
                 self.give_up(&why);
             }
             // What it repeats may be its own earlier attempt.

@@ -110,7 +110,6 @@ impl Proposer {
         trace: impl Fn(usize) -> Context,
     ) -> Vec<Decision> {
         let mut positions = 0..;
-        // A batch is one run, unless it was translated to an older format.
         let runs = split_into_runs(mutations).into_iter().map(|run| {
             let span = |at| trace(at).rpc_server("propose", "Propose");
             let roots: Vec<_> = positions.by_ref().take(run.len()).map(span).collect();

@@ -15,10 +15,11 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::READ_QUEUE_LEN;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderPeer};
 use crate::raft::peers::core::Core;
+use crate::raft::runtime::task::spawn;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::Lane;
 use crate::raft::types::{TypeConfig, convert};
@@ -69,7 +70,7 @@ impl Reader {
     {
         let (queue, waiting) = mpsc::channel(READ_QUEUE_LEN);
         let last_error = LastError::default();
-        tokio::spawn(run(waiting, Arc::clone(&last_error), fetch));
+        spawn(run(waiting, Arc::clone(&last_error), fetch));
         Reader { queue, last_error }
     }
 

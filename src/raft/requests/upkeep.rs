@@ -48,7 +48,7 @@ pub(in crate::raft) async fn run(committer: Arc<Committer>, proposer: Proposer) 
     futures_util::future::join(upgrading, rehashing).await;
 }
 
-/// The entry that switches to the newest log format, once `--storage.downgrade-window` has ended.
+/// The entry that switches to the newest log format, once nothing keeps the cluster from it.
 async fn upgrade(committer: &Committer) -> Option<Change> {
     let formats = &committer.formats;
     formats.window.store(&committer.core).await;
@@ -69,8 +69,7 @@ async fn rehash(committer: &Committer) -> Option<Change> {
     }
     if machine.rehash.announced().is_none() {
         // A small state gets its key with the next entry.
-        let is_due = machine.newest_format() >= Some(BatchFormat::V4) && !machine.is_small();
-        return is_due.then(|| Change::AnnounceHashKey(random()));
+        return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));
     }
     let ready = blocking::spawn_blocking(move || machine.rehash.prepare(|| machine.view()));
     ready.await.ok()?.map(Change::AnnounceHashKey)

@@ -21,7 +21,7 @@ use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::quorum::Fault;
 use crate::raft::leader::contact::{self, LeaderContact};
 use crate::raft::log::backpressure::{

@@ -16,9 +16,9 @@ use futures_util::{Stream, StreamExt, stream};
 use tokio::time::Instant;
 
 use crate::group::decode_mutations;
-use crate::pb::internal::v1;
-use crate::pb::internal::v1::change_members_request::Change;
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change;
 use crate::storage::LeaderMarks;
 use crate::telemetry::trace::{Context, Span, key};
 
@@ -87,19 +87,15 @@ impl Service {
         Ok(running)
     }
 
-    /// Describes this replica. Any caller gets a response, also one from another cluster.
+    /// Describes this replica. A caller from another cluster also gets a response.
     pub(crate) fn identify(
         &self,
         route: Route,
         request: &v1::IdentifyRequest,
-    ) -> v1::IdentifyResponse {
-        let mut description = self.replica.describe();
+    ) -> Result<v1::IdentifyResponse, CallError> {
+        let description = self.replica.describe();
         let table = self.replica.peer_table();
-        table.record_call(route, request, &description);
-        // An empty replica of an older version joins only under its own label, as in a rollback.
-        if request.sender.is_none() && table.is_unlabelled(route.from) {
-            description.label.clear();
-        }
+        table.record_call(request, &description)?;
         let state = self.replica.state();
         let marks = &state.metadata.leader_marks;
         let remote = sample_from_pb(request.committed.as_ref(), request.committed_crc);
@@ -107,14 +103,14 @@ impl Service {
             let last = state.persisted().and_then(|it| it.last_committed).map(entry_id);
             let contradicts = remote.is_some_and(|it| marks.contradict(last, entry_id(it.id)));
             let known_index = state.known_index(route.from);
-            return v1::IdentifyResponse { known_index, contradicts, ..description };
+            return Ok(v1::IdentifyResponse { known_index, contradicts, ..description });
         };
         // A lagging replica may have admitted a clone's calls before it could recognize the clone.
         for (node, incarnation) in table.clones() {
             running.incarnations.forget(node, incarnation);
         }
         let (newest, contradicts) = compare_logs(&running, marks, remote);
-        v1::IdentifyResponse {
+        Ok(v1::IdentifyResponse {
             agrees: running.machine.agrees(request.applied_index, &request.digest),
             known_index: running.known_index(route.from),
             incarnation_met: running.incarnations.highest(route.from),
@@ -122,7 +118,7 @@ impl Service {
             committed_crc: newest.map_or(0, |sample| sample.crc),
             contradicts,
             ..description
-        }
+        })
     }
 
     pub(crate) async fn vote(
@@ -304,14 +300,13 @@ impl Service {
         &self,
         route: Route,
         request: v1::ExportSnapshotRequest,
-        max_format: u32,
     ) -> Result<ResponseStream<v1::SnapshotChunk>, CallError> {
         self.admit_any(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
         let exported = if request.stale {
-            self.replica.export_stale(max_format)
+            self.replica.export_stale()
         } else {
-            self.replica.export(max_format, deadline).await
+            self.replica.export(deadline).await
         };
         let SnapshotExport { blocks, .. } =
             exported.map_err(|err| CallError::Failed(err.to_string()))?;

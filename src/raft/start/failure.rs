@@ -12,6 +12,7 @@ use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
+use crate::raft::runtime::task::spawn;
 use crate::raft::types::name_of;
 use crate::storage;
 
@@ -21,7 +22,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Spawns a task that fails the replica on a fatal error of its Raft, and logs leader changes.
 pub(super) fn spawn_watcher(replica: &Replica) {
     let replica = replica.clone();
-    tokio::spawn(async move {
+    spawn(async move {
         let Ok(running) = replica.running() else { return };
         let why = wait_for_failure(&running).await;
         // A rejoining replica stops Raft and moves its data on purpose, which is no failure.

@@ -6,8 +6,8 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
-use crate::pb::internal::v1;
-use crate::pb::internal::v1::change_members_request::Change;
+use crate::pb::v1;
+use crate::pb::v1::change_members_request::Change;
 use crate::raft::members::error::MembershipError;
 use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;
@@ -110,11 +110,11 @@ impl Joiner<'_> {
             return;
         }
         let mut has_response = false;
-        for (address, label) in self.targets() {
+        for address in self.targets() {
             let call = running.peers.call(0, JOIN_TIMEOUT);
             let request = v1::ChangeMembersRequest {
                 change: Some(change.clone()),
-                label,
+                label: self.replica.state().options.label.clone(),
                 ..Default::default()
             };
             let send = |peer: &dyn Peer| peer.change_members(call, request);
@@ -134,20 +134,18 @@ impl Joiner<'_> {
         }
     }
 
-    /// The addresses to send the join request to, each with the `--cluster.label` to send: the
-    /// peer's own if it is known, because older versions reject any other, even during a rollout.
-    fn targets(&self) -> Vec<(String, String)> {
+    /// The addresses to send the join request to.
+    fn targets(&self) -> Vec<String> {
         let running = self.running;
-        let label = self.replica.state().options.label.clone();
         let peers = running.peer_table.cluster_peers();
         running.peers.record_addresses(peers.iter());
         let metrics = running.metrics();
         let members = metrics.membership_config.membership().nodes();
         let members = members.filter(|(id, _)| **id != running.identity.node);
-        let members = members.map(|(_, member)| (member.address.clone(), label.clone()));
+        let members = members.map(|(_, member)| member.address.clone());
         let mut seen = BTreeSet::new();
-        let all = peers.into_iter().map(|peer| (peer.reached_at, peer.label)).chain(members);
-        all.filter(|(address, _)| seen.insert(address.clone())).collect()
+        let all = peers.into_iter().map(|peer| peer.reached_at).chain(members);
+        all.filter(|address| seen.insert(address.clone())).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::node::{engine::raft_error, running::Running};
@@ -16,6 +16,7 @@ use crate::raft::recovery::recovered::{Recovered, unreadable_entry};
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::log_throttle::LogThrottle;
+use crate::raft::runtime::task::spawn;
 use crate::raft::state::history::History;
 use crate::raft::timings::{
     CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL,
@@ -201,7 +202,7 @@ impl Monitor {
                 log_store_error(&throttle, written.map(|()| *stored_addresses.lock() = addresses));
             }
         };
-        self.storing = Some(tokio::spawn(async { drop(blocking::spawn_blocking(store).await) }));
+        self.storing = Some(spawn(async { drop(blocking::spawn_blocking(store).await) }));
     }
 }
 

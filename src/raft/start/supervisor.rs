@@ -19,6 +19,7 @@ use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::local::RecoveryRequest;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
+use crate::raft::runtime::task::spawn;
 use crate::raft::types::NodeId;
 use crate::storage::{DataDir, Lineage, NO_CLUSTER, PeerDurableIndexes};
 
@@ -322,7 +323,7 @@ impl Supervisor {
     ) -> Result<(), Error> {
         self.starting.start_raft(recovered, first, was_member).await?;
         let announce = join::announce(self.starting.replica.clone(), was_member);
-        self.announcing = Some(AbortOnDropHandle::new(tokio::spawn(announce)));
+        self.announcing = Some(AbortOnDropHandle::new(spawn(announce)));
         Ok(())
     }
 }

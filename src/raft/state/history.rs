@@ -7,7 +7,7 @@ use std::hash::Hasher as _;
 
 use siphasher::sip::SipHasher13;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::types::Membership;
 use crate::storage::MembershipSpan;
 

@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::types::{LogId, StoredMembership, convert};
 
 /// The last applied log entry, and the membership at that entry.

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::group::change::{Batch, Change, Mutation, Push};
+use crate::group::change::{Batch, Change};
 use crate::group::{
-    BatchFormat, BatchHeader, Dirty, EntryReport, Footprint, GroupStore, HashKey, Outcome, Removal,
+    BatchFormat, Dirty, EntryReport, Footprint, GroupStore, HashKey, Outcome, Removal,
     RemovalCause, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
@@ -305,21 +305,10 @@ impl Machine {
         Reply { outcomes, repeats, remarks }
     }
 
-    /// See [`GroupStore::import_in_older_format`].
-    pub(in crate::raft) fn import_in_older_format(
-        &self,
-        header: BatchHeader,
-        id: RequestId,
-        import: &Push,
-    ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
-        let _guard = self.store_lent.lock();
-        self.lock().store.get_mut().expect(HAS_STORE).import_in_older_format(header, id, import)
-    }
-
     /// The hash key for the next entry to carry, if the state has none: a random one while the state is
     /// small, otherwise the announced one once this replica has prepared for it.
-    pub(in crate::raft) fn next_hash_key(&self, format: BatchFormat) -> Option<HashKey> {
-        if format < BatchFormat::V2 || self.has_hash_key() {
+    pub(in crate::raft) fn next_hash_key(&self) -> Option<HashKey> {
+        if self.has_hash_key() {
             return None;
         }
         self.rehash.ready().or_else(|| self.is_small().then(random))

@@ -10,7 +10,7 @@ use super::net::Net;
 use super::{TIMING, id, push, run_options, soon};
 use crate::group::Outcome;
 use crate::limits::Limits;
-use crate::pb::internal::v1::change_members_request::Change;
+use crate::pb::v1::change_members_request::Change;
 use crate::quorum::slots::Policy as VoterPolicy;
 use crate::raft::health::members::Role;
 use crate::raft::node::running;

@@ -1,150 +1,141 @@
-//! Which log entry format is written during a rolling upgrade, and backups for older versions.
+//! Which log format is written during a rolling upgrade, and which peers are rejected.
+//!
+//! All replicas run this version, and only report another newest format. `make compat-test` uses real ones.
 
 use std::time::Duration;
 
-use prost::Message as _;
-
 use super::cluster::{Cluster, THREE, address, eventually};
-use super::sim::writers::cumulative;
-use super::{id, push, soon};
-use crate::group::change::{Batch, Change, Mutation};
-use crate::group::{
-    BatchFormat, GroupStore, Restore, Schedule, Selection, StateLimits, WriterLimits,
-};
-use crate::raft::error::Unavailable;
+use super::soon;
+use crate::group::BatchFormat;
+use crate::raft::leader::upgrade::UpgradePhase;
+use crate::raft::replica::MemberChange;
+use crate::raft::transport::CallError;
 use crate::time::clock::UnixNanos;
 
-/// The newest format that a replica has applied.
-fn applied_format(cluster: &Cluster, name: &str) -> Option<BatchFormat> {
-    cluster.replica(name).running().unwrap().machine.newest_format()
+const PREVIOUS: BatchFormat = BatchFormat::OLDEST_WRITTEN;
+const NEWEST: BatchFormat = BatchFormat::NEWEST;
+
+/// Pushes, and asserts that all replicas then have applied entries up to this format.
+async fn assert_writes(cluster: &Cluster, request: u64, format: BatchFormat) {
+    cluster.push(THREE[0], request, "job", 1.0).await;
+    cluster.assert_converged(THREE).await;
+    for name in THREE {
+        let machine = &cluster.replica(name).running().unwrap().machine;
+        assert_eq!(machine.newest_format(), Some(format), "{name}");
+    }
 }
 
 /// Waits until the replica `at` has learned that `format` is the newest format of `others`.
-async fn wait_for_peer_format(cluster: &Cluster, at: &str, others: &[&str], format: u32) {
+async fn wait_for_peer_format(cluster: &Cluster, at: &str, others: &[&str], format: BatchFormat) {
     let running = cluster.replica(at).running().unwrap();
     let node = |name: &&str| cluster.replica(name).state().identity.node;
     let others: Vec<u64> = others.iter().filter(|other| **other != at).map(node).collect();
     eventually("the peers' formats to be known", || {
-        let known = |node: &u64| running.peer_table.batch_format_max(*node) == Some(format);
+        let known =
+            |node: &u64| running.peer_table.batch_format_max(*node) == Some(format.number());
         others.iter().all(known).then_some(())
     })
     .await;
 }
 
-/// Asserts that every replica rejects changes that need the newest format, with `why` in the error.
-/// A push whose TTL comes only from a rule is still accepted.
-async fn assert_new_format_rejected(cluster: &Cluster, why: &str) {
-    let (hour, none) = (Duration::from_hours(1), Schedule::default());
-    for (name, request) in THREE.iter().zip(100..) {
-        let propose =
-            async |change| cluster.replica(name).propose(id(request), change, soon()).await;
-        let with_ttl = push("job", 3.0).scheduled(Schedule { ttl: Some(hour), ..none });
-        for change in [with_ttl, Change::DeleteSelected(Selection::default())] {
-            let result = propose(change).await;
-            assert!(
-                matches!(&result, Err(Unavailable::NotUpgraded(it)) if it.contains(why)),
-                "{result:?}"
-            );
-        }
-        propose(push("job", 3.0).scheduled(Schedule { ttl_by_rule: hour, ..none })).await.unwrap();
-    }
+async fn finish_upgrade(cluster: &Cluster, at: &str) -> Result<(), String> {
+    let finished = cluster.replica(at).change_members(MemberChange::FinishUpgrade, soon()).await;
+    finished.map_err(|err| err.to_string())
+}
+
+async fn window_end(cluster: &Cluster, at: &str) -> UnixNanos {
+    eventually("the window to begin", || match cluster.replica(at).upgrade()?.phase {
+        UpgradePhase::Window(end) => Some(end?.0),
+        _ => None,
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
-async fn a_learner_of_the_previous_version_blocks_ttls() {
+async fn a_format_is_written_once_all_members_know_it_learners_included() {
     let mut cluster = Cluster::new(THREE, 20_000).await;
-    cluster.net.set_old_version(&address("d"), true);
+    cluster.net.set_newest_format(&address("d"), PREVIOUS);
     cluster.add("d").await;
     let leader = cluster.leader_among(THREE).await;
     eventually("the fourth to run", || cluster.replica("d").running().ok()).await;
-    wait_for_peer_format(&cluster, leader, &["d"], 1).await;
+    wait_for_peer_format(&cluster, leader, &["d"], PREVIOUS).await;
     assert!(cluster.replica(leader).status().members.iter().any(|it| it.name == "d" && !it.voter));
-    assert_new_format_rejected(&cluster, "the member d runs an older version").await;
+    assert_writes(&cluster, 1, PREVIOUS).await;
+    let error = finish_upgrade(&cluster, leader).await.unwrap_err();
+    assert!(error.contains("the member d runs an older version"), "{error}");
+
+    cluster.net.set_newest_format(&address("d"), NEWEST);
+    wait_for_peer_format(&cluster, leader, &["d"], NEWEST).await;
+    assert_writes(&cluster, 2, NEWEST).await;
 }
 
-/// The replica with the previous version can read every entry until it is upgraded.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
-async fn a_format_is_written_once_all_members_know_it() {
-    let cluster = Cluster::new(THREE, 20_000).await;
-    let leader = cluster.leader_among(THREE).await;
-    let old = *THREE.iter().find(|name| **name != leader).unwrap();
-    cluster.net.set_old_version(&address(old), true);
-    wait_for_peer_format(&cluster, leader, &[old], 1).await;
-    assert_new_format_rejected(&cluster, &format!("the member {old} runs an older version")).await;
-    for request in 1..=3 {
-        cluster.push(old, request, "job", 1.0).await;
-    }
-    cluster.assert_converged(THREE).await;
-    for name in THREE {
-        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
-        assert!(!cluster.replica(name).running().unwrap().machine.has_hash_key());
-    }
-    cluster.net.set_old_version(&address(old), false);
-    wait_for_peer_format(&cluster, leader, THREE, BatchFormat::NEWEST.number()).await;
-    cluster.push(old, 4, "job", 2.0).await;
-    cluster.assert_converged(THREE).await;
-    for name in THREE {
-        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::NEWEST), "{name}");
-        assert!(cluster.replica(name).running().unwrap().machine.has_hash_key());
-    }
-}
-
-/// All replicas are upgraded, but a rollback is still possible.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
+async fn the_downgrade_window_survives_restarts_and_ends_by_a_command_once_all_members_respond() {
     // A replica that only reports an old version would end a window of zero if it became the leader.
     let window = Duration::from_hours(1);
     let mut cluster = Cluster::configured(THREE, 20_000, |it| it.downgrade_window = window).await;
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
-        cluster.net.set_old_version(&address(name), true);
+        cluster.net.set_newest_format(&address(name), PREVIOUS);
     }
-    wait_for_peer_format(&cluster, leader, THREE, 1).await;
-    cluster.push(leader, 1, "job", 1.0).await;
-    cluster.assert_converged(THREE).await;
-    for name in THREE {
-        cluster.stop(name).await;
-        cluster.net.set_old_version(&address(name), false);
-        cluster.start(name).await;
-        cluster.until_ready(THREE).await;
+    wait_for_peer_format(&cluster, leader, THREE, PREVIOUS).await;
+    assert_writes(&cluster, 1, PREVIOUS).await;
+    let mut ends = Vec::new();
+    for _upgrade_and_restart in 0..2 {
+        for name in THREE {
+            cluster.stop(name).await;
+            cluster.net.set_newest_format(&address(name), NEWEST);
+            cluster.start(name).await;
+            cluster.until_ready(THREE).await;
+        }
+        for name in THREE {
+            ends.push(window_end(&cluster, name).await);
+        }
     }
+    assert!(ends.iter().all(|end| *end == ends[0]), "{ends:?}");
+    assert_writes(&cluster, 2, PREVIOUS).await;
+
+    cluster.stop(THREE[2]).await;
+    let leader = cluster.leader_among(&THREE[..2]).await;
+    let phase = || cluster.replica(leader).upgrade().map(|it| it.phase);
+    let is_silent = || matches!(phase(), Some(UpgradePhase::SilentMember(_))).then_some(());
+    eventually("the member to be silent", is_silent).await;
+    let error = finish_upgrade(&cluster, leader).await.unwrap_err();
+    assert!(error.contains("does not respond"), "{error}");
+
+    cluster.start(THREE[2]).await;
+    cluster.until_ready(THREE).await;
     let leader = cluster.leader_among(THREE).await;
-    for name in THREE {
-        wait_for_peer_format(&cluster, name, THREE, BatchFormat::NEWEST.number()).await;
-    }
-    assert_new_format_rejected(&cluster, "--storage.downgrade-window").await;
-    cluster.push(leader, 2, "job", 2.0).await;
-    cluster.assert_converged(THREE).await;
-    for name in THREE {
-        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
-    }
+    window_end(&cluster, leader).await;
+    finish_upgrade(&cluster, leader).await.unwrap();
+    assert_writes(&cluster, 3, NEWEST).await;
 }
 
-#[test]
-fn a_portable_snapshot_spreads_the_writers_over_its_items() {
-    let key = [0; 16];
-    let mut store = GroupStore::new(key);
-    for entry in 1..=50_u32 {
-        let mutations = (entry * 100..).take(100).map(|writer| Mutation {
-            id: id(writer.into()),
-            change: cumulative((writer, 1), WriterLimits::default()),
-        });
-        store.apply_entry(
-            entry.into(),
-            &Batch::new(UnixNanos(1), StateLimits::default(), mutations.collect()),
-        );
-    }
-    let items: Vec<_> = store.view().portable_items(key).collect();
-    let bytes: usize = items.iter().map(Vec::len).sum();
-    let (mut new, mut old) = (Restore::new(key), Restore::new(key));
-    for item in items {
-        assert!(item.len() < bytes / 2);
-        new.push_encoded(&item).unwrap();
-        let item = crate::pb::internal::v1::Item::decode(&*item).unwrap();
-        old.push(&item.key, &item.value).unwrap();
-    }
-    assert_eq!([new, old].map(|it| it.finish().unwrap().view().totals.writers), [5000, 0]);
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn a_member_of_a_rejected_version_does_not_start_until_it_is_upgraded() {
+    let mut cluster = Cluster::new(THREE, 20_000).await;
+    assert_writes(&cluster, 1, NEWEST).await;
+    let leader = cluster.leader_among(THREE).await;
+    let old = *THREE.iter().find(|name| **name != leader).unwrap();
+    let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
+    let node = cluster.replica(old).state().identity.node;
+    let rejection = CallError::OlderVersion.to_string();
+    cluster.net.set_newest_format(&address(old), BatchFormat::V4);
+    cluster.stop(old).await;
+    cluster.start(old).await;
+    let reason = || cluster.replica(old).state().wait_reason();
+    eventually("the old member to wait", || reason().contains(&rejection).then_some(())).await;
+    let table = cluster.replica(leader).peer_table();
+    let is_rejected = || table.report(node).is_err_and(|err| err.to_string() == rejection);
+    eventually("the leader to report it", || is_rejected().then_some(())).await;
+    cluster.push(leader, 2, "job", 2.0).await;
+    cluster.assert_converged(&others).await;
+    assert!(cluster.replica(old).running().is_err());
+
+    cluster.net.set_newest_format(&address(old), NEWEST);
+    cluster.until_ready(THREE).await;
+    assert_writes(&cluster, 3, NEWEST).await;
 }

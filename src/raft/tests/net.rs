@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::Semaphore;
 
-use crate::pb::internal::v1;
+use crate::group::BatchFormat;
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
     Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
@@ -44,8 +45,8 @@ struct Inner {
     stopped: BTreeMap<(String, String, Lane), usize>,
     /// The number of calls to addresses where nothing listens.
     unreachable_calls: usize,
-    /// Replicas that report version 0.1, which supports only log format 1.
-    old: BTreeSet<String>,
+    /// The newest log format that each of these replicas reports.
+    formats: BTreeMap<String, BatchFormat>,
 }
 
 impl Net {
@@ -67,14 +68,9 @@ impl Net {
         self.inner.lock().non_replicas.insert(address.to_owned(), error);
     }
 
-    /// Sets whether a replica reports only log format 1, like version 0.1.
-    pub(super) fn set_old_version(&self, address: &str, is_old: bool) {
-        let old = &mut self.inner.lock().old;
-        if is_old {
-            old.insert(address.to_owned())
-        } else {
-            old.remove(address)
-        };
+    /// Makes a replica report this as the newest log format that it supports, like another version.
+    pub(super) fn set_newest_format(&self, address: &str, format: BatchFormat) {
+        self.inner.lock().formats.insert(address.to_owned(), format);
     }
 
     /// Cuts one direction.
@@ -268,14 +264,20 @@ impl Peer for Link {
         if self.net.inner.lock().without_probes.contains(&(self.from.clone(), self.to.clone())) {
             return Box::pin(std::future::ready(Err(CallError::Timeout)));
         }
-        let is_old = self.net.inner.lock().old.contains(&self.to);
-        self.unary(call, &request, move |service, route, request| async move {
-            let mut response = service.identify(route, &request);
-            if is_old {
-                response.batch_format_max = 1;
-            }
-            Ok(response)
-        })
+        let format_of = |address| self.net.inner.lock().formats.get(address).map(|it| it.number());
+        let (of_sender, of_receiver) = (format_of(&self.from), format_of(&self.to));
+        self.unary(
+            call,
+            &request,
+            move |service, route, mut request: v1::IdentifyRequest| async move {
+                if let Some((sender, format)) = request.sender.as_mut().zip(of_sender) {
+                    sender.batch_format_max = format;
+                }
+                let mut response = service.identify(route, &request)?;
+                response.batch_format_max = of_receiver.unwrap_or(response.batch_format_max);
+                Ok(response)
+            },
+        )
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually, purged_beyond};
 use super::net::Net;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::transport::{CallError, Lane, Route};
 

@@ -6,7 +6,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream;
 
 use super::cluster::{Cluster, THREE, address};
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::transport::{Call, CallError, Lane, Peer, Route};
 
 /// Higher than any term that these tests reach.

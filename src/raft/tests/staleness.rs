@@ -67,20 +67,6 @@ async fn a_limit_below_the_heartbeat_interval_is_met_by_asking_the_leader() {
     }
 }
 
-/// The leader then sends every heartbeat, on which the stale reads of an older version depend.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow"]
-async fn a_member_with_an_older_version_is_noticed() {
-    let cluster = Cluster::new(THREE, 20_000).await;
-    cluster.until_ready(THREE).await;
-    let running = cluster.replica(THREE[0]).running().unwrap();
-    for is_old in [true, false] {
-        cluster.net.set_old_version(&address(THREE[1]), is_old);
-        let is_noticed = || (running.formats.has_older_member() == is_old).then_some(());
-        eventually("the version to be noticed", is_noticed).await;
-    }
-}
-
 /// Two followers acknowledge an entry, but follow a new leader when their responses arrive. The
 /// first response commits the entry, and the old leader sends the commit index to the second
 /// follower, whose late response must not be taken for a response to that.

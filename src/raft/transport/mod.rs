@@ -11,8 +11,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 
 use self::resolver::Resolver;
-use crate::pb::internal::v1::{self, ProposeReply};
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::pb::v1::{self, ProposeReply};
 
 /// Selects one of the connections to a peer, so that urgent calls never queue behind large ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,7 @@ pub(crate) struct Route {
     pub(crate) to: u64,
     /// The sender's incarnation, which orders the processes that have used its disk; 0: not given.
     pub(crate) incarnation: u64,
-    /// The random id of the sender's process, as in `Identify`; 0: a tool, or an older version.
+    /// The random id of the sender's process, as in `Identify`; 0: a tool.
     pub(crate) process: u64,
 }
 
@@ -67,6 +67,12 @@ pub(crate) enum CallError {
     /// The peer rejected the call without acting, for example because it was addressed to another node.
     #[error("rejected: {0}")]
     Refused(String),
+    /// The other side cannot read the log formats that this version writes, so the call had no effect.
+    #[error(
+        "a version before 0.5.0 cannot run beside a version after it: do a rolling upgrade to 0.5.0 \
+         first, or take a backup, stop all replicas, and start them with the new version"
+    )]
+    OlderVersion,
     /// The peer failed, or its response is invalid.
     #[error("failed: {0}")]
     Failed(String),

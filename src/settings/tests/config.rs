@@ -1,13 +1,12 @@
 //! Valid command lines and the configuration that they produce.
 
 use super::*;
-use crate::config::{PushConfig, ReadConfig, SelfMetrics, WebConfig};
 use crate::limits::Limits;
 use crate::telemetry::{LogFormat, LogLevel};
 
 #[test]
 fn every_flag_has_its_default_and_takes_a_value() {
-    let defaults = config(&[]).flags;
+    let defaults = config(&[]).shown;
     let names: Vec<&str> = FLAG_TABLE.iter().map(|(name, ..)| *name).collect();
     assert!(defaults.keys().map(String::as_str).eq(names.iter().copied()));
 
@@ -22,7 +21,7 @@ fn every_flag_has_its_default_and_takes_a_value() {
         };
         for args in forms {
             let args: Vec<&str> = args.iter().map(String::as_str).collect();
-            let flags = config(&args).flags;
+            let flags = config(&args).shown;
             assert_eq!(flags[*name], *shown, "{args:?}");
             let others = |(other, value): &(&String, &String)| {
                 // The default data directory depends on the persistence file.
@@ -34,141 +33,49 @@ fn every_flag_has_its_default_and_takes_a_value() {
     }
 }
 
-/// A program that passes the result of `cli::parse` to `Server::bind` loses no flag.
-#[test]
-fn the_released_config_carries_every_setting() {
-    let flag = |(name, _, value, _): &(&str, &str, &str, &str)| match *value {
-        "true" => format!("--{name}"),
-        "false" => format!("--no-{name}"),
-        value => format!("--{name}={value}"),
-    };
-    // An empty list reads back as one empty item, which means the same.
-    let text = |settings: &Settings| {
-        format!("{settings:#?}").replace(['\n', ' '], "").replace("[\"\",]", "[]")
-    };
-    let parsed =
-        super::super::parse(FLAG_TABLE.iter().map(flag).map(OsString::from), std::iter::empty());
-    let Ok((super::super::Command::Run(settings), _)) = parsed else { panic!("{parsed:?}") };
-    let mut config = Config::from_settings((*settings).clone());
-    assert_eq!(text(&config.clone().into_settings()), text(&settings));
-
-    config.cluster = None;
-    config.push.utf8_names = false;
-    config.flags.remove("add.gauges");
-    let changed = config.into_settings();
-    assert!(changed.cluster.is_none() && !changed.utf8_names && !changed.sum_gauges);
-}
-
 #[test]
 fn default_config() {
-    let Config { web, push, storage, cluster, name, read, limits, log, audit: _, flags: _, notes } =
-        config(&[]);
-    assert_eq!((cluster, name), (None, None));
-    let (max_staleness, timeout) = (Duration::from_secs(10), Duration::from_secs(8));
-    assert_eq!(read, ReadConfig { stale: false, max_staleness, timeout });
-    assert_eq!(limits, Limits::default());
-    assert_eq!(
-        web,
-        WebConfig {
-            systemd_socket: false,
-            internal_listen_address: None,
-            listen_addresses: vec![":9091".to_owned()],
-            config_file: None,
-            auth_file: None,
-            telemetry_path: "/metrics".to_owned(),
-            external_url: None,
-            route_prefix: String::new(),
-            enable_lifecycle: false,
-            enable_admin_api: false,
-            self_metrics: SelfMetrics::Separate,
-        }
+    let it = config(&[]);
+    assert!(it.cluster.is_none() && it.cluster_name.is_none() && it.notes.is_empty());
+    assert_eq!((it.max_staleness.as_secs(), it.read_timeout.as_secs()), (10, 8));
+    assert_eq!(it.limits, Limits::default());
+    assert_eq!(it.listen_addresses, [":9091"]);
+    assert_eq!((&*it.telemetry_path, &*it.route_prefix), ("/metrics", ""));
+    assert_eq!((it.internal_address, it.external_url), (None, None));
+    assert_eq!([it.web_config_file, it.auth_config_file, it.ttl_config_file], [None, None, None]);
+    assert!(
+        !(it.systemd_socket
+            || it.enable_lifecycle
+            || it.enable_admin_api
+            || it.inline_self_metrics)
     );
-    assert_eq!(
-        push,
-        PushConfig {
-            check_consistency: true,
-            utf8_names: false,
-            ttl_default: Duration::ZERO,
-            ttl_file: None
-        }
-    );
-    assert_eq!(storage.path, Path::new("data"));
-    assert_eq!((storage.snapshot_entries, storage.snapshot_bytes), (20_000, 64 << 20));
-    assert_eq!((log.level, log.format), (LogLevel::Info, LogFormat::Logfmt));
-    assert!(notes.is_empty());
+    assert!(!(it.stale_reads || it.disable_consistency_check || it.utf8_names));
+    assert_eq!(it.ttl_default, Duration::ZERO);
+    assert_eq!(it.storage_path, Path::new("data"));
+    assert_eq!((it.snapshot_entries, it.snapshot_bytes), (20_000, 64 << 20));
+    assert_eq!((it.log.level, it.log.format), (LogLevel::Info, LogFormat::Logfmt));
 }
 
-/// Limits and flags map one to one: the exhaustive pattern catches a limit without a flag, and the
-/// distinct values catch two flags that set one limit.
+/// The distinct values catch a limit without a flag, and two flags that set one limit.
 #[test]
 fn every_limit_has_a_flag() {
-    let args: Vec<String> = FLAGS
-        .iter()
-        .filter(|flag| flag.name.starts_with("limits."))
-        // The released `Limits` cannot gain fields for these flags.
-        .filter(|flag| !flag.name.ends_with("-per-job") && flag.name != "limits.config.file")
-        .filter(|flag| flag.name != "limits.series-per-added-family")
-        .filter(|flag| flag.name != "limits.writer-series" && flag.name != "limits.memory")
-        .filter(|flag| flag.name != "limits.filter-cache-bytes")
-        .enumerate()
-        .map(|(i, flag)| match (flag.slot)(&mut Settings::default()) {
-            value::Slot::Timeout(_) => format!("--{}={}ns", flag.name, 10_000 + i),
-            _ => format!("--{}={}", flag.name, 10_000 + i),
+    let flags = FLAGS.iter().filter(|flag| flag.name.starts_with("limits."));
+    let flags = flags.filter(|flag| !["limits.config.file", "limits.memory"].contains(&flag.name));
+    let (args, mut expected): (Vec<String>, Vec<String>) = flags
+        .zip(10_000..)
+        .map(|(flag, number)| {
+            let is_time = matches!((flag.slot)(&mut Settings::default()), value::Slot::Timeout(_));
+            let value = format!("{number}{}", if is_time { "s" } else { "" });
+            let field = flag.name.replace("limits.", "").replace('-', "_");
+            (format!("--{}={value}", flag.name), format!("{field}: {value},"))
         })
-        .collect();
+        .unzip();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let Limits {
-        body_bytes,
-        decoded_body_bytes,
-        series_per_push,
-        buckets_per_series,
-        labels_per_series,
-        name_bytes,
-        label_value_bytes,
-        groups,
-        series,
-        state_bytes,
-        usage_jobs,
-        concurrent_requests,
-        inflight_bytes,
-        answer_bytes,
-        connections,
-        connections_per_address,
-        idle_timeout,
-        header_bytes,
-        header_timeout,
-        body_timeout,
-        request_timeout,
-        shutdown_timeout,
-        disk_free_bytes,
-    } = config(&args).limits;
-    let nanos = |time: Duration| usize::try_from(time.as_nanos()).unwrap();
-    let values = [
-        body_bytes,
-        decoded_body_bytes,
-        series_per_push,
-        buckets_per_series,
-        labels_per_series,
-        name_bytes,
-        label_value_bytes,
-        groups,
-        series,
-        usize::try_from(state_bytes).unwrap(),
-        usage_jobs,
-        concurrent_requests,
-        inflight_bytes,
-        answer_bytes,
-        connections,
-        connections_per_address,
-        nanos(idle_timeout),
-        header_bytes,
-        nanos(header_timeout),
-        nanos(body_timeout),
-        nanos(request_timeout),
-        nanos(shutdown_timeout),
-        usize::try_from(disk_free_bytes).unwrap(),
-    ];
-    assert!(values.into_iter().eq(10_000..10_000 + values.len()), "{values:?}");
+    let limits = format!("{:#?}", config(&args).limits);
+    let mut found: Vec<_> = limits.lines().filter_map(|line| line.strip_prefix("    ")).collect();
+    found.sort_unstable();
+    expected.sort_unstable();
+    assert_eq!(found, expected);
 }
 
 #[test]
@@ -187,24 +94,16 @@ fn flags_set_their_config_fields() {
         "--log.level=debug",
         "--log.format=json",
     ]);
-    assert_eq!(config.web.listen_addresses, [":1", "h:2"]);
-    assert_eq!(config.flags["web.listen-address"], ":1,h:2");
-    assert_eq!(config.web.external_url.as_deref(), Some("https://x.example/ext/"));
-    assert_eq!(config.web.route_prefix, "/ext");
-    assert_eq!(config.flags["web.route-prefix"], "/ext");
-    assert_eq!(config.web.telemetry_path, "/tele");
-    assert_eq!(config.flags["web.telemetry-path"], "/tele/");
-    assert!(config.web.enable_lifecycle && !config.web.enable_admin_api);
-    assert_eq!(config.web.self_metrics, SelfMetrics::Inline);
-    assert_eq!(
-        config.push,
-        PushConfig {
-            check_consistency: false,
-            utf8_names: true,
-            ttl_default: Duration::ZERO,
-            ttl_file: None
-        }
-    );
+    assert_eq!(config.listen_addresses, [":1", "h:2"]);
+    assert_eq!(config.shown["web.listen-address"], ":1,h:2");
+    assert_eq!(config.external_url.as_deref(), Some("https://x.example/ext/"));
+    assert_eq!(config.route_prefix, "/ext");
+    assert_eq!(config.shown["web.route-prefix"], "/ext");
+    assert_eq!(config.telemetry_path, "/tele");
+    assert_eq!(config.shown["web.telemetry-path"], "/tele/");
+    assert!(config.enable_lifecycle && !config.enable_admin_api);
+    assert!(config.inline_self_metrics);
+    assert!(config.disable_consistency_check && config.utf8_names);
     assert_eq!((config.log.level, config.log.format), (LogLevel::Debug, LogFormat::Json));
 }
 
@@ -221,8 +120,8 @@ fn the_persistence_file_determines_the_data_directory() {
     ];
     for (args, dir, notes) in table {
         let config = config(args);
-        assert_eq!(config.storage.path, Path::new(dir), "{args:?}");
-        assert_eq!(config.flags["storage.path"], *dir, "{args:?}");
+        assert_eq!(config.storage_path, Path::new(dir), "{args:?}");
+        assert_eq!(config.shown["storage.path"], *dir, "{args:?}");
         assert_eq!(config.notes.len(), *notes, "{args:?}: {:?}", config.notes);
     }
     let notes = config(&["--persistence.file=/a/b"]).notes;
@@ -231,7 +130,7 @@ fn the_persistence_file_determines_the_data_directory() {
 
 #[test]
 fn a_joining_replica_ignores_the_persistence_file() {
-    let file = |args: &[&str]| config(args).storage.persistence_file;
+    let file = |args: &[&str]| config(args).persistence_file;
     let (file_flag, listen_flag) = ("--persistence.file=/a/b", "--cluster.listen-address=:9092");
     assert_eq!(file(&[]), None);
     assert_eq!(file(&[file_flag]).as_deref(), Some(Path::new("/a/b")));
@@ -253,9 +152,9 @@ fn reads_arguments_from_files() {
 
     let given = format!("@{}", path("ok"));
     let config = config(&["--web.enable-lifecycle", &given, "--log.format=json"]);
-    assert_eq!(config.storage.path, Path::new("/x y"));
+    assert_eq!(config.storage_path, Path::new("/x y"));
     assert_eq!((config.log.level, config.log.format), (LogLevel::Warn, LogFormat::Json));
-    assert!(config.web.enable_lifecycle);
+    assert!(config.enable_lifecycle);
 
     assert_eq!(
         error(&[&format!("@{}", path("loop"))]),

@@ -136,14 +136,14 @@ fn an_unknown_flag_gets_a_suggestion() {
 fn rejects_invalid_utf8() {
     use std::os::unix::ffi::OsStringExt as _;
     let any_arg = OsString::from_vec(b"--storage.path=/\xff".to_vec());
-    let error = parse([any_arg].into_iter()).unwrap_err().to_string();
+    let error = parse([any_arg].into_iter(), std::iter::empty()).unwrap_err().to_string();
     assert!(error.contains("is not valid UTF-8"), "{error}");
 }
 
 proptest::proptest! {
     #[test]
     fn any_error_is_one_line(args in proptest::collection::vec(any_arg(), 0..4)) {
-        if let Err(error) = parse(args.iter().map(OsString::from)) {
+        if let Err(error) = parse(args.iter().map(OsString::from), std::iter::empty()) {
             proptest::prop_assert_eq!(error.to_string().lines().count(), 1);
         }
     }

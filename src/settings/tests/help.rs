@@ -1,6 +1,24 @@
 //! The help, the man page, the version and `docs/flags.md`.
 
 use super::*;
+use crate::settings::help::{default_value, long_name, topics};
+use crate::settings::table::Flag;
+use crate::settings::variables::name_for;
+
+/// The reference of all flags as Markdown, with a table for each topic.
+fn markdown() -> String {
+    let sections = topics().map(|(topic, flags)| {
+        let rows: String = flags.map(row).collect();
+        format!("## {topic}\n\n| flag | default | meaning |\n|---|---|---|\n{rows}")
+    });
+    sections.collect::<Vec<_>>().join("\n")
+}
+
+fn row(flag: &Flag) -> String {
+    let (name, variable, default) = (long_name(flag), name_for(flag.name), default_value(flag));
+    let default = if default.is_empty() { default } else { format!("`{default}`") };
+    format!("| `--{name}`<br>`{variable}` | {default} | {} |\n", flag.help)
+}
 
 #[test]
 fn help_shows_each_flag_once_and_fits_the_terminal() {
@@ -8,25 +26,28 @@ fn help_shows_each_flag_once_and_fits_the_terminal() {
     for args in [&["-h"][..], &["--help-long"], &["--log.level=x", "--help"]] {
         assert_eq!(printed(args), help);
     }
-    assert!(help.starts_with("usage: quorumgate [<flags>]\n"), "{help}");
+    assert!(help.contains("\nUsage: quorumgate [OPTIONS]\n"), "{help}");
     assert!(help.ends_with('\n') && help.lines().all(|line| line.len() <= 80), "{help}");
     for (name, ..) in FLAG_TABLE {
         let begins = |line: &&str| {
-            let flag = line.trim_start().strip_prefix("--");
+            let flag = line.strip_prefix("      --");
             flag.map(|flag| flag.strip_prefix("[no-]").unwrap_or(flag))
                 .is_some_and(|flag| flag.split(['=', ' ']).next() == Some(*name))
         };
         assert_eq!(help.lines().filter(begins).count(), 1, "{name}");
     }
-    for line in [
-        "      --[no-]web.enable-lifecycle",
-        "      --web.listen-address=:9091 ...",
-        "      --web.route-prefix=\"\"  Prefix of all HTTP routes. When empty, the path of",
-        "      --persistence.interval=5m",
-        "      --limits.body-bytes=64MiB",
-        "      --storage.downgrade-window=24h",
+    let unwrapped = help.split_whitespace().collect::<Vec<_>>().join(" ");
+    for (flag, default) in [
+        ("--[no-]web.enable-lifecycle ", None),
+        ("--web.listen-address=<VALUE>... ", Some(":9091")),
+        ("--web.route-prefix=<VALUE> Prefix of all HTTP routes.", None),
+        ("--persistence.interval=<VALUE> ", Some("5m")),
+        ("--limits.body-bytes=<VALUE> ", Some("64MiB")),
+        ("--storage.downgrade-window=<VALUE> ", Some("24h")),
     ] {
-        assert!(help.lines().any(|found| found == line), "{line}\n{help}");
+        let after = unwrapped.split_once(flag).expect(flag).1;
+        let shown = || Some(after.split_once("[default: ")?.1.split_once(']')?.0);
+        assert!(default.is_none() || shown() == default, "{flag}\n{help}");
     }
 }
 
@@ -35,9 +56,9 @@ fn help_names_the_commands_first_and_groups_the_flags_by_topic() {
     let help = printed(&["--help"]);
     let (start, _) = help.split_once("\n  -h").unwrap();
     for name in ["ctl", "push", "run", "drill", "recover", "completion", "man", "help", "version"] {
-        assert!(start.contains(&format!("\n  quorumgate {name} ")), "{name}\n{start}");
+        assert!(start.contains(&format!("\n  {name} ")), "{name}\n{start}");
     }
-    assert!(start.contains("QUORUMGATE_CLUSTER_JOIN"), "{start}");
+    assert!(help.contains("QUORUMGATE_CLUSTER_JOIN"), "{help}");
     for (topic, flag) in [
         ("Web server", "auth.config.file"),
         ("Storage", "persistence.file"),
@@ -52,7 +73,7 @@ fn help_names_the_commands_first_and_groups_the_flags_by_topic() {
 #[test]
 fn prints_manual_version_and_reference() {
     let man = printed(&["--help-man"]);
-    let reference = reference();
+    let reference = markdown();
     for (name, ..) in FLAG_TABLE {
         assert!(man.contains(&name.replace('-', "\\-")), "{name}");
         let rows = reference.lines().filter(|row| {
@@ -97,7 +118,7 @@ fn the_reference_in_the_documentation_is_up_to_date() {
          {}\n\
          This page is generated from the table in `src/settings/table.rs`: \
          `WRITE_FLAGS_DOC=1 cargo test --lib settings::` regenerates it.\n",
-        reference()
+        markdown()
     );
     if std::env::var_os("WRITE_FLAGS_DOC").is_some() {
         std::fs::write(&path, &page).unwrap();

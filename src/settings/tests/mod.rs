@@ -9,14 +9,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::*;
-use crate::cli::{Command, parse, parse_with_environment, reference};
-use crate::config::Config;
 
 fn parse_args(args: &[&str]) -> Result<Command, UsageError> {
-    parse(args.iter().map(OsString::from))
+    parse(args.iter().map(OsString::from), std::iter::empty()).map(|(command, _)| command)
 }
 
-fn config(args: &[&str]) -> Config {
+fn config(args: &[&str]) -> Settings {
     match parse_args(args) {
         Ok(Command::Run(config)) => *config,
         other => panic!("{args:?}: {other:?}"),

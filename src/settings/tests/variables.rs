@@ -5,12 +5,12 @@ use std::os::unix::ffi::OsStringExt as _;
 use super::*;
 
 /// Parses a line as a shell would: `NAME=value` words, without the prefix, and then flags.
-fn parse_line(line: &str) -> Result<(Config, VariableReport), String> {
+fn parse_line(line: &str) -> Result<(Settings, VariableReport), String> {
     let (flags, variables): (Vec<_>, Vec<_>) =
         line.split(' ').filter(|word| !word.is_empty()).partition(|word| word.starts_with("--"));
     let variables = variables.into_iter().map(|word| word.split_once('=').unwrap());
     let variables = variables.map(|(name, to)| (format!("QUORUMGATE_{name}").into(), to.into()));
-    match parse_with_environment(flags.into_iter().map(OsString::from), variables) {
+    match parse(flags.into_iter().map(OsString::from), variables) {
         Ok((Command::Run(config), report)) => Ok((*config, report)),
         Ok(other) => panic!("{line}: {other:?}"),
         Err(err) => Err(err.0),
@@ -30,7 +30,7 @@ fn every_flag_has_a_variable() {
     let line = FLAG_TABLE.iter().map(|(name, _, value, _)| format!("{}={value}", variable(name)));
     let (config, report) = parse_line(&line.collect::<Vec<_>>().join(" ")).unwrap();
     for (name, _, _, shown) in FLAG_TABLE {
-        assert_eq!(config.flags[*name], *shown, "{name}");
+        assert_eq!(config.shown[*name], *shown, "{name}");
     }
     assert_eq!(report.applied.len(), FLAG_TABLE.iter().filter(|row| !row.2.is_empty()).count());
     assert_eq!(report.unknown, []);
@@ -82,15 +82,15 @@ fn errors_name_the_variable() {
         let error = parse_line(line).unwrap_err();
         assert!(error.ends_with(expected), "{line}: {error}");
     }
-    let parse = |flag: &str, name: &str| {
+    let parse_with = |flag: &str, name: &str| {
         let variable = (name.into(), OsString::from_vec(vec![0xff]));
-        parse_with_environment([flag.into()].into_iter(), [variable].into_iter())
+        parse([flag.into()].into_iter(), [variable].into_iter())
     };
-    let error = parse("--cluster.rejoin", "QUORUMGATE_STORAGE_PATH").unwrap_err();
+    let error = parse_with("--cluster.rejoin", "QUORUMGATE_STORAGE_PATH").unwrap_err();
     assert_eq!(error.0, "QUORUMGATE_STORAGE_PATH: the value is not valid UTF-8");
-    parse("--cluster.rejoin", "QUORUMGATE_PASSWORD").unwrap();
+    parse_with("--cluster.rejoin", "QUORUMGATE_PASSWORD").unwrap();
     for flag in ["--help", "--help-man", "--version", "--storage.path=x"] {
-        parse(flag, "QUORUMGATE_STORAGE_PATH").unwrap();
+        parse_with(flag, "QUORUMGATE_STORAGE_PATH").unwrap();
     }
 }
 

@@ -24,15 +24,15 @@ use crate::limits::AUDIT_FLUSH_TIMEOUT;
 
 /// Audit log settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AuditConfig {
+pub(crate) struct AuditConfig {
     /// A file path, `-` for standard output, or empty to disable the audit log.
-    pub log: String,
+    pub(crate) log: String,
     /// The size at which the file is rotated; 0 disables rotation.
-    pub max_bytes: u64,
+    pub(crate) max_bytes: u64,
     /// How many rotated files are kept.
-    pub max_files: usize,
+    pub(crate) max_files: usize,
     /// Whether a change to groups is acknowledged only after its audit line is written.
-    pub required: bool,
+    pub(crate) required: bool,
 }
 
 impl Default for AuditConfig {
@@ -63,7 +63,7 @@ pub(crate) fn reopen() {
 }
 
 /// Waits briefly for queued audit lines to be written. Call it before the process exits.
-pub fn flush_audit_log() {
+pub(crate) fn flush_audit_log() {
     let lines = QUEUE.get().map_or(0, |queue| queue.flush(AUDIT_FLUSH_TIMEOUT));
     if lines > 0 {
         tracing::error!(lines, "exiting before all audit log lines were written; they are lost");

@@ -8,20 +8,16 @@ mod line;
 mod tests;
 mod writer;
 
-use std::fs::File;
-use std::io::{self, Write as _};
-use std::os::fd::AsFd as _;
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use line::Fields;
 pub(super) use line::{Line, Value};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::registry::LookupSpan;
-use writer::LogWriter;
+pub(crate) use writer::flush;
+pub(super) use writer::lines_dropped;
 
 use super::BuildInfo;
 use super::trace::{self, Span};
@@ -29,16 +25,16 @@ use crate::time::clock::Clock;
 
 /// Logging settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogConfig {
+pub(crate) struct LogConfig {
     /// The minimum severity that is logged.
-    pub level: LogLevel,
+    pub(crate) level: LogLevel,
     /// The output format.
-    pub format: LogFormat,
+    pub(crate) format: LogFormat,
 }
 
 /// Log severity, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LogLevel {
+pub(crate) enum LogLevel {
     /// Details for troubleshooting.
     Debug,
     /// Normal events that may interest the operator.
@@ -53,7 +49,7 @@ impl LogLevel {
     const ALL: [LogLevel; 4] = [LogLevel::Debug, LogLevel::Info, LogLevel::Warn, LogLevel::Error];
 
     /// The name on the command line and in a log line.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             LogLevel::Debug => "debug",
             LogLevel::Info => "info",
@@ -63,7 +59,7 @@ impl LogLevel {
     }
 
     /// Parses a level name.
-    pub fn from_name(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|level| level.name() == name)
     }
 
@@ -88,7 +84,7 @@ impl LogLevel {
 
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogFormat {
+pub(crate) enum LogFormat {
     /// `key=value` pairs.
     Logfmt,
     /// One JSON object.
@@ -97,7 +93,7 @@ pub enum LogFormat {
 
 impl LogFormat {
     /// The name on the command line.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             LogFormat::Logfmt => "logfmt",
             LogFormat::Json => "json",
@@ -105,7 +101,7 @@ impl LogFormat {
     }
 
     /// Parses a format name.
-    pub fn from_name(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         [LogFormat::Logfmt, LogFormat::Json].into_iter().find(|format| format.name() == name)
     }
 }
@@ -113,23 +109,11 @@ impl LogFormat {
 /// The configured format, for lines that bypass `tracing`: panics and the `log` crate.
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
-/// The process-wide writer to standard error.
-static STDERR: LogWriter = LogWriter::new(|count| {
-    let message = "log lines were dropped because standard error was not being read";
-    let count = count.to_string();
-    render_line(LogLevel::Warn, "telemetry/log", message, &[("lines", Value::Bare(&count))])
-});
-/// Set once the writer thread runs. Until then, lines are written synchronously.
-static WRITER_STARTED: OnceLock<()> = OnceLock::new();
-
-/// How long an exiting process waits for queued lines to be written.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-
 static MUTE_LIBRARIES: OnceLock<fn() -> bool> = OnceLock::new();
 
 /// Suppresses log lines from libraries while `condition` returns true. Use it for a failure that
 /// the process reports itself, and whose consequences libraries would log repeatedly.
-pub fn mute_libraries_while(condition: fn() -> bool) {
+pub(crate) fn mute_libraries_while(condition: fn() -> bool) {
     MUTE_LIBRARIES.get_or_init(|| condition);
 }
 
@@ -138,8 +122,8 @@ fn is_muted(target: &str) -> bool {
 }
 
 /// Initializes logging for the process. Later calls have no effect.
-pub fn init(config: &LogConfig) {
-    install(config, subscriber(config, || LineSink));
+pub(crate) fn init(config: &LogConfig) {
+    install(config, subscriber(config, writer::push));
 }
 
 /// Initializes logging, with the version as the first line, and trace export if `OTEL_*` variables
@@ -156,7 +140,7 @@ pub(crate) fn init_with_traces(config: &LogConfig, new_transport: trace::NewTran
             log_version();
         }
         Ok(Some((layer, endpoint))) => {
-            install(config, subscriber(config, || LineSink).with(layer));
+            install(config, subscriber(config, writer::push).with(layer));
             log_version();
             tracing::info!(to = endpoint, "exporting traces");
         }
@@ -176,53 +160,14 @@ fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Syn
     if FORMAT.set(format).is_err() {
         return;
     }
-    if spawn_writer().is_ok() {
-        WRITER_STARTED.set(()).unwrap_or(());
-    }
-    // These fail only if the embedding program has installed its own logger, which is then kept.
+    // Without the thread, lines are written synchronously.
+    writer::start().unwrap_or(());
     tracing::subscriber::set_global_default(subscriber).unwrap_or(());
     if ::log::set_logger(&LogBridge).is_ok() {
         ::log::set_max_level(match level {
             LogLevel::Error => ::log::LevelFilter::Error,
             LogLevel::Debug | LogLevel::Info | LogLevel::Warn => ::log::LevelFilter::Warn,
         });
-    }
-}
-
-/// Starts the writer thread on a duplicate descriptor, so that a blocked write does not hold the
-/// standard library's stderr lock, which the exit path needs.
-fn spawn_writer() -> io::Result<()> {
-    let stream = File::from(io::stderr().as_fd().try_clone_to_owned()?);
-    let thread = std::thread::Builder::new().name("log".to_owned());
-    thread.spawn(move || STDERR.run(stream)).map(drop)
-}
-
-/// Waits up to one second for queued log lines to be written. Call it before the process exits.
-pub fn flush() {
-    if WRITER_STARTED.get().is_some() {
-        STDERR.flush(FLUSH_TIMEOUT);
-    }
-}
-
-/// The number of lines dropped because standard error was not being read.
-pub(super) fn lines_dropped() -> u64 {
-    STDERR.dropped()
-}
-
-/// The sink for formatted log output. Each `write` must be one complete line.
-struct LineSink;
-
-impl io::Write for LineSink {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if WRITER_STARTED.get().is_some() {
-            STDERR.push(line.to_vec());
-            return Ok(line.len());
-        }
-        io::stderr().write(line)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 
@@ -233,22 +178,12 @@ pub(super) fn write_line(
     message: &str,
     fields: &[(&str, Value<'_>)],
 ) {
-    // A failure to write to standard error cannot be reported anywhere.
-    LineSink.write_all(&render_line(level, caller, message, fields)).unwrap_or(());
-}
-
-fn render_line(
-    level: LogLevel,
-    caller: &str,
-    message: &str,
-    fields: &[(&str, Value<'_>)],
-) -> Vec<u8> {
     let format = FORMAT.get().copied().unwrap_or(LogFormat::Logfmt);
     let mut line = Line::new(format, Clock::System.now(), level, caller, message);
     for (key, value) in fields {
         line.field(key, *value);
     }
-    line.finish().into_bytes()
+    writer::push(line.finish().into_bytes());
 }
 
 /// The `tracing` target prefix of this crate's events.
@@ -259,7 +194,7 @@ fn subscriber<W>(
     writer: W,
 ) -> impl tracing::Subscriber + for<'a> LookupSpan<'a> + Send + Sync + use<W>
 where
-    W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
+    W: Fn(Vec<u8>) + Send + Sync + 'static,
 {
     let library_level = config.level.max(LogLevel::Warn);
     // openraft warns on every failed attempt to reach a peer; this crate reports the outage once.
@@ -275,7 +210,7 @@ where
 /// Writes `tracing` events as Prometheus-style log lines.
 struct Lines<W>(LogFormat, W);
 
-impl<S: tracing::Subscriber, W: for<'w> MakeWriter<'w> + 'static> Layer<S> for Lines<W> {
+impl<S: tracing::Subscriber, W: Fn(Vec<u8>) + 'static> Layer<S> for Lines<W> {
     fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
         let metadata = event.metadata();
         if is_muted(metadata.target()) {
@@ -293,7 +228,7 @@ impl<S: tracing::Subscriber, W: for<'w> MakeWriter<'w> + 'static> Layer<S> for L
             line.field("trace_id", Value::Text(&trace));
             line.field("span_id", Value::Text(&span));
         }
-        self.1.make_writer().write_all(line.finish().as_bytes()).unwrap_or(());
+        (self.1)(line.finish().into_bytes());
     }
 }
 

@@ -65,27 +65,14 @@ fn json_round_trips() {
     }
 }
 
-#[derive(Clone, Default)]
-struct Buffer(Arc<Mutex<Vec<u8>>>);
-
-impl io::Write for Buffer {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 /// Returns the lines that `events` logs, without timestamps and line numbers.
 fn logged(level: LogLevel, format: LogFormat, events: impl FnOnce()) -> Vec<String> {
-    let buffer = Buffer::default();
-    let writer = buffer.clone();
-    let subscriber = subscriber(&LogConfig { level, format }, move || writer.clone());
+    let buffer = Arc::new(Mutex::new(Vec::new()));
+    let writer = Arc::clone(&buffer);
+    let subscriber =
+        subscriber(&LogConfig { level, format }, move |line| writer.lock().extend(line));
     tracing::subscriber::with_default(subscriber, events);
-    let text = String::from_utf8(buffer.0.lock().clone()).unwrap();
+    let text = String::from_utf8(buffer.lock().clone()).unwrap();
     let without_location = |line: &str| {
         let (_, rest) = line.split_once("level").unwrap();
         let (before, after) = rest.split_once(".rs:").unwrap_or((rest, ""));

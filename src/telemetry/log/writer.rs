@@ -1,76 +1,78 @@
 //! Writes log lines to standard error from a dedicated thread, so that logging does not block when
 //! the stream is not being read.
+//!
+//! `tracing-appender` limits its queue in lines instead of bytes, and its flush can block on
+//! standard output.
 
-use std::io::{ErrorKind, Write};
+use std::fs::File;
+use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd as _;
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
-
-use parking_lot::{Condvar, Mutex};
 
 use crate::limits::LOG_QUEUE_BYTES_MAX;
 use crate::os::status_line;
-use crate::telemetry::line_queue::{LineQueue, wait_for_flush, write_advancing};
+use crate::telemetry::line_queue::{wait_for_flush, write_advancing};
 
 /// Delay before retrying a write to a full stream that another process has made non-blocking.
 const WOULD_BLOCK_PAUSE: Duration = Duration::from_millis(10);
+/// How long an exiting process waits for queued lines to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Passes log lines to a writer thread through a bounded queue.
-pub(super) struct LogWriter {
-    queue: Mutex<LineQueue>,
-    has_lines: Condvar,
-    /// Renders the line that reports a number of dropped lines.
-    render_gap: fn(u64) -> Vec<u8>,
+/// Set once the thread runs. Until then, lines are written synchronously.
+static QUEUE: OnceLock<Sender<Vec<u8>>> = OnceLock::new();
+static UNWRITTEN_BYTES: AtomicUsize = AtomicUsize::new(0);
+static DROPPED: AtomicU64 = AtomicU64::new(0);
+
+/// Starts the thread on a duplicate descriptor, so that a blocked write does not hold the standard
+/// library's stderr lock, which the exit path needs.
+pub(super) fn start() -> io::Result<()> {
+    let stream = File::from(io::stderr().as_fd().try_clone_to_owned()?);
+    #[expect(clippy::disallowed_methods, reason = "`push` limits the queued bytes")]
+    let (queue, lines) = mpsc::channel();
+    std::thread::Builder::new().name("log".to_owned()).spawn(move || run(lines, stream))?;
+    QUEUE.get_or_init(|| queue);
+    Ok(())
 }
 
-impl LogWriter {
-    pub(super) const fn new(render_gap: fn(u64) -> Vec<u8>) -> LogWriter {
-        let queue = Mutex::new(LineQueue::new(LOG_QUEUE_BYTES_MAX));
-        LogWriter { queue, has_lines: Condvar::new(), render_gap }
+/// Queues a complete line, or drops and counts it if the queue is full.
+pub(super) fn push(line: Vec<u8>) {
+    let Some(queue) = QUEUE.get() else { return write(&mut io::stderr(), &line) };
+    if UNWRITTEN_BYTES.load(SeqCst) >= LOG_QUEUE_BYTES_MAX {
+        DROPPED.fetch_add(1, SeqCst);
+    } else {
+        UNWRITTEN_BYTES.fetch_add(line.len(), SeqCst);
+        queue.send(line).unwrap_or(());
     }
+}
 
-    /// Queues a complete line, or drops and counts it if it does not fit.
-    pub(super) fn push(&self, line: Vec<u8>) {
-        let mut queue = self.queue.lock();
-        if !queue.has_space_for(&line) {
-            return queue.count_dropped();
+/// Waits up to one second for queued log lines to be written. Call it before the process exits.
+pub(crate) fn flush() {
+    wait_for_flush(FLUSH_TIMEOUT, || UNWRITTEN_BYTES.load(SeqCst) == 0);
+}
+
+/// The number of lines dropped because standard error was not being read.
+pub(in crate::telemetry) fn lines_dropped() -> u64 {
+    DROPPED.load(SeqCst)
+}
+
+/// Each line is a single write, so that lines of several processes do not interleave.
+fn run(queue: Receiver<Vec<u8>>, mut stream: File) {
+    let mut reported = 0;
+    for line in queue {
+        status_line::suspend(|| write(&mut stream, &line));
+        let lines = lines_dropped() - reported;
+        if lines > 0 && UNWRITTEN_BYTES.load(SeqCst) == line.len() {
+            reported += lines;
+            tracing::warn!(
+                lines,
+                "log lines were dropped because standard error was not being read"
+            );
         }
-        queue.push_gap(self.render_gap);
-        queue.push(line);
-        self.has_lines.notify_one();
-    }
-
-    /// The number of lines dropped since startup.
-    pub(super) fn dropped(&self) -> u64 {
-        self.queue.lock().dropped()
-    }
-
-    /// The writer thread's loop; never returns. Each line is a single write, so that lines of
-    /// several processes do not interleave.
-    pub(super) fn run(&self, mut stream: impl Write) {
-        loop {
-            let line = self.next_line();
-            status_line::suspend(|| write(&mut stream, &line));
-        }
-    }
-
-    /// Marks the previous line as written, and blocks until there is another.
-    fn next_line(&self) -> Vec<u8> {
-        let mut queue = self.queue.lock();
-        queue.mark_written();
-        loop {
-            if queue.is_empty() {
-                queue.push_gap(self.render_gap);
-            }
-            if let Some(line) = queue.pop_if(|_| true) {
-                return line;
-            }
-            self.has_lines.wait(&mut queue);
-        }
-    }
-
-    /// Blocks until all lines are written or `timeout` has passed.
-    pub(super) fn flush(&self, timeout: Duration) {
-        // The panic hook calls this, possibly on the thread that holds the lock.
-        wait_for_flush(timeout, || self.queue.try_lock().is_some_and(|queue| queue.pending() == 0));
+        UNWRITTEN_BYTES.fetch_sub(line.len(), SeqCst);
     }
 }
 
@@ -85,67 +87,10 @@ fn write(stream: &mut impl Write, mut line: &[u8]) {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, BufRead as _, BufReader, Read as _};
-    use std::time::Instant;
-
     use super::*;
 
-    fn log_writer() -> &'static LogWriter {
-        Box::leak(Box::new(LogWriter::new(|count| format!("{count} missing\n").into_bytes())))
-    }
-
-    fn serve(log_writer: &'static LogWriter, stream: impl Write + Send + 'static) {
-        std::thread::spawn(move || log_writer.run(stream));
-    }
-
-    #[test]
-    fn push_never_blocks_and_gap_lines_report_drops() {
-        let log_writer = log_writer();
-        let (reader, writer) = io::pipe().unwrap();
-        serve(log_writer, writer);
-        let count = 2 * LOG_QUEUE_BYTES_MAX / 1000;
-        for n in 0..count {
-            log_writer.push(format!("{n:0>999}\n").into_bytes());
-        }
-        let dropped = usize::try_from(log_writer.dropped()).unwrap();
-        // The pipe buffers some lines too.
-        assert!(dropped > count / 4 && dropped < count * 3 / 4, "{dropped} of {count}");
-        let start = Instant::now();
-        log_writer.flush(Duration::from_millis(50));
-        assert!(start.elapsed() >= Duration::from_millis(50), "the pipe is not being read");
-
-        let (mut next, mut missing) = (0, 0);
-        let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
-        while next < count {
-            let line = lines.next().unwrap();
-            if let Some(gap) = line.strip_suffix(" missing") {
-                let gap: usize = gap.parse().unwrap();
-                missing += gap;
-                next += gap;
-            } else {
-                assert_eq!(line.parse::<usize>().unwrap(), next);
-                next += 1;
-            }
-        }
-        assert_eq!(missing, dropped);
-        log_writer.push(b"again\n".to_vec());
-        assert_eq!(lines.next().unwrap(), "again");
-    }
-
-    #[test]
-    fn line_larger_than_the_queue_is_written() {
-        let log_writer = log_writer();
-        let (mut reader, writer) = io::pipe().unwrap();
-        let long = vec![b'x'; LOG_QUEUE_BYTES_MAX + 1];
-        log_writer.push(long.clone());
-        serve(log_writer, writer);
-        let mut read = vec![0; long.len()];
-        reader.read_exact(&mut read).unwrap();
-        assert!(read == long && log_writer.dropped() == 0);
-    }
-
     /// A writer that accepts at most three bytes, and fails two calls in three with retryable errors.
-    struct FlakyWriter(io::PipeWriter, u32);
+    struct FlakyWriter(Vec<u8>, u32);
 
     impl Write for FlakyWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -163,14 +108,9 @@ mod tests {
     }
 
     #[test]
-    fn flush_waits_for_partial_writes() {
-        let log_writer = log_writer();
-        let (mut reader, writer) = io::pipe().unwrap();
-        serve(log_writer, FlakyWriter(writer, 0));
-        log_writer.push(b"the final line\n".to_vec());
-        log_writer.flush(Duration::from_mins(1));
-        let mut read = [0; 15];
-        reader.read_exact(&mut read).unwrap();
-        assert_eq!(&read, b"the final line\n");
+    fn partial_writes_are_continued() {
+        let mut stream = FlakyWriter(Vec::new(), 0);
+        write(&mut stream, b"the final line\n");
+        assert_eq!(stream.0, b"the final line\n");
     }
 }

@@ -22,7 +22,7 @@ pub(crate) use labels::{Handler, HealthIssue, Loss, RejectReason};
 use labels::{Label as _, Method};
 use parking_lot::{Mutex, RwLock};
 use summary::Summary;
-pub use table::own_families;
+pub(crate) use table::own_families;
 
 use crate::limits::{EXPIRED_JOBS_MAX, USAGE_NAME_BYTES_MAX};
 use crate::pb::client::MetricFamily;

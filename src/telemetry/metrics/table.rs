@@ -235,7 +235,7 @@ static TABLE: &[Family] = &[
 ];
 
 /// The name and type of every self-metric family, sorted by name.
-pub fn own_families() -> &'static [(&'static str, MetricType)] {
+pub(crate) fn own_families() -> &'static [(&'static str, MetricType)] {
     static NAMES: LazyLock<Vec<(&'static str, MetricType)>> =
         LazyLock::new(|| TABLE.iter().map(|family| (family.name, family.kind())).collect());
     &NAMES

@@ -9,7 +9,7 @@ use opentelemetry_sdk::propagation::TraceContextPropagator;
 use super::TRACES;
 use super::sampling::Sampled;
 use crate::limits::TRACESTATE_BYTES_MAX;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 
 /// The header with the trace id, span id and flags.
 const TRACEPARENT: &str = "traceparent";

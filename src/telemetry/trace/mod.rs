@@ -94,7 +94,7 @@ pub(crate) fn set_replica_name(name: String) {
 }
 
 /// Waits briefly for queued spans to be exported. Call it before the process exits.
-pub fn flush_traces() {
+pub(crate) fn flush_traces() {
     if let Some(traces) = TRACES.get() {
         traces.queue.flush(SPANS_FLUSH_TIMEOUT);
     }

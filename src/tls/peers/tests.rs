@@ -23,7 +23,7 @@ fn incomplete_flags_never_mean_plaintext() {
         ("secret-file=a", "needs --cluster.listen-address"),
     ] {
         let args = flags.split(' ').map(|flag| format!("--cluster.{flag}").into());
-        let err = crate::cli::parse(args).unwrap_err().to_string();
+        let err = crate::settings::parse(args, std::iter::empty()).unwrap_err().to_string();
         assert!(err.contains(part), "{flags}: {err}");
     }
 }

@@ -5,7 +5,6 @@
 mod layers;
 mod modes;
 mod retries;
-mod upgrade;
 mod values;
 mod writers;
 

@@ -1,6 +1,5 @@
 //! Proxy variables, against tinyproxy and against proxies that fail.
 
-use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use super::{ACCEPTED, Host, PUSH, Recorder, by_name};
@@ -39,70 +38,48 @@ fn the_tools_reach_a_gateway_that_only_tinyproxy_knows() {
         assert!(err.contains(name) && err.to_lowercase().contains("proxy auth"), "{err}");
     }
     let err = host.run(&format!("http_proxy=ops:wrong@{addr}"), &http, "ctl ready").unwrap_err();
-    assert!(err.contains("through http_proxy: returned 40"), "{err}");
+    assert!(err.contains("through the proxy in http_proxy: returned 40"), "{err}");
 }
 
 #[test]
 #[ignore = "slow"]
-fn the_tools_connect_directly_if_the_proxy_fails() {
-    let Some((host, proxy_host)) = Host::new(GATE).zip(Host::new("")) else { return };
-    let Some((_proxy, addr)) = tinyproxy(&proxy_host) else { return };
-    let server = Server::start(&[]);
+fn a_failing_proxy_is_an_error_that_names_it_and_the_remedy() {
+    let Some(host) = Host::new(GATE) else { return };
+    let gateway = Recorder::start(|_| ACCEPTED);
+    let endpoint = by_name(gateway.addr);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let login_page = Recorder::start(|_| "200 OK\r\nContent-Type: text/html");
-    let failing = [addr, free_port(), silent.local_addr().unwrap(), login_page.addr];
-    let failing = failing.map(|addr| format!("ops:hunter2@{addr}"));
-    for proxy in failing.into_iter().chain([addr.to_string(), "'not a URL'".to_owned()]) {
-        let (variables, endpoint) = (format!("http_proxy={proxy}"), by_name(server.addr()));
-        host.assert_tools_work(&variables, &endpoint);
-        assert!(server.get("/metrics").contains("\nruns_total"), "{proxy}");
-        host.run(&variables, &endpoint, DELETE).unwrap();
-        assert!(!server.get("/metrics").contains("\nruns_total"), "{proxy}");
+    let responding = |head: &'static str| Recorder::start(move |_| head).addr.to_string();
+    for (proxy, why) in [
+        (free_port().to_string(), "Connection refused"),
+        (silent.local_addr().unwrap().to_string(), "no answer"),
+        (responding("403 Forbidden"), "returned 403"),
+        (responding("502 Bad Gateway"), "returned 502"),
+        (responding("200 OK\r\nContent-Type: text/html"), "returned 200"),
+        // A block page without a content type is not a delivery either.
+        (responding("200 OK"), "returned 200"),
+        ("proxy.test:99999".to_owned(), "not a valid"),
+    ] {
+        let variables = format!("http_proxy=ops:hunter2@{proxy}");
+        for words in [PUSH, DELETE] {
+            let err =
+                host.run(&variables, &endpoint, &format!("{words} --timeout 1s")).unwrap_err();
+            assert!(err.contains(&format!("through the proxy in http_proxy: {why}")), "{err}");
+            assert!(err.contains("add the host to NO_PROXY") && !err.contains("hunter2"), "{err}");
+        }
+        assert_eq!(gateway.take(), "", "{proxy}");
+        host.run(&format!("{variables} NO_PROXY=gate.test"), &endpoint, PUSH).unwrap();
+        assert!(!gateway.take().contains("authorization"));
     }
-    eventually(WAIT_TIMEOUT, "a proxied request", || login_page.take().pop());
 }
 
 #[test]
 #[ignore = "needs user namespaces"]
-fn an_addition_counts_once_if_the_proxy_loses_its_response() {
-    let Some(host) = Host::new(GATE) else { return };
-    let server = Server::start(&[]);
-    let addr = server.addr();
-    let proxy = Recorder::start(move |request| {
-        let mut gateway = TcpStream::connect(addr).unwrap();
-        gateway.write_all(request.as_bytes()).unwrap();
-        gateway.read_exact(&mut [0]).unwrap();
-        "502 Bad Gateway"
-    });
-    let variables = format!("http_proxy={}", proxy.addr);
-    host.run(&variables, &by_name(addr), &format!("{PUSH} --add")).unwrap();
-    eventually(WAIT_TIMEOUT, "a proxied request", || proxy.take().pop());
-    assert!(server.get("/metrics").contains("\nruns_total{instance=\"\",job=\"j\"} 1\n"));
-}
-
-#[test]
-#[ignore = "needs user namespaces"]
-fn a_change_without_a_key_is_not_repeated() {
-    let Some(host) = Host::new(GATE) else { return };
-    let gateway = Recorder::start(|_| "404 Not Found");
+fn a_change_whose_response_the_proxy_loses_may_have_been_applied() {
+    let Some(host) = Host::new("") else { return };
     let proxy = Recorder::start(|it| if it.starts_with("GET") { ACCEPTED } else { "504 Timeout" });
-    host.run(&format!("http_proxy={}", proxy.addr), &by_name(gateway.addr), DELETE).unwrap_err();
-    assert!(proxy.take().contains("DELETE") && !gateway.take().contains("DELETE"));
-}
-
-#[test]
-#[ignore = "needs user namespaces"]
-fn the_password_of_the_proxy_reaches_no_gateway_and_no_message() {
-    let Some(host) = Host::new(GATE) else { return };
-    let (gateway, proxy) = (Recorder::start(|_| ACCEPTED), Recorder::start(|_| "403 Forbidden"));
-    let login = format!("ops:hunter2@{}", proxy.addr);
-    host.run(&format!("http_proxy={login}"), &by_name(gateway.addr), PUSH).unwrap();
-    assert!(!gateway.take().contains("authorization"));
-    for (url, why) in [(&*login, "returned 403"), ("ops:hunter2@proxy.test:99999", "not a valid")] {
-        let err = host.run(&format!("http_proxy={url}"), "unknown.test", "ctl ready").unwrap_err();
-        assert!(err.contains(&format!("through http_proxy: {why}")), "{err}");
-        assert!(err.contains("; directly: ") && !err.contains("hunter2"), "{err}");
-    }
+    let err = host.run(&format!("http_proxy={}", proxy.addr), "gate.test", DELETE).unwrap_err();
+    assert!(err.contains("may or may not have been applied"), "{err}");
+    assert_eq!(proxy.take().matches("DELETE").count(), 1);
 }
 
 #[test]
@@ -116,25 +93,10 @@ fn host_omits_the_default_port() {
 
 #[test]
 #[ignore = "needs user namespaces"]
-fn a_block_page_without_a_content_type_is_not_a_delivery() {
-    let Some(host) = Host::new(GATE) else { return };
-    let server = Server::start(&[]);
-    let proxy = Recorder::start(|_| "200 OK");
-    let variables = format!("http_proxy={}", proxy.addr);
-    host.run(&variables, &by_name(server.addr()), PUSH).unwrap();
-    assert!(server.get("/metrics").contains("\nruns_total"));
-    let err = host.run(&variables, &by_name(free_port()), DELETE).unwrap_err();
-    assert!(err.contains("through http_proxy: returned 200"), "{err}");
-}
-
-#[test]
-#[ignore = "needs user namespaces"]
-fn other_spellings_of_an_exempt_host_are_not_proxied() {
+fn an_exempt_host_may_end_in_a_dot() {
     let Some(host) = Host::new(GATE) else { return };
     let (gateway, proxy) = (Recorder::start(|_| ACCEPTED), Recorder::start(|_| ACCEPTED));
     let variables = format!("no_proxy=gate.test. http_proxy={}", proxy.addr);
-    for name in ["gate.test", "127.1"] {
-        host.run(&variables, &format!("http://{name}:{}", gateway.addr.port()), PUSH).unwrap();
-        assert_eq!(proxy.take(), "", "{name}");
-    }
+    host.run(&variables, &by_name(gateway.addr), PUSH).unwrap();
+    assert_eq!(proxy.take(), "");
 }

@@ -2,10 +2,9 @@
 
 use serde_json::json;
 
-use super::{EVERY, TTL, ctl, data, names, push, stored};
+use super::{EVERY, TTL, ctl, data, push, stored};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
-use crate::upgrade::in_window;
 
 /// Waits until `count` matching groups are older than 1 ms.
 fn until_old(server: &Server, selector: &str, count: usize) {
@@ -47,20 +46,4 @@ fn a_dry_run_marks_scheduled_groups_and_the_option_keeps_them() {
         "{output}"
     );
     assert_eq!(stored(&server), "jforever jmonthly release");
-}
-
-#[test]
-fn during_the_downgrade_window_entire_jobs_are_kept() {
-    let (_home, server) = in_window("format-3", &[]);
-    push(&server, "ta/i/forever", &[(TTL, "never")]);
-    for group in ["ta/i/stale", "tb"] {
-        push(&server, group, &[]);
-    }
-    until_old(&server, "job=~'t[ab]'", 3);
-    let target = "/api/v1/groups?match=job=~'t[ab]'&keep_scheduled=true";
-    assert_eq!(server.send("DELETE", target, "").status, 409);
-    let deleted = server.send("DELETE", &format!("{target}&older_than=1ms"), "");
-    assert_eq!((&*names(&deleted), &data(&deleted)["kept_until_upgraded"]), ("tb", &json!(1)));
-    let deleted = server.send("DELETE", "/api/v1/groups?match=job='ta'", "");
-    assert_eq!(names(&deleted), "taforever tastale");
 }

@@ -7,7 +7,6 @@ use super::{EVERY, TTL, ctl, data, push, stored};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command_in};
-use crate::released::unpacked;
 use crate::support::wait_for_text;
 
 /// Seconds from a job's last push to the time in the field `deadline` of `/api/v1/metrics`.
@@ -116,33 +115,6 @@ fn an_invalid_duration_header_is_rejected_by_name() {
         );
     }
     assert_eq!(stored(&server), "");
-}
-
-#[test]
-fn ttls_on_upgraded_data_start_when_the_downgrade_window_closes() {
-    let dir = unpacked("format-1");
-    let start = |window: &str| {
-        let flags =
-            ["--web.listen-address=127.0.0.1:0", "--storage.path=one", "--ttl.default=1h", window];
-        Server::start_bare(dir.path(), &flags)
-    };
-    let server = start("--storage.downgrade-window=1h");
-    push(&server, "new", &[]);
-    assert_eq!(seconds_to(&server, "new", "expires_at"), None);
-    let before = stored(&server);
-    for response in [
-        server.send_with("PUT", "/metrics/job/other", &[(TTL, "1h")]),
-        server.send_with("PUT", "/metrics/job/other", &[(EVERY, "1h")]),
-        server.send("DELETE", "/api/v1/groups?older_than=1s", ""),
-    ] {
-        let text = response.text();
-        assert!(response.status == 409 && text.contains("--storage.downgrade-window=0"), "{text}");
-    }
-    drop(server);
-    let server = start("--storage.downgrade-window=0");
-    push(&server, "new", &[]);
-    assert_eq!(seconds_to(&server, "new", "expires_at"), Some(3600));
-    assert_eq!(stored(&server), before);
 }
 
 #[test]

@@ -268,7 +268,8 @@ fn encoding_round_trips() {
     use prost::Message as _;
     let text = r#"name:"h" type:HISTOGRAM metric:{label:{name:"a" value:"b"} histogram:{sample_count:3 schema:-1}} metric:{gauge:{value:1.5}}"#;
     let bytes = delimited(text);
-    let family = quorumgate::pb::client::MetricFamily::decode_length_delimited(&bytes[..]).unwrap();
+    let family =
+        quorumgate::harness::protobuf::MetricFamily::decode_length_delimited(&bytes[..]).unwrap();
     assert_eq!(family.metric[0].histogram.as_ref().unwrap().schema, Some(-1));
     assert_eq!(family.metric[1].gauge.as_ref().unwrap().value, Some(1.5));
     let read = families(&bytes).unwrap();

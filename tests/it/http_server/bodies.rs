@@ -70,7 +70,9 @@ fn trailing_whitespace_is_accepted() {
 #[test]
 fn byte_order_marks_and_utf16_are_decoded() {
     let marked = format!("\u{feff}{}", CLEAN.replace('\n', "\r\n"));
-    let utf32 = |unit: fn(u32) -> [u8; 4]| marked.chars().map(u32::from).flat_map(unit).collect();
+    let utf32 = |unit: fn(u32) -> [u8; 4]| -> Vec<u8> {
+        marked.chars().map(u32::from).flat_map(unit).collect()
+    };
     let powershell = utf16(&marked, u16::to_le_bytes);
     let bodies = [
         format!("\u{feff}{CLEAN}").into_bytes(),
@@ -78,15 +80,15 @@ fn byte_order_marks_and_utf16_are_decoded() {
         powershell.clone(),
         gzip(&powershell),
         utf16(&marked, u16::to_be_bytes),
-        utf32(u32::to_le_bytes),
-        utf32(u32::to_be_bytes),
     ];
     assert_accepted(&[], &bodies, "");
     assert_rejected(&[
-        (&powershell[..powershell.len() - 1], "UTF-16 and is truncated or corrupt in line 9"),
-        (b"\xff\xfe\x00\xd8\n\0", "UTF-16 and is truncated or corrupt in line 1"),
-        (&utf16("ab 1\r\n", u16::to_le_bytes), "line 1 is UTF-16"),
-        (&[&b"b 1\n"[..], &powershell[..]].concat(), "line 2 is UTF-16"),
+        (&powershell[..powershell.len() - 1], "UTF-16 and is truncated or corrupt"),
+        (b"\xff\xfe\x00\xd8\n\0", "UTF-16 and is truncated or corrupt"),
+        (&utf16("ab 1\r\n", u16::to_le_bytes), "line 1 is UTF-32, or UTF-16"),
+        (&[&b"b 1\n"[..], &powershell[..]].concat(), "line 2 is UTF-32, or UTF-16"),
+        (&utf32(u32::to_le_bytes), "line 1 is UTF-32"),
+        (&utf32(u32::to_be_bytes), "line 1 is UTF-32"),
     ]);
 }
 

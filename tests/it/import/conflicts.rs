@@ -13,7 +13,6 @@ use crate::ctl::{ctl, ctl_json, json};
 use crate::harness::http;
 use crate::harness::process::Server;
 use crate::support::proxy::relay;
-use crate::upgrade::in_window;
 
 const TTL: &str = "X-Pushgateway-TTL";
 const EVERY: &str = "X-Pushgateway-Expect-Every";
@@ -37,13 +36,6 @@ fn source(pushes: Pushes<'_>) -> (TempDir, String) {
     server.wait();
     let data = home.path().join("data").display().to_string();
     (home, data)
-}
-
-/// A gateway with the newest format, and one in the downgrade window of each of these.
-fn targets(formats: &[&str]) -> Vec<(TempDir, Server)> {
-    let home = tempfile::tempdir().unwrap();
-    let server = Server::start_in(home.path(), &[]);
-    formats.iter().map(|format| in_window(format, &[])).chain([(home, server)]).collect()
 }
 
 /// A proxy that calls `before_put` for each PUT. If that returns a response, the PUT is not forwarded.
@@ -72,20 +64,18 @@ fn proxy(
 #[test]
 fn a_push_just_before_the_import_of_its_group_is_kept() {
     let (_home, source) = source(&[("ia", &[]), ("ib", &[])]);
-    for (_home, target) in targets(&["format-1", "format-3"]) {
-        let (addr, once) = (target.addr(), Once::new());
-        let endpoint = proxy(addr, move || {
-            once.call_once(|| {
-                assert_eq!(http::send(addr, "PUT", "/metrics/job/ib", b"imported 2\n").status, 200);
-            });
-            None
+    let target = Server::start(&[]);
+    let (addr, once) = (target.addr(), Once::new());
+    let endpoint = proxy(addr, move || {
+        once.call_once(|| {
+            assert_eq!(http::send(addr, "PUT", "/metrics/job/ib", b"imported 2\n").status, 200);
         });
-        assert_eq!(counts(&ctl_json(&import(&source, &endpoint))), [1, 1, 0, 0]);
-        let metrics = target.get("/metrics");
-        let expected =
-            "\nimported{instance=\"\",job=\"ia\"} 1\nimported{instance=\"\",job=\"ib\"} 2\n";
-        assert!(metrics.contains(expected), "{metrics}");
-    }
+        None
+    });
+    assert_eq!(counts(&ctl_json(&import(&source, &endpoint))), [1, 1, 0, 0]);
+    let metrics = target.get("/metrics");
+    let expected = "\nimported{instance=\"\",job=\"ia\"} 1\nimported{instance=\"\",job=\"ib\"} 2\n";
+    assert!(metrics.contains(expected), "{metrics}");
 }
 
 #[test]
@@ -97,28 +87,27 @@ fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
         ("id", &[(TTL, "90d"), (EVERY, "25h")]),
     ]);
     let both: &[_] = &[(TTL, "1h"), (EVERY, "1m")];
-    for (_home, target) in targets(&["format-3"]) {
-        let settings = |job: &str| {
-            let listed = target.send("GET", &format!("/api/v1/groups?match=job='{job}'"), "");
-            let listed: Value = serde_json::from_slice(&listed.body).unwrap();
-            let group = &listed["data"]["groups"][0];
-            json!([group["ttl"], group["expect_every"], group["expires_at"].is_string()])
-        };
-        let failed = http::request("PUT", "/metrics/job/ia", both, b"m 1\nm 2\n");
-        assert_eq!(http::exchange(target.addr(), &failed).unwrap().status, 400);
-        push_each(&target, 2, &[("ib", both), ("ic", both), ("id", both)]);
-        let url = url(&target);
-        assert_eq!(counts(&ctl_json(&import(&source, &url))), [1, 3, 0, 0]);
-        assert_eq!(settings("ia"), json!([null, null, false]));
-        let plan = ctl_json(&[&import(&source, &url)[..], &["--replace", "--dry-run"]].concat());
-        assert!(results(&plan, "ib")[0].1.contains("replaces"), "{plan}");
-        ctl_json(&[&import(&source, &url)[..], &["--replace"]].concat());
-        assert_eq!(settings("ib"), json!([null, null, false]));
-        assert_eq!(settings("ic"), json!(["never", null, false]));
-        assert_eq!(settings("id"), json!(["90d", "1d1h", true]));
-        let metrics = target.get("/metrics");
-        assert!(!metrics.contains("push_overdue{instance=\"\",job=\"ib\"}"), "{metrics}");
-    }
+    let target = Server::start(&[]);
+    let settings = |job: &str| {
+        let listed = target.send("GET", &format!("/api/v1/groups?match=job='{job}'"), "");
+        let listed: Value = serde_json::from_slice(&listed.body).unwrap();
+        let group = &listed["data"]["groups"][0];
+        json!([group["ttl"], group["expect_every"], group["expires_at"].is_string()])
+    };
+    let failed = http::request("PUT", "/metrics/job/ia", both, b"m 1\nm 2\n");
+    assert_eq!(http::exchange(target.addr(), &failed).unwrap().status, 400);
+    push_each(&target, 2, &[("ib", both), ("ic", both), ("id", both)]);
+    let url = url(&target);
+    assert_eq!(counts(&ctl_json(&import(&source, &url))), [1, 3, 0, 0]);
+    assert_eq!(settings("ia"), json!([null, null, false]));
+    let plan = ctl_json(&[&import(&source, &url)[..], &["--replace", "--dry-run"]].concat());
+    assert!(results(&plan, "ib")[0].1.contains("replaces"), "{plan}");
+    ctl_json(&[&import(&source, &url)[..], &["--replace"]].concat());
+    assert_eq!(settings("ib"), json!([null, null, false]));
+    assert_eq!(settings("ic"), json!(["never", null, false]));
+    assert_eq!(settings("id"), json!(["90d", "1d1h", true]));
+    let metrics = target.get("/metrics");
+    assert!(!metrics.contains("push_overdue{instance=\"\",job=\"ib\"}"), "{metrics}");
 }
 
 /// The proxy injects the errors, because a real rate limit or full disk would not clear on cue.
@@ -138,11 +127,21 @@ fn temporary_errors_are_retried() {
 
 #[test]
 #[ignore = "slow"]
-fn a_group_with_a_ttl_is_not_imported_while_the_log_format_lacks_ttls() {
-    let (_home, source) = source(&[("ia", &[(TTL, "1h")]), ("ib", &[])]);
-    let (_home, target) = in_window("format-1", &[]);
-    let output =
-        ctl(&[&import(&source, &url(&target))[..], &["--timeout=2s", "-o", "json"]].concat());
-    assert_eq!((output.status.code(), counts(&json(&output))), (Some(1), [1, 0, 0, 1]));
+fn a_group_is_left_while_the_log_format_cannot_hold_it() {
+    let (_home, source) = source(&[("ia", &[(TTL, "1h")])]);
+    let target = Server::start(&[]);
+    let conflict = "HTTP/1.1 409 Conflict\r\nConnection: close\r\nContent-Length: 18\r\n\r\n";
+    let endpoint = proxy(target.addr(), move || Some(format!("{conflict}ctl upgrade finish")));
+    let output = ctl(&[&import(&source, &endpoint)[..], &["--timeout=2s", "-o", "json"]].concat());
+    assert_eq!((output.status.code(), counts(&json(&output))), (Some(1), [0, 0, 0, 1]));
     assert!(String::from_utf8_lossy(&output.stderr).contains("ctl upgrade finish"), "{output:?}");
+}
+
+#[test]
+fn a_pushgateway_is_no_target() {
+    let (_home, source) = source(&[("ia", &[])]);
+    let Some(target) = Server::start_pushgateway(&[]) else { return };
+    let output = ctl(&import(&source, &url(&target)));
+    assert_eq!(output.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("0.5.0 or later"), "{output:?}");
 }

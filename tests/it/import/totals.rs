@@ -3,10 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{NATIVE, PROTOBUF, counts, exposition, import, url};
-use crate::ctl::{ctl, ctl_json, ctl_ok, json};
+use crate::ctl::{ctl_json, ctl_ok};
 use crate::harness::process::{Server, quorumgate_command};
 use crate::harness::{http, proto};
-use crate::upgrade::in_window;
 
 const INCREMENT: &str = "# TYPE c counter\nc 2\n# TYPE s summary\ns_sum 2\ns_count 1\n\
                          # TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 1\nh_count 1\n";
@@ -95,12 +94,6 @@ fn totals_created_times_and_the_mark_survive_import_restore_and_recovery() {
         assert_eq!(import(&[]), [0, 2, 0, 0]);
         assert_total(&target, 6);
     }
-    // An older log format cannot mark the group, so an ordinary push could overwrite its totals.
-    let (_home, upgrading) = in_window("format-3", &[]);
-    upgrading.until_ready();
-    let (live, url) = (path("live"), url(&upgrading));
-    let output = ctl(&[&import(&live, &url)[..], &["--timeout=2s", "-o", "json"]].concat());
-    assert_eq!((output.status.code(), counts(&json(&output))), (Some(1), [1, 0, 0, 1]));
 
     for snapshot in ["live", "offline"] {
         let data = path(&format!("{snapshot}-restored/data"));

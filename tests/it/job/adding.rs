@@ -6,7 +6,6 @@ use std::net::{TcpListener, TcpStream};
 use super::{finish, script, tool, url, value};
 use crate::harness::process::Server;
 use crate::otlp::{counter, export, request, resource};
-use crate::upgrade::in_window;
 
 #[test]
 fn push_adds_and_sets_and_a_lost_response_counts_once() {
@@ -45,20 +44,14 @@ fn push_adds_and_sets_and_a_lost_response_counts_once() {
 
 #[test]
 fn a_gateway_that_cannot_add_gets_no_ordinary_push_instead() {
-    let (_home, upgrading) = in_window("format-3", &[]);
-    upgrading.until_ready();
-    let pushgateway = Server::start_pushgateway(&[]).map(|it| (it, "404", "it is a Pushgateway"));
-    for (server, status, why) in
-        [(upgrading, "409", "the cluster's upgrade")].into_iter().chain(pushgateway)
-    {
-        assert_eq!(server.send("PUT", "/metrics/job/j", "sum 100\n").status, 200);
-        for flag in ["--add", "--set"] {
-            let mut push = tool(&url(&server), &format!("push --job j --ttl 1h {flag}"));
-            let error = format!("returned {status} for {flag}, and stored nothing: {why}");
-            finish(&mut push, "sum 1\n").assert(1, &error);
-        }
-        assert_eq!(value(&server, "sum", "j"), Some(100.0));
+    let Some(server) = Server::start_pushgateway(&[]) else { return };
+    assert_eq!(server.send("PUT", "/metrics/job/j", "sum 100\n").status, 200);
+    for flag in ["--add", "--set"] {
+        let mut push = tool(&url(&server), &format!("push --job j --ttl 1h {flag}"));
+        let error = format!("returned 404 for {flag}, and stored nothing: it is a Pushgateway");
+        finish(&mut push, "sum 1\n").assert(1, &error);
     }
+    assert_eq!(value(&server, "sum", "j"), Some(100.0));
 }
 
 #[test]

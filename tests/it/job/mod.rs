@@ -17,6 +17,14 @@ use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
 use crate::support::process::{Process, read_log};
 use crate::support::wait_for_text;
 
+fn now_nanos() -> i64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos().try_into().unwrap()
+}
+
+fn now_seconds() -> f64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap().as_secs_f64()
+}
+
 /// An address at which nothing listens.
 fn down() -> String {
     format!("http://{}", crate::harness::process::free_port())

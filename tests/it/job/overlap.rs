@@ -3,12 +3,9 @@
 use std::net::{TcpListener, TcpStream};
 use std::process::Stdio;
 
-use quorumgate::time::clock::Clock;
-
 use super::{Running, finish, script, tool, url, value};
 use crate::harness::process::Server;
 use crate::support::proxy::relay;
-use crate::upgrade::in_window;
 
 const CODE: &str = "batch_job_exit_code";
 const LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
@@ -55,7 +52,7 @@ fn a_retried_success_keeps_the_failure_of_a_newer_run_even_after_a_restart() {
 /// Pushes a result that is `age` seconds old, with a clock that is `skew` seconds ahead. Returns
 /// whether the group then has its exit code.
 fn is_stored(server: &Server, code: u8, age: i64, skew: i64) -> bool {
-    let sent = Clock::System.now().0 + skew * SECOND;
+    let sent = super::now_nanos() + skew * SECOND;
     let ended = sent - age * SECOND;
     let (method, result) = match code {
         0 => ("put", format!("batch_job_success 1\n{LAST_SUCCESS} {}", ended / SECOND)),
@@ -84,10 +81,7 @@ fn results_are_ordered_by_their_age_whatever_the_clock_shows() {
 
 #[test]
 fn a_gateway_that_cannot_order_results_stores_each_one() {
-    let (_home, upgrading) = in_window("format-3", &[]);
-    upgrading.until_ready();
-    for server in [upgrading].into_iter().chain(Server::start_pushgateway(&[])) {
-        assert!(is_stored(&server, 1, 0, 0));
-        assert!(is_stored(&server, 0, 600, 0));
-    }
+    let Some(server) = Server::start_pushgateway(&[]) else { return };
+    assert!(is_stored(&server, 1, 0, 0));
+    assert!(is_stored(&server, 0, 600, 0));
 }

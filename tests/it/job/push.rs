@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 use super::{down, finish, gateways, script, tool, url, value};
 use crate::harness::process::Server;
 use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, users};
-use crate::upgrade::in_window;
 
 fn data(server: &Server, path: &str) -> Value {
     serde_json::from_slice::<Value>(&server.send("GET", path, "").body).unwrap()["data"].take()
@@ -91,10 +90,6 @@ fn schedules_apply_or_cause_a_warning() {
         finish(&mut counter, "# TYPE a counter\na_total 3\n# EOF\n")
             .assert(0, "--push.openmetrics");
     }
-    let (_home, server) = in_window("format-1", &[]);
-    server.until_ready();
-    finish(&mut script(&url(&server), flags, "true"), "").assert(0, "upgrade is not finished");
-    assert_eq!(value(&server, "batch_job_success", "j"), Some(1.0));
 }
 
 #[test]

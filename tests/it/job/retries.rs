@@ -172,3 +172,24 @@ fn an_addition_that_no_attempt_has_applied_is_reported_as_not_added() {
     running.finish().assert(1, "not added");
     finish(&mut tool(&down(), "push --job j --add --timeout 1s"), "m 1\n").assert(1, "not added");
 }
+
+/// A cluster of 0.5.0 can still write an older log format.
+#[test]
+fn an_unfinished_upgrade_drops_a_schedule_but_rejects_an_addition() {
+    const PENDING: &str = "409 Conflict\r\nX-Quorumgate-Error: upgrade_pending; applied=no";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "m 1\n").unwrap();
+    for (flag, responses, code) in
+        [("--ttl 1h", &[PENDING, "200 OK"][..], 0), ("--add", &[PENDING], 1)]
+    {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let endpoint = listener.local_addr().unwrap().to_string();
+        let mut push = tool(&endpoint, &format!("push --job j {flag}"));
+        let running = Running::start(push.arg(file.path()), Stdio::null());
+        for response in responses {
+            respond(&listener, response);
+        }
+        running.finish().assert(code, "upgrade is not finished");
+    }
+}

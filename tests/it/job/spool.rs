@@ -5,13 +5,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use quorumgate::time::clock::Clock;
-
-use super::{Finished, Running, down, finish, script, tool, url, value};
+use super::{Finished, Running, down, finish, now_nanos, now_seconds, script, tool, url, value};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
-use crate::upgrade::in_window;
 
 const CODE: &str = "batch_job_exit_code";
 const LAST_SUCCESS: &str = "batch_job_last_success_timestamp_seconds";
@@ -69,7 +66,7 @@ fn the_next_run_delivers_the_last_success_and_failure_with_their_own_times() {
     for text in ["exit 1", "true", ROWS, "exit 2", "exit 3"] {
         host.run_in_outage("j --expect-every 1ms", text);
     }
-    let outage_end = Clock::System.now().as_seconds();
+    let outage_end = now_seconds();
     assert_eq!(host.files().len(), 2);
     for file in host.files() {
         assert!(!fs::read_to_string(&file).unwrap().contains("hunter2"));
@@ -160,13 +157,10 @@ fn a_full_corrupt_or_unusable_spool_does_not_lose_the_new_result() {
 
 #[test]
 fn a_gateway_that_cannot_order_results_gets_no_late_one() {
-    let (_home, upgrading) = in_window("format-3", &[]);
-    upgrading.until_ready();
-    for host in [upgrading].into_iter().chain(Server::start_pushgateway(&[])).map(Host::new) {
-        host.run_in_outage("j", "true");
-        host.flush().assert(1, "for --spool, and stored nothing");
-        assert_eq!((host.value(CODE), host.files().len()), (None, 1));
-    }
+    let Some(host) = Server::start_pushgateway(&[]).map(Host::new) else { return };
+    host.run_in_outage("j", "true");
+    host.flush().assert(1, "for --spool, and stored nothing");
+    assert_eq!((host.value(CODE), host.files().len()), (None, 1));
 }
 
 #[test]
@@ -174,18 +168,18 @@ fn a_wrong_clock_does_not_change_the_age_of_a_result_even_after_a_restart() {
     const HOUR: i64 = 3_600_000_000_000;
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start_in(dir.path(), &[]);
-    let start = Clock::System.now();
+    let (start, start_seconds) = (now_nanos(), now_seconds());
     let push = |job: &str, times: &str| {
         let path = format!("/late/metrics/job/{job}");
         server.send_with("PUT", &path, &[("X-Quorumgate-Run", times)]).status
     };
-    for (job, sent) in [("ahead", start.0 + 5 * HOUR), ("behind", start.0 - 5 * HOUR)] {
+    for (job, sent) in [("ahead", start + 5 * HOUR), ("behind", start - 5 * HOUR)] {
         assert_eq!(push(job, &format!("{}-{sent}", sent - HOUR)), 200);
     }
     for times in ["true", "2-1", "-1-2", "1-99999999999999999999"] {
         assert_eq!(push("ahead", times), 400);
     }
-    let expected = start.as_seconds()..Clock::System.now().as_seconds();
+    let expected = start_seconds..now_seconds();
     drop(server);
     let server = Server::start_in(dir.path(), &[]);
     server.until_ready();
@@ -197,7 +191,7 @@ fn a_wrong_clock_does_not_change_the_age_of_a_result_even_after_a_restart() {
 #[test]
 fn a_late_failure_replaces_an_older_success_that_retries_have_delayed() {
     let host = Host::new(Server::start(&[]));
-    let ended = Clock::System.now().as_seconds();
+    let ended = now_seconds();
     host.run_in_outage("j", "exit 3");
     let success = [("batch_job_success", 1.0), (CODE, 0.0), (LAST_SUCCESS, ended)]
         .map(|(name, value)| format!("# TYPE {name} gauge\n{name} {value}\n"));
@@ -215,7 +209,7 @@ fn all_replicas_agree_on_late_results_even_after_a_restart() {
     for text in [ROWS, "exit 3"] {
         host.run_in_outage("j --expect-every 1ms", text);
     }
-    let outage_end = Clock::System.now().as_seconds();
+    let outage_end = now_seconds();
     let follower = cluster.follower();
     host.flush_to(&format!("{},{}", url(cluster.server(follower)), host.down)).assert(0, "");
     let values = |cluster: &Cluster| {

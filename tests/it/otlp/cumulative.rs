@@ -7,11 +7,9 @@ use super::{
     resource_with,
 };
 use crate::adding::samples;
-use crate::ctl::ctl_ok;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::http::Response;
 use crate::harness::process::Server;
-use crate::upgrade::in_window;
 
 const SUM: [&str; 2] = ["--otlp.enable", "--otlp.cumulative=sum"];
 
@@ -117,27 +115,6 @@ fn by_default_writers_replace_each_other_but_not_a_total() {
     assert!(has_failed(&gate, "otlp"));
     assert_error(&send(&gate, "d", &[rows(4, 5)]), 400, "an added total");
     assert_eq!(samples(&gate, "otlp"), "rows_total 1000");
-}
-
-#[test]
-fn in_format_4_only_summing_gets_409_and_retries_outlast_the_upgrade() {
-    let (_home, gate) = in_window("format-4", &["--otlp.enable"]);
-    assert_stored(&send(&gate, "a", &[rows(1, 5)]));
-    assert_eq!(samples(&gate, "otlp"), "rows_total 5");
-
-    let (_home, gate) = in_window("format-4", &SUM);
-    let delta = |id| process(id, &[counter("rows", 1.0)]);
-    let deltas = request(&[delta("a"), delta("b")]);
-    let mixed = request(&[delta("c"), process("d", &[rows(1, 5)])]);
-    assert_stored(&export(&gate, &[], &deltas));
-    assert_error(&export(&gate, &[], &mixed), 409, "upgrade");
-    assert_eq!(samples(&gate, "otlp"), "rows_total 2");
-    ctl_ok(&["upgrade", "finish", &format!("--endpoint=http://{}", gate.addr())]);
-    assert_stored(&export(&gate, &[], &deltas));
-    // Format 4 does not record whether a running writer has stored its total in the group.
-    assert_partial(&export(&gate, &[], &mixed), 0, "only sets its baseline");
-    assert_stored(&send(&gate, "d", &[rows(1, 9)]));
-    assert_eq!(samples(&gate, "otlp"), "rows_total 7");
 }
 
 #[test]

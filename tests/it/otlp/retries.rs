@@ -8,13 +8,11 @@ use super::{
     request, resource,
 };
 use crate::adding::{groups, samples};
-use crate::ctl::ctl_ok;
 use crate::harness::body::gzip;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http::Response;
 use crate::harness::process::{Server, WAIT_TIMEOUT};
-use crate::upgrade::in_window;
 
 /// Far longer than the tests wait for a response.
 const LONG_TIMEOUT: &str = "--limits.request-timeout=1h";
@@ -82,17 +80,4 @@ fn the_wait_for_a_slot_ends_with_the_deadline_of_an_export() {
         Some(post(&gate, PATH, &[JSON], &large)).filter(|it| it.text().contains("concurrent"))
     });
     assert_error(&response, 503, "--limits.concurrent-requests");
-}
-
-#[test]
-fn an_export_gets_409_until_the_upgrade_has_ended() {
-    let (_home, gate) = in_window("format-1", &["--otlp.enable"]);
-    let with = |value| request(&[resource("otlp", &[counter("otlp.runs", value)])]);
-    for body in [with(1.0), with(-1.0), request(&[])] {
-        assert_error(&export(&gate, &[], &body), 409, "upgrade");
-    }
-    assert_eq!(groups(&gate, "otlp").len(), 0);
-    ctl_ok(&["upgrade", "finish", &format!("--endpoint=http://{}", gate.addr())]);
-    assert_stored(&export(&gate, &[], &with(1.0)));
-    assert_eq!(samples(&gate, "otlp"), "otlp_runs_total 1");
 }

@@ -1,7 +1,7 @@
 //! Seeded random pushes of all types, in both encodings, to groups that share their metric names.
 
 use prost::Message as _;
-use quorumgate::pb::client::{
+use quorumgate::harness::protobuf::{
     Bucket, BucketSpan, Counter, Exemplar, Gauge, Histogram, LabelPair, Metric, MetricFamily,
     MetricType, Quantile, Summary, Untyped,
 };

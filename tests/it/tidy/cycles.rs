@@ -80,7 +80,7 @@ fn the_source_has_no_import_cycles() {
     let modules = sources().into_iter().filter(|(path, _)| !path.ends_with("testing.rs"));
     let modules = modules.map(|(path, text)| {
         let file = path.strip_prefix(root().join("src")).unwrap().to_str().unwrap();
-        (module_path(file), source::code(&text).replace("pub use crate::compat::", ""))
+        (module_path(file), source::code(&text))
     });
     let found = modules_in_cycles(&modules.collect());
     assert!(found.is_empty(), "these modules are in import cycles:\n{}", found.join("\n"));

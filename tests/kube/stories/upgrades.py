@@ -1,4 +1,4 @@
-"""Upgrades from an earlier release, and rollouts while a replica is down."""
+"""Upgrades from the last release, and rollouts while a replica is down."""
 
 import contextlib
 import json
@@ -18,7 +18,7 @@ DOWN_SECONDS = 20
 
 
 def upgrade_and_back(gate: Gate, loads: Loads) -> str:
-    """From the chart and binary of release 0.2.0 to the current ones, back, and forward with `--reuse-values`."""
+    """From the chart and binary of the last release to the current ones, back, and forward with `--reuse-values`."""
     gate.helm("install", RELEASE, os.environ["BASE_CHART"], "--wait", "--set=image.tag=base")
     gate.settled(3)
     identity = _identity(gate)

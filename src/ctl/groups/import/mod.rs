@@ -36,9 +36,6 @@ use crate::raft::offline::StoredGroups;
 const BLOCK_SIZE: usize = 1024;
 /// The number of concurrent pushes. They share the fsync of a log entry.
 const CONCURRENCY: usize = 16;
-const OLDER_REPLICA: &str = "a replica of an older version handled groups as ordinary pushes: these may \
-                             have replaced newer ones, kept an earlier TTL, or, with \
-                             --push.disable-consistency-check, failed without notice";
 
 /// The result of importing one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,8 +80,6 @@ struct Run<'a> {
     progress: Progress,
     /// Those of the source's view come first, in its order.
     items: Vec<Item<'a>>,
-    /// What the operator should know even if the command succeeds.
-    notice: Option<String>,
 }
 
 pub(in crate::ctl) async fn import(
@@ -108,10 +103,10 @@ pub(in crate::ctl) async fn import(
     };
     progress.step(CONNECTING);
     let server = server_status(&args.remote).await?;
-    if source.keeps_times && !server.imports_times() {
+    if !server.supports_imports() {
         return Err(Failure::local(
-            "only quorumgate 0.5.0 or later can import push times: check --endpoint, or upgrade \
-             the cluster; nothing was imported",
+            "the endpoint is not quorumgate 0.5.0 or later: check --endpoint, or upgrade the \
+             cluster; nothing was imported",
         ));
     }
     let item = |key, series, outcome| Item { key, series, outcome, metrics: Metrics::default() };
@@ -119,22 +114,17 @@ pub(in crate::ctl) async fn import(
     let unusable = source.unusable.iter();
     let unusable = unusable.map(|(key, it)| item(key, format!("{key:?}").into(), Some(it.clone())));
     let items = usable.chain(unusable).collect();
-    let mut run = Run { args, source, server, progress, items, notice: None };
+    let mut run = Run { args, source, server, progress, items };
     let abort_reason = run.import_groups().await.err();
-    if abort_reason.is_none()
-        && let Err(err) = run.find_left_out().await
-    {
-        run.notice
-            .get_or_insert_with(|| format!("cannot check whether metrics were left out: {err}"));
-    }
-    Ok(report::report(args, &run.items, abort_reason, run.notice))
+    let unchecked = if abort_reason.is_none() { run.find_left_out().await.err() } else { None };
+    let notice = unchecked.map(|err| format!("cannot check whether metrics were left out: {err}"));
+    Ok(report::report(args, &run.items, abort_reason, notice))
 }
 
 impl Run<'_> {
     /// Imports the groups block by block. Stops with an error if the cluster becomes unavailable.
     async fn import_groups(&mut self) -> Result<(), Failure> {
-        let Run { args, source: Source { view, keeps_times, .. }, server, progress, items, .. } =
-            self;
+        let Run { args, source: Source { view, keeps_times, .. }, server, progress, items } = self;
         let mut pushers: Vec<_> =
             (0..CONCURRENCY).map(|_| Pusher::new(args, *keeps_times)).collect();
         let mut missing = MissingGroups::new(items.iter().map(|item| Arc::clone(&item.series)));
@@ -194,8 +184,6 @@ impl Run<'_> {
             pushers.iter_mut().for_each(Pusher::renew_key);
             push_all(&mut pushers, groups.iter_mut(), utf8_names, || ()).await?;
         }
-        self.notice =
-            pushers.iter().any(|it| it.used_older_replica).then(|| OLDER_REPLICA.to_owned());
         Ok(())
     }
 

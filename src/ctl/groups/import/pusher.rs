@@ -35,8 +35,6 @@ pub(super) struct Pusher<'a> {
     keeps_times: bool,
     /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
     is_upgrading: bool,
-    /// Whether an older replica handled an import as an ordinary push.
-    pub(super) used_older_replica: bool,
 }
 
 impl<'a> Pusher<'a> {
@@ -47,7 +45,6 @@ impl<'a> Pusher<'a> {
             args,
             keeps_times,
             is_upgrading: false,
-            used_older_replica: false,
         }
     }
 
@@ -96,10 +93,7 @@ impl<'a> Pusher<'a> {
             let endpoint = &client.endpoint.url;
             let is_late = Instant::now() + RETRY_PAUSE >= deadline;
             let why = match response {
-                Ok(response) if response.status.is_success() => {
-                    self.used_older_replica |= !response.headers.contains_key(IMPORT);
-                    return Ok(Outcome::Imported);
-                }
+                Ok(response) if response.status.is_success() => return Ok(Outcome::Imported),
                 Ok(response) if response.status == StatusCode::PRECONDITION_FAILED => {
                     return Ok(Outcome::EXISTS);
                 }

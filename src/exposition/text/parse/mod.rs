@@ -35,7 +35,7 @@ use crate::exposition::{ParseError, ParseOptions, ParseRules};
 use crate::pb::client::{MetricFamily, MetricType};
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
-pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
+pub(crate) fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
     let texts = Bump::new();
     let parsed = parse_text_metered(body, &texts, rules, ParseOptions::default(), &mut |_| true);
     parsed.map(FlatBody::into_messages).map_err(|failure| failure.error)

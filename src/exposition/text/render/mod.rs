@@ -11,7 +11,7 @@ use crate::exposition::wire::{MetricRef, MetricsIter};
 use crate::pb::client::MetricType;
 
 /// Writes the `# HELP` line, if there is help, and the `# TYPE` line.
-pub fn write_header(
+pub(crate) fn write_header(
     out: &mut Vec<u8>,
     name: &str,
     help: &str,
@@ -37,7 +37,7 @@ pub(crate) fn write_help(out: &mut Vec<u8>, name: &str, help: &str, escaping: Es
 }
 
 /// The type name for a `# TYPE` line. The format has no gauge histograms; they become histograms.
-pub fn kind_word(kind: MetricType) -> &'static str {
+pub(crate) fn kind_word(kind: MetricType) -> &'static str {
     match kind {
         MetricType::Counter => "counter",
         MetricType::Gauge => "gauge",
@@ -50,7 +50,7 @@ pub fn kind_word(kind: MetricType) -> &'static str {
 /// Writes the sample lines of stored metrics (see [`crate::exposition::wire`]) in stored order.
 ///
 /// A metric without a value of the family's kind has no line.
-pub fn write_samples(
+pub(crate) fn write_samples(
     out: &mut Vec<u8>,
     name: &str,
     kind: MetricType,

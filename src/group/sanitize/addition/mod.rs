@@ -24,13 +24,13 @@ const CLEARMODE: &str = "clearmode";
 
 /// How the receiving replica treats a push to `/add` or `/set`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AddOptions {
+pub(crate) struct AddOptions {
     /// Whether the series are added or replaced.
-    pub mode: AddMode,
+    pub(crate) mode: AddMode,
     /// `--add.gauges=sum`: whether gauges without a `clearmode` are added.
-    pub sum_gauges: bool,
+    pub(crate) sum_gauges: bool,
     /// The limits on the result.
-    pub limits: AddLimits,
+    pub(crate) limits: AddLimits,
 }
 
 impl ParsedPush<'_> {
@@ -57,23 +57,6 @@ impl ParsedPush<'_> {
             None => addition(self.key, families, &asked, Chooser { options, writer, alterations }),
         }
     }
-}
-
-/// Like [`prepare_addition`](super::prepare_addition), for the result of [`pack_body`](crate::group::pack_body).
-/// Returns `None` if the push may have a `clearmode`, is invalid or deserves a warning.
-pub(crate) fn packed_addition(
-    key: &GroupingKey,
-    families: PackedFamilies,
-    options: &AddOptions,
-) -> Option<Change> {
-    let has_clearmode = key.get(CLEARMODE).is_some()
-        || memchr::memmem::find(&families.shapes, CLEARMODE.as_bytes()).is_some();
-    let mut alterations = Alterations::default();
-    let chooser = Chooser { options, writer: None, alterations: &mut alterations };
-    let change = (!has_clearmode).then(|| addition(key.clone(), families, &[], chooser));
-    change.filter(|change| {
-        matches!(change, Change::Addition(_)) && alterations.warnings().next().is_none()
-    })
 }
 
 /// Removes `clearmode` and the quantiles that are not stored. Returns the rule that the series asks for.

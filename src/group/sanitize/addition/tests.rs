@@ -1,16 +1,9 @@
-use proptest::prelude::*;
 use prost::Message as _;
 
 use super::*;
-use crate::exposition::ParseRules;
-use crate::exposition::media::BodyFormat;
 use crate::exposition::testing::label;
-use crate::group::combine::tests::{combined, seeded};
-use crate::group::pack_body;
 use crate::group::sanitize::prepare_addition;
 use crate::group::tests::{RULES, key, parse};
-use crate::instrument::peak_memory::measure;
-use crate::limits::Limits;
 use crate::pb::client::{LabelPair, Metric};
 use crate::time::clock::UnixNanos;
 
@@ -30,11 +23,8 @@ fn prepare(body: &str, options: &AddOptions) -> Change {
     prepare_addition(key("j"), parse(body), options, &RULES)
 }
 
-fn pack_text(body: &str) -> Option<PackedFamilies> {
-    let rules = ParseRules::new(&Limits::default(), true);
-    let packed =
-        pack_body(BodyFormat::Text, body.as_bytes(), &key("j"), &rules, &RULES, &mut |_| true);
-    packed.map(|packed| packed.families)
+fn pack_text(body: &str) -> PackedFamilies {
+    crate::group::tests::post("j", body).families().unwrap().clone()
 }
 
 /// The name, the own labels and value, and the rule of each series.
@@ -131,7 +121,6 @@ fn errors_name_the_series_and_the_remedy() {
 #[test]
 fn clearmode_is_rejected_in_the_key_and_twice_in_a_series() {
     let in_key = key("j/clearmode=sum");
-    assert_eq!(packed_addition(&in_key, pack_text("a 1\n").unwrap(), &ADD), None);
     assert!(reason(prepare_addition(in_key, parse("a 1\n"), &ADD, &RULES)).contains("the path"));
     let mut twice = parse("a{clearmode=\"min\"} 1\n");
     twice[0].metric[0].label.push(label(CLEARMODE, "max"));
@@ -176,80 +165,15 @@ fn the_created_times_of_clients_are_dropped() {
     }
 }
 
-#[test]
-fn a_packed_addition_allocates_little_more_than_the_rules() {
-    let histogram = |n| {
-        format!(
-            "h_bucket{{n=\"{n}\",le=\"+Inf\"}} 1\nh_sum{{n=\"{n}\"}} 1\nh_count{{n=\"{n}\"}} 1\n"
-        )
-    };
-    let body = (0..1000).map(histogram).fold("# TYPE h histogram\n".to_owned(), |a, b| a + &b);
-    let (key, families) = (key("j"), pack_text(&body).unwrap());
-    let (change, memory) = measure(|| packed_addition(&key, families.clone(), &ADD));
-    assert!(change.is_some() && memory.peak < 3000, "{memory:?}");
-}
-
 /// If these change, every writer that runs during the upgrade is counted again.
 #[test]
 fn the_hashes_of_streams_never_change() {
     let writer = WriterId { started: UnixNanos(17), hash: 5 };
     let body =
         "# TYPE c counter\nc 1\nc{b=\"2\",a=\"1\"} 1\n# TYPE s summary\ns_sum 1\ns_count 1\nu 1\n";
-    let families = pack_text(body).unwrap();
+    let families = pack_text(body);
     let rules = [Rule::Cumulative, Rule::Cumulative, Rule::Cumulative, Rule::Latest].map(Some);
     let sources = streams(writer, &families.list().unwrap(), &rules);
     let hashes: Vec<_> = sources.iter().map(|it| format!("{:x}", it.stream)).collect();
     assert_eq!(hashes, ["fc5a2678a5915dde", "458e2f61a6aa1115", "ef40dc69f0fc1c46", "0"]);
-}
-
-/// What a new group would store.
-fn effect(change: &Change, mode: AddMode) -> Vec<(String, Vec<LabelPair>, Rule, Vec<u8>)> {
-    let Change::Addition(addition) = change else { panic!("{change:?}") };
-    let families = addition.families.list().unwrap();
-    let context = combine::Context { at: UnixNanos(1), mode, buckets_max: 0 };
-    let store = |(name, mut metric, rule): (String, Metric, Rule)| {
-        let kind = families.iter().find(|it| it.shape.name == name.as_bytes()).unwrap().shape.kind;
-        let labels = std::mem::take(&mut metric.label);
-        (
-            name,
-            labels,
-            rule,
-            combined((kind, rule), None, &metric, &context).unwrap().encode_to_vec(),
-        )
-    };
-    series(change).into_iter().map(store).collect()
-}
-
-const FAMILIES: &[&str] = &[
-    "# TYPE c_total counter\nc_total{n=\"2\"} $\nc_total{n=\"1\"} 1\n",
-    "# TYPE c_created gauge\nc_created $\n",
-    "# TYPE g gauge\ng $\n",
-    "u{instance=\"i\"} $\nu 1\n",
-    "m{clearmode=\"min\"} $\n",
-    "# TYPE s summary\ns{quantile=\"0.5\"} NaN\ns_sum $\ns_count 1\n",
-    "# TYPE h histogram\nh_bucket{le=\"2\"} 2\nh_bucket{le=\"1\"} $\nh_bucket{le=\"+Inf\"} 3\n\
-     h_sum 1\nh_count 3\n",
-];
-
-proptest! {
-    #![proptest_config(seeded())]
-
-    #[test]
-    fn a_packed_addition_agrees_with_a_prepared_one(
-        families in prop::sample::subsequence(FAMILIES, 1..4).prop_shuffle(),
-        value in prop::sample::select(&["0", "1", "1.5", "3", "NaN", "+Inf"][..]),
-        options in prop::sample::select(&[ADD, SUM_GAUGES, SET][..]),
-    ) {
-        let body = families.concat().replace('$', value);
-        let general = prepare(&body, &options);
-// A histogram that contradicts itself deserves a warning.
-let Some(packed) = pack_text(&body) else { prop_assert!(body.contains("h_bucket")); return Ok(()) };
-        if let Some(packed) = packed_addition(&key("j"), packed, &options) {
-            prop_assert_eq!(effect(&packed, options.mode), effect(&general, options.mode));
-        } else {
-            let is_invalid = matches!(general, Change::FailedPush { .. });
-            let is_skipped = options == SUM_GAUGES && ["NaN", "+Inf"].contains(&value);
-            prop_assert!(is_invalid || is_skipped || body.contains(CLEARMODE));
-        }
-    }
 }

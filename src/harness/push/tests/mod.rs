@@ -9,8 +9,6 @@ use prost::Message;
 use self::generate::Generator;
 use super::*;
 use crate::exposition::parse_text;
-use crate::group::pack_body;
-use crate::group::tests::key;
 use crate::pb::client::MetricType;
 
 const SEEDS: u64 = 1000;
@@ -112,31 +110,6 @@ fn the_parts_of_a_push_are_limited() {
     }
 }
 
-#[test]
-fn pack_body_declines_what_needs_an_error_or_a_warning() {
-    let pack = |body: &str| {
-        let rules = ParseRules::UNLIMITED;
-        pack_body(BodyFormat::Text, body.as_bytes(), &key("j"), &rules, &PUSH, &mut |_| true)
-    };
-    for body in [
-        "# TYPE a gauge a 1\n",
-        "a 1",
-        "# TYPE\u{a0}a gauge\na 1\n",
-        "# TYPE a counter\na_total 1\n# EOF\n",
-        "# TYPE a summary\na_sum 1\nb 1\na{quantile=\"1\"} 1\n",
-        "a{instance=\"\"} 1\na 1\n",
-        "a{job=\"1\"} 1\na{job=\"2\"} 1\n",
-        "a{job=\"1\",job=\"2\"} 1\n",
-        "push_time_seconds 1\n",
-        "push_overdue 1\n",
-        "own_sum 1\n",
-    ] {
-        assert_eq!(pack(body), None, "{body:?}");
-    }
-    let packed = pack("a{job=\"other\"} 1\n# TYPE s summary\ns_sum 1\ns_count 1\n").unwrap();
-    assert_eq!((packed.series, packed.label_bytes, packed.has_other_job), (2, 20, true));
-}
-
 fn lines(header: &str, count: usize, line: fn(usize) -> String) -> String {
     (0..count).fold(header.to_owned(), |mut body, n| {
         writeln!(body, "{}", line(n)).unwrap();
@@ -178,9 +151,6 @@ fn large_bodies_reserve_their_memory() {
         for (format, body) in FORMATS.into_iter().zip([text.clone().into(), as_protobuf(&text)]) {
             assert!(is_valid(format, &body), "{format:?}: {:?}", text.lines().nth(1));
             check_reserved_memory(format, &body);
-            let denied =
-                pack_body(format, &body, &key("j"), &ParseRules::UNLIMITED, &PUSH, &mut |_| false);
-            assert_eq!(denied, None);
         }
     }
 }

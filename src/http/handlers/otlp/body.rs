@@ -8,7 +8,6 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use crate::exposition::{ParseRules, ReserveMemory};
-use crate::group::BatchFormat;
 use crate::http::access::{Caller, Verb};
 use crate::http::handlers::parse_body::BodyParser;
 use crate::http::handlers::push_body::{RESERVED_FAMILIES, check_entry_size};
@@ -27,7 +26,6 @@ pub(super) struct PendingExport {
     pub(super) state: Arc<AppState>,
     pub(super) group_by: GroupBy,
     pub(super) encoding: Encoding,
-    pub(super) format: BatchFormat,
     pub(super) caller: Caller,
     pub(super) audit: LineHandle,
 }
@@ -62,7 +60,6 @@ impl BodyParser for PendingExport {
             limits: self.state.options.add.limits,
             writer_limits: self.state.options.add.writer_limits,
             sum_cumulative: settings.sum_cumulative,
-            format: self.format,
             now: Clock::System.now(),
         };
         let resources = otlp::translate(&body, self.encoding, &options, reserve)?;

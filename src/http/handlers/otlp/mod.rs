@@ -16,7 +16,7 @@ use self::body::{PendingExport, Translated};
 use self::tally::{Failure, Rejection, Tally};
 use super::parse_body::parse_body;
 use crate::group::change::{Change, Mutation};
-use crate::group::{BatchFormat, GroupingKey, INSTANCE, RemarkKind, Schedule, shorten};
+use crate::group::{GroupingKey, INSTANCE, RemarkKind, Schedule, shorten};
 use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;
@@ -46,13 +46,10 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
     let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
     ctx.waited += body.waited;
     let deadline = ctx.write_deadline();
-    // An older log format could record the failures of an export, but not its additions.
-    let format = state.replica.format_at_least(BatchFormat::V4, deadline).await?;
     let pending = PendingExport {
         state: Arc::clone(&state),
         group_by: rules.group_by.clone(),
         encoding,
-        format,
         caller: ctx.caller.clone(),
         audit: LineHandle::current(),
     };
@@ -66,9 +63,6 @@ pub(crate) async fn export(State(state): SharedState, mut ctx: RequestContext) -
         for resource in &mut resources {
             commit.require_ttl(resource);
         }
-    }
-    if resources.iter().filter_map(|it| it.change.as_ref()).any(|it| it.format() > format) {
-        state.replica.format_at_least(BatchFormat::V5, deadline).await?;
     }
     audit::update_current(|line| line.set_id(ids.addition(0).0));
     let mut tally = Tally::default();

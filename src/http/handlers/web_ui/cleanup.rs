@@ -73,5 +73,5 @@ fn matching_groups<'a>(
     if let Some(error) = page.clock_error.as_ref().filter(|_| query.older_than.is_some()) {
         return Err(error.clone());
     }
-    Ok(query.find(page.view, page.now, &page.options.ttl, page.log_format)?.groups)
+    Ok(query.find(page.view, page.now, &page.options.ttl)?.groups)
 }

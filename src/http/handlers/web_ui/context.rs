@@ -1,6 +1,6 @@
 //! The input and the output of rendering a page.
 
-use crate::group::{BatchFormat, View};
+use crate::group::View;
 use crate::http::options::Options;
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::{ApiError, ApiResult};
@@ -18,7 +18,6 @@ pub(super) struct PageContext<'a> {
     /// The cluster's agreed time, or the local time if `clock_error` is set.
     pub(super) now: UnixNanos,
     pub(super) clock_error: Option<ApiError>,
-    pub(super) log_format: BatchFormat,
 }
 
 /// A rendered page without the shared frame.

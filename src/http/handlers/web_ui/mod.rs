@@ -87,7 +87,6 @@ pub(crate) async fn status_page(
     };
     let view = restrict(&ctx, view).await?;
     let shows_all = ctx.caller.may_read_all();
-    let log_format = state.replica.log_format();
     let cluster = ClusterPanel::new(state.replica.status(), shows_all);
     let options = state.options.clone();
     let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
@@ -96,16 +95,7 @@ pub(crate) async fn status_page(
     let render = move || {
         let view = &view;
         let options = &options;
-        let page = PageContext {
-            view,
-            shows_all,
-            options,
-            parameters,
-            base,
-            now,
-            clock_error,
-            log_format,
-        };
+        let page = PageContext { view, shows_all, options, parameters, base, now, clock_error };
         let content = content(&page)?;
         let nonce = page.parameters.text("bare").is_none().then_some(nonce.as_str());
         let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };

@@ -52,7 +52,7 @@ const GROUP_A: &str = "view=group&l.job=a";
 
 fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
     let (parameters, base) = (Parameters::from_query(Some(query)), commands::base(options, None));
-    let (now, log_format) = (view.last_at(), crate::group::BatchFormat::NEWEST);
+    let now = view.last_at();
     content(&PageContext {
         view,
         shows_all: true,
@@ -61,7 +61,6 @@ fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, A
         base,
         now,
         clock_error: None,
-        log_format,
     })
 }
 

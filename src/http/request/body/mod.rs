@@ -17,7 +17,6 @@ use self::min_rate::{MinRate, is_fragmented};
 use crate::exposition::ReserveMemory;
 use crate::http::capacity::budget::{Lease, MemoryBudget};
 use crate::http::capacity::concurrency::ConcurrencyLimit;
-use crate::http::request::decode::gzip::Header;
 use crate::http::request::decode::{DecodeError, gzip, snappy};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::{
@@ -229,16 +228,11 @@ impl BodyReader {
         if self.encoding != ContentEncoding::Gzip {
             return Ok(());
         }
-        let verdict = loop {
-            let header = Header::read(self.received.bytes());
-            if header != Header::Incomplete || !self.read_frame().await? {
-                break header;
-            }
-        };
+        while self.received.bytes().len() < gzip::FIXED_HEADER_BYTES && self.read_frame().await? {}
         if may_be_empty && self.received.bytes().is_empty() {
             return Ok(());
         }
-        let error = verdict.error(self.received.bytes());
+        let error = gzip::header_error(self.received.bytes());
         error.map_or(Ok(()), |text| Err(ApiError::Encoding(text.to_owned())))
     }
 

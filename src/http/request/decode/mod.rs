@@ -2,6 +2,8 @@
 //!
 //! Clients see the error messages, so they match those of the Pushgateway's Go libraries.
 
+use std::io::{self, Read};
+
 use crate::exposition::ReserveMemory;
 
 pub(crate) mod gzip;
@@ -23,43 +25,31 @@ fn corrupt(text: &str) -> DecodeError {
     DecodeError::Corrupt(text.to_owned())
 }
 
-const UNEXPECTED_EOF: &str = "unexpected EOF";
-
-/// The output buffer. It grows in steps, within the size limit and the memory budget.
-struct Output<'a> {
-    bytes: Vec<u8>,
-    bytes_max: usize,
-    /// The size of the compressed body, which is reserved too.
-    encoded_len: usize,
-    reserve: ReserveMemory<'a>,
-}
-
 const GROWTH_BYTES_MIN: usize = 16 << 10;
 
-impl<'a> Output<'a> {
-    fn new(encoded_len: usize, bytes_max: usize, reserve: ReserveMemory<'a>) -> Output<'a> {
-        Output { bytes: Vec::new(), bytes_max, encoded_len, reserve }
-    }
-
-    /// Ensures spare capacity. Allows one byte over the limit, to detect that it is exceeded.
-    fn reserve(&mut self) -> Result<(), DecodeError> {
-        if self.bytes.len() > self.bytes_max {
-            return Err(DecodeError::TooLarge);
-        }
-        if self.bytes.len() < self.bytes.capacity() {
-            return Ok(());
-        }
-        let size = self.bytes.len().saturating_mul(2).max(GROWTH_BYTES_MIN);
-        let size = size.min(self.bytes_max.saturating_add(1));
-        let total = self.encoded_len.saturating_add(size);
-        if !(self.reserve)(total) {
+/// Reads all output of `decoder`. The buffer grows in steps, within `bytes_max` and the memory
+/// budget, in which the `encoded_len` bytes of the compressed body are reserved too.
+fn read_limited<R: Read>(
+    mut decoder: R,
+    encoded_len: usize,
+    bytes_max: usize,
+    reserve: ReserveMemory<'_>,
+    describe: impl Fn(&R, &io::Error) -> DecodeError,
+) -> DecodeResult {
+    let mut bytes = Vec::new();
+    while bytes.len() <= bytes_max {
+        // One byte over the limit, to detect that it is exceeded.
+        let size = bytes.len().saturating_mul(2).max(GROWTH_BYTES_MIN);
+        let size = size.min(bytes_max.saturating_add(1));
+        if !reserve(encoded_len.saturating_add(size)) {
             return Err(DecodeError::Exhausted);
         }
-        self.bytes.reserve_exact(size - self.bytes.len());
-        Ok(())
+        let spare = size - bytes.len();
+        bytes.reserve_exact(spare);
+        let read = decoder.by_ref().take(spare as u64).read_to_end(&mut bytes);
+        if read.map_err(|error| describe(&decoder, &error))? < spare {
+            return Ok(bytes);
+        }
     }
-
-    fn finish(self) -> DecodeResult {
-        if self.bytes.len() > self.bytes_max { Err(DecodeError::TooLarge) } else { Ok(self.bytes) }
-    }
+    Err(DecodeError::TooLarge)
 }

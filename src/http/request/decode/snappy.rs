@@ -1,15 +1,12 @@
 //! snappy bodies in the framing format.
 
-use std::io::Read as _;
-
 use snap::read::FrameDecoder;
 
-use super::{DecodeResult, Output, corrupt};
+use super::{DecodeResult, corrupt, read_limited};
 use crate::exposition::ReserveMemory;
 
 const CORRUPT: &str = "snappy: corrupt input";
 const UNSUPPORTED: &str = "snappy: unsupported input";
-const STEP_BYTES: usize = 64 << 10;
 
 /// Decompresses a complete body to at most `bytes_max` bytes.
 pub(in crate::http) fn decode(
@@ -17,18 +14,8 @@ pub(in crate::http) fn decode(
     bytes_max: usize,
     reserve: ReserveMemory<'_>,
 ) -> DecodeResult {
-    let mut output = Output::new(encoded.len(), bytes_max, reserve);
-    let mut decoder = FrameDecoder::new(encoded);
-    loop {
-        output.reserve()?;
-        let spare = output.bytes.capacity() - output.bytes.len();
-        let mut step = decoder.by_ref().take(spare.min(STEP_BYTES) as u64);
-        match step.read_to_end(&mut output.bytes) {
-            Ok(0) => return output.finish(),
-            Ok(_) => {}
-            Err(error) => return Err(corrupt(go_error_text(&error))),
-        }
-    }
+    let describe = |_: &_, error: &_| corrupt(go_error_text(error));
+    read_limited(FrameDecoder::new(encoded), encoded.len(), bytes_max, reserve, describe)
 }
 
 fn go_error_text(error: &std::io::Error) -> &'static str {

@@ -73,8 +73,10 @@ fn wait_for_calls(input: &Input<'_>) -> Option<Action> {
     if input.me.expect != 1 {
         return None;
     }
-    if input.round.has_anonymous_caller {
-        return Some(Action::Wait(Reason::AnonymousCaller));
+    if input.round.has_older_caller {
+        return Some(Action::Wait(Reason::OlderPeer(
+            "a cluster that calls this address".to_owned(),
+        )));
     }
     (input.elapsed() < CALL_WAIT).then_some(Action::Wait(Reason::AwaitingCalls))
 }

@@ -29,13 +29,15 @@
 //! 6. `yielded`: A provisional cluster that has met a live one stays fenced while that one may exist.
 //! 7. `contender`: A provisional cluster waits for another that takes precedence, and yields once that has
 //!    a leader.
-//! 8. `silent_peers`: A starting replica waits while a peer that could fence it is loading, silent or
+//! 8. `older_peer`: A starting replica does not migrate its data while a peer runs a version that could not
+//!    read the result.
+//! 9. `silent_peers`: A starting replica waits while a peer that could fence it is loading, silent or
 //!    undecided.
-//! 9. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
-//!    others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
-//!    majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
-//!    election to the newest log.
-//! 10. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
+//! 10. `disk`: A starting replica that was removed, or whose disk is corrupt, outdated or contradicted by the
+//!     others, stores that finding. It rejoins once a quorum continues without it. Any other resumes once a
+//!     majority has confirmed its disk. If no member runs yet, it first waits 3 s for all, and leaves the
+//!     election to the newest log.
+//! 11. `running`: A running replica stops Raft if two probes show that a copy of its disk has superseded it,
 //!     or that the other members contradict or outvote it.
 //!
 //! # An empty disk
@@ -64,12 +66,14 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::group::BatchFormat;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Distrust, Reason, Reset};
 use crate::raft::node::state::{Disk, NodeState, Phase, Watchdog};
 use crate::raft::peers::info::PeerInfo;
-use crate::raft::peers::round::ProbeRound;
+use crate::raft::peers::round::{Cause, ProbeRound};
 use crate::raft::timings::SILENCE_WAIT;
+use crate::raft::transport::CallError;
 use crate::raft::types::Member;
 
 pub(super) use disk::has_newer_candidate;
@@ -110,7 +114,7 @@ struct Input<'a> {
 type Rule = fn(&Input<'_>) -> Option<Action>;
 
 /// The rules for a disk that belongs to a cluster, whether Raft is running or not.
-const MEMBER_RULES: [Rule; 8] = [
+const MEMBER_RULES: [Rule; 9] = [
     clusters::replaced,
     duplicates::duplicate,
     duplicates::cloned_cluster,
@@ -118,6 +122,7 @@ const MEMBER_RULES: [Rule; 8] = [
     recently_fenced,
     clusters::yielded,
     clusters::contender,
+    older_peer,
     clusters::silent_peers,
 ];
 
@@ -146,6 +151,15 @@ fn recently_fenced(input: &Input<'_>) -> Option<Action> {
     };
     let is_recent = input.round.started_at.saturating_duration_since(*confirmed) < SILENCE_WAIT;
     (is_recent && !input.is_overridden(by.cluster)).then_some(Action::Hold)
+}
+
+/// Starting Raft would upgrade the log format at once, which cannot be undone.
+fn older_peer(input: &Input<'_>) -> Option<Action> {
+    let Disk::Intact(persisted) = &input.state.disk else { return None };
+    let peer =
+        input.round.silent.iter().find(|it| it.cause == Cause::Call(CallError::OlderVersion))?;
+    let migrates = persisted.format < Some(BatchFormat::OLDEST_WRITTEN);
+    migrates.then(|| Action::Wait(Reason::OlderPeer(peer.address.clone())))
 }
 
 impl Input<'_> {

@@ -40,14 +40,9 @@ pub(in crate::raft::start) fn check_recovery(
     let Some(best) = recovery_candidate(&Input { state, round, me }) else {
         return Err(Permanent("enough disks are usable to elect a leader".to_owned()));
     };
-    let mut survivors = round.responding_members().filter(|peer| peer.initialized);
-    let older = survivors
-        .find(|peer| peer.last_term.is_none())
-        .map(|peer| (&peer.member.name, "runs an older version"));
-    let corrupt = best.unknown.first().filter(|_| state.metadata.is_old_copy);
-    if let Some((name, why)) = older.or_else(|| corrupt.zip(Some("cannot read its disk"))) {
+    if let Some(name) = best.unknown.first().filter(|_| state.metadata.is_old_copy) {
         return Err(Permanent(format!(
-            "{name} {why} and may have the newest log; stop all replicas, and compare \
+            "{name} cannot read its disk and may have the newest log; stop all replicas, and compare \
              their disks with `quorumgate recover --dry-run`"
         )));
     }

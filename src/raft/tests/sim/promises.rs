@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::types::convert;
 
 /// A vote as (term, node id), which is also its sort order.

@@ -8,7 +8,7 @@ use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 use prost::Message;
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::types::{Command, Entry, LeaderId, LogId, Member, Membership, Vote};
 
 /// The error for data that cannot be decoded.

@@ -8,7 +8,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::types::{AppendRequest, AppendResult, TypeConfig, Vote, traces};
 use crate::telemetry::trace::Context;
 

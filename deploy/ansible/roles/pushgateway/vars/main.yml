@@ -28,8 +28,7 @@ pushgateway_ephemeral: >-
   | selectattr('emptyDir', 'defined') | map(attribute='name') }}
 
 # Several chart values enable volumes, so the role looks for these patterns in the manifest.
-# The claims end before their apiVersion, which older charts omit.
-pushgateway_claims: '(?m)^  volumeClaimTemplates:(?:\n    (?!  apiVersion:).*)*'
+pushgateway_claims: '(?m)^  volumeClaimTemplates:(?:\n    .*)*'
 pushgateway_empty_dir: '- name: storage-volume\n +emptyDir:'
 pushgateway_restore: '- snapshot\n +- restore\n'
 pushgateway_planned: "{{ (pushgateway_plan.stdout | from_json).manifest }}"

@@ -1,7 +1,7 @@
 //! A clone of all disks, without a label, that has started while its source was unreachable.
 
 use super::*;
-use crate::pb::internal::v1;
+use crate::pb::v1;
 use crate::raft::log::sample::Sample;
 use crate::raft::node::reason::Reason;
 use crate::raft::types::convert;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use crate::group::BatchFormat;
 use crate::raft::node::reason::{Distrust, Problem, Reason, Reset};
 
 fn seeing(node: u64, sees: &[u64]) -> PeerInfo {
@@ -249,4 +250,21 @@ fn a_source_outlasts_the_silence_of_its_copy_and_a_clone_stays_fenced() {
     waits(&clone, action(&clone, &[], &[], LATE * 100), "ctl unfence");
     clone.options.label = "preview".to_owned();
     assert_eq!(action(&clone, &[], &[], LATE), Action::Resume);
+}
+
+#[test]
+fn old_data_is_not_migrated_while_a_peer_runs_an_older_version() {
+    let mut state = stopped(1, OLD, THREE);
+    let decide_beside_older = |state: &NodeState| {
+        let mut round = ProbeRound::new(info(state), state.since + LATE);
+        round.add(info(&stopped(2, OLD, THREE)));
+        round.silent =
+            vec![SilentAddress { cause: Cause::Call(CallError::OlderVersion), ..silent(3) }];
+        decide(state, &round)
+    };
+    change_log(&mut state, |log| log.format = Some(BatchFormat::V3));
+    waits(&state, decide_beside_older(&state), "gate-3:1 runs an older version");
+    assert_eq!(action(&state, &[info(&stopped(2, OLD, THREE))], &[3], LATE), Action::Resume);
+    change_log(&mut state, |log| log.format = Some(BatchFormat::NEWEST));
+    assert_eq!(decide_beside_older(&state), Action::Resume);
 }

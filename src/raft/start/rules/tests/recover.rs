@@ -62,8 +62,6 @@ fn only_one_of_two_survivors_may_recover() {
         assert_eq!(beside(&one, &two), "");
         assert!(beside(&two, &one).starts_with("gate-1 has the newest log"));
     }
-    change_log(&mut one, |log| log.last_leader = None);
-    assert!(beside(&two, &one).starts_with("gate-1 runs an older version"));
 }
 
 fn old_copy(node: u64) -> NodeState {

@@ -12,8 +12,8 @@ use super::super::disk::Process;
 use super::super::dns::to_socket;
 use super::super::tcp::{Connection, Direction};
 use super::SimNet;
-use crate::pb::internal::v1;
 use crate::pb::links::{CheckRequest, CheckResponse};
+use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::resolver::Resolver;
 use crate::raft::transport::{
@@ -238,7 +238,7 @@ impl Peer for Link {
         request: v1::IdentifyRequest,
     ) -> ResponseFuture<v1::IdentifyResponse> {
         let handler = |service: Service, route, request: v1::IdentifyRequest| async move {
-            Ok(service.identify(route, &request))
+            service.identify(route, &request)
         };
         self.unary(call, &request, false, handler)
     }

@@ -1,4 +1,4 @@
-//! Internals exposed for the benchmarks in `benches/`. Not a stable API.
+//! The Raft log store, for benchmarks.
 
 use std::io;
 use std::path::Path;
@@ -6,9 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::group::{Change, Rule, Source, Sources, WriterId};
 use crate::storage::{DataDir, Identity, Options, RaftLog, Record};
-use crate::time::clock::UnixNanos;
 
 /// The Raft log store on its own, without Raft.
 #[derive(Debug)]
@@ -37,18 +35,4 @@ impl Log {
         self.inner.append(vec![Record { index: *next, bytes }], done);
         *next += 1;
     }
-}
-
-/// Turns an addition of counters into a push by the cumulative writer with this number.
-pub fn from_writer(mut change: Change, hash: u64) -> Change {
-    if let Change::Addition(addition) = &mut change {
-        addition.rules.fill(Rule::Cumulative);
-        let streams = 1..=addition.rules.len() as u64;
-        addition.sources = Some(Sources {
-            writers: vec![WriterId { started: UnixNanos(0), hash }],
-            series: streams.map(|stream| Source { stream, ..Source::default() }).collect(),
-            ..Sources::default()
-        });
-    }
-    change
 }

@@ -1,5 +1,0 @@
-// Written by tests/compat/record_rust_api.py, without the lines of earlier releases.
-const _: () = { fn f<'a>() { quorumgate::group::BatchFormat::V5 { }; } };
-const _: () = { fn f<'a>() { fn is<'a, T: std::marker::Send + std::marker::Sync + std::marker::Unpin + std::clone::Clone + std::cmp::PartialEq + prost::Message + std::default::Default + std::fmt::Debug + std::cmp::Eq + std::hash::Hash>() {} is::<quorumgate::pb::v1::IdentifyRequest>(); } };
-const _: () = { fn f<'a>() { fn is<'a, T: std::marker::Send + std::marker::Sync + std::marker::Unpin + std::clone::Clone + std::cmp::PartialEq + prost::Message + std::default::Default + std::fmt::Debug + std::cmp::Eq + std::hash::Hash>() {} is::<quorumgate::pb::v1::IdentifyResponse>(); } };
-const _: () = { fn f<'a>() { fn is<'a, T: std::marker::Send + std::marker::Sync + std::marker::Unpin + std::clone::Clone + std::cmp::PartialEq + prost::Message + std::default::Default + std::fmt::Debug + std::cmp::Eq + std::hash::Hash>() {} is::<quorumgate::pb::v1::Membership>(); } };
