@@ -23,12 +23,6 @@ const FIRST_START: u64 = 1_700_000_000;
 /// `CODE; applied=no|unknown|yes`; see `docs/errors.md`.
 const ERROR_HEADER: &str = "X-Quorumgate-Error";
 
-/// Release f562ca8 sends no `X-Quorumgate-Error`. These prefixes mark its 503s for requests that
-/// were never proposed.
-const NOT_PROPOSED: [&str; 2] = ["no quorum: ", "this replica is not part of a cluster yet: "];
-/// Fragments of release f562ca8's overload responses, which also mean that nothing was proposed.
-const BUSY: [&str; 2] = ["requests are being served already", "the bodies of all current requests"];
-
 /// Performs one action at one replica.
 pub(crate) fn perform(
     to: SocketAddr,
@@ -132,7 +126,8 @@ fn failure(response: &Response, detail: String) -> Outcome {
     let is_definite = if response.header(ERROR_HEADER).is_some() {
         applied(response) == Some("no")
     } else {
-        is_legacy_rejection(response.status, &detail)
+        // The HTTP layer rejects a malformed request without the header.
+        (400..500).contains(&response.status)
     };
     let error = OpError { status: Some(response.status), detail };
     if is_definite { Outcome::Rejected(error) } else { Outcome::Unknown(error) }
@@ -142,19 +137,6 @@ fn failure(response: &Response, detail: String) -> Outcome {
 fn applied(response: &Response) -> Option<&str> {
     let mut parameters = response.header(ERROR_HEADER)?.split(';').skip(1);
     parameters.find_map(|parameter| parameter.trim().strip_prefix("applied="))
-}
-
-/// Whether a response without the error header means that the request definitely had no effect.
-fn is_legacy_rejection(status: u16, text: &str) -> bool {
-    match status {
-        503 => {
-            NOT_PROPOSED.iter().any(|prefix| text.starts_with(prefix))
-                || BUSY.iter().any(|fragment| text.contains(fragment))
-        }
-        // Nothing was proposed, or the proposal exceeded a limit and changed nothing.
-        400..=499 | 507 => true,
-        _ => false,
-    }
 }
 
 fn stamp(response: &Response) -> Option<LogPosition> {

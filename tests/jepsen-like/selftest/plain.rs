@@ -85,7 +85,7 @@ fn response(status: u16, headers: &str, body: &str) -> String {
     format!("HTTP/1.1 {status} Text\r\n{headers}Content-Length: {length}\r\n\r\n{body}")
 }
 
-/// Responses are classified by `X-Quorumgate-Error`, or without it by the wording of release f562ca8.
+/// Responses are classified by `X-Quorumgate-Error`, or without it by their status.
 pub(super) fn outcomes() -> Result<(), Failed> {
     let cell = Cell { value: 1, series: 1 };
     let put = Action::Put { group: Arc::from("g"), cells: [(Arc::from("a"), cell)].into() };
@@ -106,11 +106,11 @@ pub(super) fn outcomes() -> Result<(), Failed> {
         (&put, response(200, STAMPED, ""), "ok"),
         (&put, response(200, "", ""), "unknown"),
         (&put, response(400, "", "bad"), "rejected"),
-        (&put, response(503, "", "no quorum: nobody leads\n"), "rejected"),
+        (&put, response(503, "", "no quorum: no leader\n"), "unknown"),
         (&put, response(503, "", late), "unknown"),
         (&put, response(503, "", "this replica is shutting down"), "unknown"),
         (&put, response(500, "", ""), "unknown"),
-        (&put, response(507, "", "disk nearly full"), "rejected"),
+        (&put, response(507, "", "disk nearly full"), "unknown"),
         (&put, "HTTP/1.1 200 OK\r\nContent-Le".to_owned(), "unknown"),
         (&put, String::new(), "unknown"),
         (&failing, response(400, STAMPED, "inconsistent"), "ok"),
