@@ -8,7 +8,6 @@ from tools import NAMES, ctl, samples, unpack
 
 # The addresses in the released data.
 PEERS = {name: f"127.77.0.{number}:9092" for number, name in enumerate(NAMES, 1)}
-ADVICE = "ctl upgrade finish"
 
 
 class Cluster:
@@ -70,21 +69,13 @@ def stopped(old: Path) -> None:
 
 
 def rolling(old: Path) -> None:
-    """The first upgraded replica asks the operator to finish the earlier upgrade, and then becomes ready by itself."""
+    """Upgraded followers serve under the old leader. The first upgraded leader switches the format."""
     with new_site() as site:
         cluster = Cluster(site, old)
-        first, *others = NAMES
-        site.kill(first)
-        cluster.start(first, PROGRAM)
-
-        def advised() -> None:
-            assert ADVICE in (site.directory / f"{first}.log").read_text(), f"the log of {first} lacks `{ADVICE}`"
-
-        eventually(advised)
-        cluster.use(*others)
-        eventually(lambda: ctl(old, cluster.webs[others[0]], "upgrade", "finish"))
-        for name in others:
-            cluster.use(*NAMES)
+        leader = ctl(old, cluster.webs[NAMES[0]], "status")["leader"]
+        assert leader in NAMES, leader
+        for name in sorted(NAMES, key=lambda it: it == leader):
             site.kill(name)
             cluster.start(name, PROGRAM)
+            cluster.use(*NAMES)
         cluster.assert_upgraded()
