@@ -11,8 +11,7 @@ use super::escape;
 static IS_STDOUT_TERMINAL: AtomicBool = AtomicBool::new(false);
 static CAN_REDRAW_STDERR: AtomicBool = AtomicBool::new(false);
 
-/// Lets the tools show progress and summaries on those standard streams that are terminals. Without
-/// this call, as in a program that embeds them, their output is that for a pipe.
+/// Lets the tools show progress and summaries on those standard streams that are terminals.
 pub(crate) fn detect() {
     let has_cursor =
         std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
