@@ -93,7 +93,8 @@ impl PeerTable {
         let entries = self.lock();
         let member = entries.members.get(&node)?;
         let Report { sent, response, .. } = member.last.as_ref()?;
-        let has_started_since = response.incarnation == 0 && acked_at > Some(sent.at);
+        // Only a running Raft reports a clock. One that is starting has its incarnation already.
+        let has_started_since = response.clock_nanos.is_none() && acked_at > Some(sent.at);
         let fault = Fault::from_report(response).filter(|_| !has_started_since);
         Some(Evidence {
             fault: member.recent().map_or(Some(Fault::Unreachable), |_| fault),
