@@ -1,6 +1,5 @@
 //! The member state that a replica reads from its disk before Raft starts.
 
-use crate::group::BatchFormat;
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::log::store::{known_committed, last_log_id};
@@ -31,8 +30,8 @@ pub(in crate::raft) struct PersistedMemberState {
     /// The newest entry of any kind that is known to be committed.
     pub(in crate::raft) last_committed: Option<LogId>,
     pub(in crate::raft) groups: u64,
-    /// The newest log format in the stored state.
-    pub(in crate::raft) format: Option<BatchFormat>,
+    /// Whether the disk has data in a log format that this version writes.
+    pub(in crate::raft) is_migrated: bool,
 }
 
 impl PersistedMemberState {
@@ -58,7 +57,7 @@ impl PersistedMemberState {
             committed: Sample::newest(&recovered.log).map_err(unreadable_entry)?,
             last_committed,
             groups: recovered.machine.view().group_count(),
-            format: recovered.machine.newest_format(),
+            is_migrated: recovered.is_migrated()?,
         })
     }
 

@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::EntryPayload;
 
+use crate::group::BatchFormat;
+use crate::group::change::Batch;
 use crate::raft::error::Error;
 use crate::raft::log::store::{LogStore, last_log_id, read_bytes_max};
 use crate::raft::served::is_client_change;
@@ -144,12 +146,26 @@ impl Recovered {
 
     /// Whether the log holds a client's change after `index`, committed or not.
     pub(in crate::raft) fn has_client_change_after(&self, index: u64) -> Result<bool, Error> {
+        self.has_batch_after(index, |batch| {
+            batch.mutations.iter().any(|it| is_client_change(&it.change))
+        })
+    }
+
+    /// Whether the state, or the log after it, has a format that this version writes.
+    pub(super) fn is_migrated(&self) -> Result<bool, Error> {
+        let applied = self.machine.last_applied().index().unwrap_or(0);
+        Ok(self.machine.newest_format() >= Some(BatchFormat::OLDEST_WRITTEN)
+            || self
+                .has_batch_after(applied, |it| it.terms.format >= BatchFormat::OLDEST_WRITTEN)?)
+    }
+
+    fn has_batch_after(&self, index: u64, matches: fn(&Batch) -> bool) -> Result<bool, Error> {
         let mut found = false;
         for_each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
             let entry = convert::decode_entry(record.bytes).map_err(unreadable_entry)?;
             if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
                 let batch = decode(entry.log_id.index, &command.0).map_err(unreadable_entry)?;
-                found = batch.mutations.iter().any(|mutation| is_client_change(&mutation.change));
+                found = matches(&batch);
             }
             Ok(())
         })?;

@@ -135,6 +135,13 @@ async fn a_member_of_a_rejected_version_does_not_start_until_it_is_upgraded() {
     cluster.assert_converged(&others).await;
     assert!(cluster.replica(old).running().is_err());
 
+    // As after a crash, only the log shows that this member's data has been migrated.
+    let follower = *others.iter().find(|name| **name != leader).unwrap();
+    cluster.stop(follower).await;
+    std::fs::remove_dir_all(cluster.node(follower).dir.path().join("data/state")).unwrap();
+    cluster.start(follower).await;
+    cluster.until_ready(&others).await;
+
     cluster.net.set_newest_format(&address(old), NEWEST);
     cluster.until_ready(THREE).await;
     assert_writes(&cluster, 3, NEWEST).await;

@@ -69,8 +69,9 @@ pub(crate) enum CallError {
     Refused(String),
     /// The other side cannot read the log formats that this version writes, so the call had no effect.
     #[error(
-        "a version before 0.5.0 cannot run beside a version after it: do a rolling upgrade to 0.5.0 \
-         first, or take a backup, stop all replicas, and start them with the new version"
+        "a version before 0.5.0 cannot run beside a version after it: if the cluster has migrated, \
+         start the old replica with the new version; otherwise do a rolling upgrade to 0.5.0 first, \
+         or take a backup, stop all replicas, and start them with the new version"
     )]
     OlderVersion,
     /// The peer failed, or its response is invalid.

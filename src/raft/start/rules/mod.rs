@@ -66,7 +66,6 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::group::BatchFormat;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Distrust, Reason, Reset};
 use crate::raft::node::state::{Disk, NodeState, Phase, Watchdog};
@@ -158,8 +157,7 @@ fn older_peer(input: &Input<'_>) -> Option<Action> {
     let Disk::Intact(persisted) = &input.state.disk else { return None };
     let peer =
         input.round.silent.iter().find(|it| it.cause == Cause::Call(CallError::OlderVersion))?;
-    let migrates = persisted.format < Some(BatchFormat::OLDEST_WRITTEN);
-    migrates.then(|| Action::Wait(Reason::OlderPeer(peer.address.clone())))
+    (!persisted.is_migrated).then(|| Action::Wait(Reason::OlderPeer(peer.address.clone())))
 }
 
 impl Input<'_> {

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::*;
-use crate::group::BatchFormat;
 use crate::raft::node::reason::{Distrust, Problem, Reason, Reset};
 
 fn seeing(node: u64, sees: &[u64]) -> PeerInfo {
@@ -262,9 +261,8 @@ fn old_data_is_not_migrated_while_a_peer_runs_an_older_version() {
             vec![SilentAddress { cause: Cause::Call(CallError::OlderVersion), ..silent(3) }];
         decide(state, &round)
     };
-    change_log(&mut state, |log| log.format = Some(BatchFormat::V3));
     waits(&state, decide_beside_older(&state), "gate-3:1 runs an older version");
     assert_eq!(action(&state, &[info(&stopped(2, OLD, THREE))], &[3], LATE), Action::Resume);
-    change_log(&mut state, |log| log.format = Some(BatchFormat::NEWEST));
+    change_log(&mut state, |log| log.is_migrated = true);
     assert_eq!(decide_beside_older(&state), Action::Resume);
 }
