@@ -1235,7 +1235,7 @@ components:
               groups_limit: {type: integer, minimum: 1, description: Absent if the job's groups are unlimited.}
         limits_enforced:
           type: boolean
-          description: True if limits per job are configured, and absent otherwise.
+          description: Absent unless limits per job are configured. False while the cluster writes an older log format.
 
     Status:
       type: object

@@ -6,7 +6,7 @@ use axum::extract::State;
 
 use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, Totals, Usage};
-use crate::group::{JobUsage, View};
+use crate::group::{BatchFormat, JobUsage, View};
 use crate::http::jobs::limits::{CurrentLimits, Resource};
 use crate::http::request::parameters::Parameters;
 use crate::http::response::error::ApiResult;
@@ -46,7 +46,7 @@ pub(crate) async fn usage(
     let view = reading.view;
 
     let limits = state.options.job_limits.current();
-    let limits_enforced = limits.is_some().then_some(true);
+    let limits_enforced = limits.is_some().then(|| are_limits_enforced(&state));
     let response = state.outlet(&ctx).json(move |out| {
         let name = parameters.text("job");
         let jobs = view.jobs().filter(|job| name.is_none_or(|name| name == job.job()));
@@ -93,6 +93,11 @@ pub(super) fn aggregated_groups_by_job(view: &View) -> BTreeMap<&str, u64> {
     counts
 }
 
+/// False while a leader of 0.5.0 writes a log format without limits per job.
+fn are_limits_enforced(state: &AppState) -> bool {
+    state.replica.upgrade().is_none_or(|upgrade| upgrade.format >= BatchFormat::V4)
+}
+
 /// The replica's state gauges, including those of the largest jobs and of those nearest to a limit.
 pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     let (mut gauges, view) = (state.replica.gauges(), state.replica.view());
@@ -100,7 +105,7 @@ pub(super) async fn gauges(state: &AppState) -> ApiResult<StateGauges> {
     gauges.cache_bytes += state.subsets.bytes();
     let count = state.settings().limits.usage_jobs;
     let limits = state.options.job_limits.current();
-    gauges.job_limits_enforced = limits.is_some().then_some(true);
+    gauges.job_limits_enforced = limits.is_some().then(|| are_limits_enforced(state));
     offload(view.job_count() > HEAVY_SERIES, move || {
         for job in ranked(view.jobs(), |job| job.bytes, false, (0, count)) {
             // Truncated names can collide. Add them up, because a series must not appear twice.

@@ -137,15 +137,15 @@ impl FormatSelector {
         if written == Some(BatchFormat::NEWEST) {
             return finished;
         }
-        // A follower's leader may run the previous version, which keeps such a format during its own window.
-        let migrates = written.or(self.created_with) < Some(BatchFormat::OLDEST_WRITTEN)
-            && matches!(self.core.current(), Leader::Local(_));
+        let migrates = written.or(self.created_with) < Some(BatchFormat::OLDEST_WRITTEN);
         let peers = self.peers();
         let silent = peers.iter().find(|peer| peer.format.is_none());
         let phase = match (peers.iter().find(|peer| peer.is_older()), silent, written) {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
             (None, _, None) if self.created_with == Some(BatchFormat::NEWEST) => return finished,
-            _ if migrates => return finished,
+            _ if migrates && matches!(self.core.current(), Leader::Local(_)) => return finished,
+            // The leader may run the previous version. Its window lasts only while it leads.
+            _ if migrates => UpgradePhase::Window(None),
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
             (None, None, _) => {
                 match self.window.phase(&self.core, peers.iter().map(|peer| peer.id)) {
