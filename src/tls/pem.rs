@@ -5,6 +5,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::LoadError;
+use crate::reload::decode_text;
 
 const CORRUPT: &str = "holds PEM that is corrupt or truncated; copy it again from its source";
 const ENCRYPTED: &str =
@@ -19,11 +20,13 @@ pub(crate) struct Pem(String);
 impl Pem {
     /// Accepts UTF-8 and UTF-16, and blocks that were concatenated, indented or joined into one line.
     pub(crate) fn new(bytes: &[u8]) -> Result<Pem, &'static str> {
-        // A crash leaves NUL bytes in unwritten blocks. UTF-16 has at most two in a row.
-        if bytes.windows(3).any(|run| run == [0; 3]) {
+        let decoded = decode_text(bytes).ok();
+        // Every DER certificate and key has the tag 2. UTF-16 has at most two NUL bytes in a row.
+        if decoded.is_none() && (bytes.contains(&2) || bytes.windows(3).any(|run| run == [0; 3])) {
             return Err(BINARY);
         }
-        // PEM is ASCII, so it needs no decoding, even in concatenated files of different encodings.
+        // PEM is ASCII, so this leaves it intact in concatenated files of different encodings.
+        let bytes = decoded.as_ref().map_or(bytes, String::as_bytes);
         let ascii = bytes.iter().filter(|byte| (1..0x80).contains(*byte));
         let ascii: String = ascii.copied().map(char::from).collect();
         let mut lines = Vec::new();
@@ -124,4 +127,24 @@ pub(crate) fn roots(authorities: &[CertificateDer<'static>]) -> Result<RootCertS
         roots.add(authority.clone()).map_err(LoadError::NotCa)?;
     }
     Ok(roots)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BLOCK: &str = "-----BEGIN CERTIFICATE-----\nAAEC\n-----END CERTIFICATE-----\n";
+
+    #[test]
+    fn utf16_may_be_indented_with_any_space() {
+        let text = format!("\u{feff}\u{2003}{BLOCK}\u{3000}{BLOCK}");
+        let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(Pem::new(&bytes).unwrap().count("BEGIN", "CERTIFICATE"), 2);
+    }
+
+    #[test]
+    fn der_in_a_bundle_is_an_error() {
+        let der = [0x30, 0x82, 0x01, 0x5b, 0xa0, 0x03, 0x02, 0x01, 0x02];
+        assert_eq!(Pem::new(&[BLOCK.as_bytes(), &der].concat()).err(), Some(BINARY));
+    }
 }
