@@ -42,6 +42,10 @@ impl Proxy {
         });
         let exempt = exempt.chain([THIS_HOST]).collect::<Vec<_>>().join(",");
         let host = target.host()?.trim_end_matches('.');
+        // The resolver accepts short addresses such as 127.1, but the matcher does not.
+        if host.starts_with("127.") && host.split('.').all(|part| part.parse::<u32>().is_ok()) {
+            return None;
+        }
         let target: Uri = format!("http://{host}").parse().ok()?;
         let find = |url: &str| Matcher::builder().all(url).no(&exempt).build().intercept(&target);
         // Only a valid URL tells an exempt host from a mistyped variable.

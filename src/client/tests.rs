@@ -72,6 +72,7 @@ fn loopback_and_the_hosts_in_no_proxy_are_not_proxied() {
         ("192.0.2.1", "192.0.2.10", true),
         ("LocalHost", "", false),
         ("127.0.0.2", "other", false),
+        ("127.1", "", false),
         ("0.0.0.0", "", false),
         ("[::1]", "", false),
         ("[::ffff:127.0.0.1]", "", false),
