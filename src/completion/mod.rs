@@ -102,14 +102,20 @@ fn help(words: &[String]) -> Answer {
 }
 
 fn write_man_pages(dir: &Path) -> Answer {
-    // The server's page then replaces that of the bare root.
+    let mut root = Command::new("quorumgate").subcommands(tools()).disable_help_subcommand(true);
+    root.build();
     let written = std::fs::create_dir_all(dir)
-        .and_then(|()| {
-            clap_mangen::generate_to(Command::new("quorumgate").subcommands(tools()), dir)
-        })
+        .and_then(|()| write_subcommand_pages(&root, dir))
         .and_then(|()| std::fs::write(dir.join("quorumgate.1"), settings::man_page()));
     let failed = |err| format!("cannot write man pages to {}: {err}", dir.display());
     written.map_or_else(|err| Answer::error(1, &failed(err)), |()| Answer::default())
+}
+
+fn write_subcommand_pages(command: &Command, dir: &Path) -> std::io::Result<()> {
+    command.get_subcommands().filter(|it| !it.is_hide_set()).try_for_each(|command| {
+        settings::man(command.clone()).generate_to(dir)?;
+        write_subcommand_pages(command, dir)
+    })
 }
 
 fn script(shell: Shell) -> Answer {

@@ -79,8 +79,16 @@ pub(super) fn help() -> String {
 /// The server's man page.
 pub(crate) fn man_page() -> String {
     let mut page = Vec::new();
-    clap_mangen::Man::new(command()).render(&mut page).expect("a Vec grows");
+    man(command()).render(&mut page).expect("a Vec grows");
     String::from_utf8_lossy(&page).into_owned()
+}
+
+/// The man page of any command.
+pub(crate) fn man(command: Command) -> clap_mangen::Man {
+    // An empty date would shift the source into its place.
+    clap_mangen::Man::new(command)
+        .date(" ")
+        .source(concat!("quorumgate ", env!("CARGO_PKG_VERSION")))
 }
 
 pub(super) fn long_name(flag: &Flag) -> String {

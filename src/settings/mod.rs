@@ -23,7 +23,7 @@ use std::ffi::OsString;
 pub(crate) use address::split_host_port;
 use args::ParsedFlag;
 use error::Error;
-pub(crate) use help::{HELP_WIDTH, man_page};
+pub(crate) use help::{HELP_WIDTH, man, man_page};
 use table::FLAGS;
 pub(crate) use table::Settings;
 pub(crate) use value::{non_empty, parse_timeout};

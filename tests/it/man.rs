@@ -36,6 +36,7 @@ fn every_command_has_a_page_with_the_content_of_its_help() {
             continue;
         }
         let page = std::fs::read_to_string(dir.join(format!("{name}.1"))).expect(&name);
+        assert!(page.contains(concat!("quorumgate ", env!("CARGO_PKG_VERSION"))), "{name}");
         let related = page.lines().filter_map(|line| line.strip_suffix("(1)"));
         pending.extend(related.map(|name| name.replace('\\', "")));
 

@@ -84,7 +84,7 @@ pub(super) fn create_beside(target: &Path) -> io::Result<NamedTempFile> {
     let name = target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
     // Only digits, which tell an abandoned file from one of the user.
     let mut part = name.to_owned();
-    part.push(format!("{PART}{}", rand::random::<u32>()));
+    part.push(format!("{PART}{}", rand::random_range(0..10_000_000)));
     let mode = Permissions::from_mode(private::restrict(target, 0o666));
     let mut unfinished = UNFINISHED.lock();
     let part = Builder::new()
