@@ -107,6 +107,7 @@ impl<'a> ShapeRef<'a> {
     }
 
     /// The own labels of each series.
+    #[inline]
     pub(crate) fn series(&self) -> Delimited<'a> {
         Delimited { rest: self.labels }
     }
@@ -114,6 +115,7 @@ impl<'a> ShapeRef<'a> {
 
 impl<'a> FamilyRef<'a> {
     /// The own labels and the value fields of each series, without its note.
+    #[inline]
     pub(crate) fn series(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
         self.shape.series().zip(Delimited { rest: self.values }.map(|it| Note::split(it).1))
     }
@@ -197,6 +199,7 @@ impl Packer {
     }
 
     /// Adds a packed family.
+    #[inline]
     pub(crate) fn add(&mut self, FamilyRef { shape, values }: FamilyRef<'_>) {
         let kind = u8::try_from(kind_number(shape.kind)).unwrap_or_default();
         self.shapes.push(if shape.standalone { kind | STANDALONE } else { kind });

@@ -62,6 +62,7 @@ impl GroupFamily {
     }
 
     /// Number of metrics.
+    #[inline]
     pub(crate) fn series(&self) -> u32 {
         self.shape.series
     }
@@ -148,6 +149,7 @@ impl GroupFamily {
     }
 
     /// The family's contribution to the size of the state.
+    #[inline]
     pub(crate) fn state_bytes(&self) -> u64 {
         let series = self.content.metrics_len() + size_of_val(self.series_times());
         family_bytes(self.name().len() + self.help().len(), series)

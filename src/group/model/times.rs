@@ -15,6 +15,7 @@ pub(crate) const PUSH_FAILURE_TIME: &str = "push_failure_time_seconds";
 pub(crate) const TIME_FAMILIES: [&str; 2] = [PUSH_FAILURE_TIME, PUSH_TIME];
 
 /// Whether `name` is one of the two push time families that every group has.
+#[inline]
 pub(crate) fn is_time_family(name: &(impl AsRef<[u8]> + ?Sized)) -> bool {
     name.as_ref() == PUSH_TIME.as_bytes() || name.as_ref() == PUSH_FAILURE_TIME.as_bytes()
 }
