@@ -192,7 +192,7 @@ impl Restore {
         if self.pending_bytes > PENDING_BYTES_MAX { self.load_pending(false) } else { Ok(()) }
     }
 
-    /// Adds an item in the encoding of [`Item::encode`](super::Item::encode).
+    /// Adds an item in the encoding of [`Item::encode`](super::state::Item::encode).
     pub(crate) fn push_encoded(&mut self, item: &[u8]) -> Result<(), RestoreError> {
         let items =
             decode_snapshot_item(item).ok_or_else(|| RestoreError::Damaged(display_key(item)))?;

@@ -22,7 +22,7 @@ use crate::exposition::wire::{
 use crate::pb::client::MetricType;
 
 /// Set in the type byte if the series imply no labels. No request leads to that, but a
-/// [`crate::group::PushedFamily`] may have any labels.
+/// [`crate::group::change::PushedFamily`] may have any labels.
 const STANDALONE: u8 = 0x80;
 
 /// The families of a push in packed form, sorted by name.
