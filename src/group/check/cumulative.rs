@@ -33,6 +33,8 @@ pub(super) struct Combiner<'s> {
     pub(super) values: Values<'s>,
     baselines: Baselines<'s>,
     counts: Counts<'s>,
+    /// Whether the last value has counted in full.
+    pub(super) is_whole: bool,
     /// A buffer for one series.
     increase: Vec<u8>,
 }
@@ -48,6 +50,7 @@ impl<'s> Combiner<'s> {
             values: Values::new(group, addition, settings),
             baselines: Baselines::new(group, addition, settings.format),
             counts: Counts::default(),
+            is_whole: true,
             increase: Vec::new(),
         }
     }
@@ -61,6 +64,7 @@ impl<'s> Combiner<'s> {
         out: &mut Vec<u8>,
     ) -> Result<(), CombineError> {
         let MergeSettings { format, context, expired_before, .. } = self.settings;
+        self.is_whole = true;
         let live = stored.filter(|it| it.pushed_at >= *expired_before);
         if *format < BatchFormat::V5 {
             return combine::combine(
@@ -119,6 +123,7 @@ impl<'s> Combiner<'s> {
         self.baselines.require_room(&stream)?;
 
         let since = if is_doubtful || age == Less { Some(new) } else { continued };
+        self.is_whole = since.is_none();
         self.increase.clear();
         let progress =
             self.counts.increase(format, (shape, row.own), (since, pushed), &mut self.increase)?;

@@ -23,15 +23,21 @@ pub(super) struct Update<'s> {
     pub(super) own: &'s [u8],
     /// The stored series from this one on, or from its place if it is new.
     pub(super) from: SeriesRun<'s>,
+    /// The time that it keeps, if it changes without being pushed.
+    pub(super) pushed_at: Option<UnixNanos>,
+    /// Whether the pushed value has counted in full, without a baseline.
+    pub(super) is_whole: bool,
 }
 
 impl<'s> Updates<'s> {
     pub(super) fn iter(
         &self,
-        pushed_at: UnixNanos,
+        now: UnixNanos,
     ) -> impl Iterator<Item = (&Update<'s>, TimedSeries<'_>)> {
         let pairs = self.list.iter().zip(Delimited { rest: &self.values });
-        pairs.map(move |(it, value)| (it, TimedSeries { own: it.own, value, pushed_at }))
+        pairs.map(move |(it, value)| {
+            (it, TimedSeries { own: it.own, value, pushed_at: it.pushed_at.unwrap_or(now) })
+        })
     }
 }
 

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
+use super::buckets::align_buckets;
 use super::draft::Draft;
-use super::parts::retired_buckets;
 use super::patch::patch;
 use super::plan::has_duplicates;
 use super::updates::Updater;
@@ -97,7 +97,7 @@ impl<'s> Merger<'s> {
             _ => family.shape.help,
         };
         let hasher = self.planner.hasher.timed(self.planner.key, family.shape.name);
-        let retired = retired_buckets(base, pushed, self.settings);
+        let retired = align_buckets(base, pushed, &mut self.updater.updates, self.settings);
         let unchanged = base
             .filter(|base| keeps_others && retired.is_empty() && base.help().as_bytes() == help);
         if let Some(base) = unchanged

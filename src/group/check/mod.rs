@@ -1,6 +1,7 @@
 //! Plans a push and checks it against the stored series, without changing the state.
 
 mod baselines;
+mod buckets;
 mod consistency;
 mod cumulative;
 mod draft;

@@ -1,18 +1,16 @@
 //! The untyped parts of a writer's histogram or summary, from log format 7 on.
 //!
 //! They keep their type, because other groups may have the same names. But as in a typed metric, the
-//! count tells a late request from a sum that falls, and a bound that no writer has any more goes.
+//! count tells a late request from a sum that falls. [`super::buckets`] merges their bounds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::{MergeSettings, Pushed};
 use crate::group::combine::{self, CombineError, Progress};
-use crate::group::model::labels::Labels;
-use crate::group::model::{BatchFormat, GroupFamily, Rule, ShapeRef};
+use crate::group::model::{BatchFormat, ShapeRef};
 use crate::pb::client::MetricType::Untyped;
 
 /// The name of the metric, if this family is its part with this suffix.
-fn stem<'a>(format: BatchFormat, shape: ShapeRef<'a>, suffix: &str) -> Option<&'a [u8]> {
+pub(super) fn stem<'a>(format: BatchFormat, shape: ShapeRef<'a>, suffix: &str) -> Option<&'a [u8]> {
     let name = (shape.kind == Untyped && format >= BatchFormat::V7).then_some(shape.name)?;
     name.strip_suffix(suffix.as_bytes())
 }
@@ -45,27 +43,4 @@ impl<'s> Counts<'s> {
         self.0.extend(stem(format, shape, "_count").map(|it| ((it, labels.to_vec()), progress)));
         Ok(progress)
     }
-}
-
-/// The own labels of the stored buckets that have been idle for too long, and whose histogram is pushed.
-pub(super) fn retired_buckets<'s>(
-    stored: Option<&'s GroupFamily>,
-    pushed: Pushed<'_>,
-    settings: &MergeSettings,
-) -> BTreeSet<&'s [u8]> {
-    let shape = pushed.family.shape;
-    let is_summed = stem(settings.format, shape, "_bucket").is_some()
-        && pushed.rules.contains(&Rule::Cumulative);
-    let Some(stored) = stored.filter(|_| is_summed) else { return BTreeSet::new() };
-    let histogram = |rest: &[u8]| {
-        let (bound, others): (Vec<_>, Vec<_>) = Labels { rest }.partition(|it| it.name == b"le");
-        bound.first().map(|_| others.iter().flat_map(|it| it.field).copied().collect::<Vec<_>>())
-    };
-    let idle = stored.timed_series().filter(|it| it.pushed_at < settings.bounds_expired_before);
-    let mut retired: BTreeSet<_> = idle.map(|it| it.own).collect();
-    if !retired.is_empty() {
-        let current: BTreeSet<_> = shape.series().filter_map(histogram).collect();
-        retired.retain(|it| histogram(it).is_some_and(|it| current.contains(&it)));
-    }
-    retired
 }

@@ -20,6 +20,7 @@ pub(super) fn patch(
     let MergeSettings { context, renewed_at, expired_before, .. } = settings;
     let times = base.series_times();
     if updates.list.len() * INDEX_STRIDE > times.len()
+        || updates.list.iter().any(|it| it.pushed_at.is_some())
         || *expired_before != NEVER && times.iter().any(|time| decode_time(*time) < *expired_before)
     {
         return None;

@@ -138,7 +138,8 @@ impl<'s> Updater<'s> {
                 live = live.map(|count| count + u64::from(is_added));
                 put_delimited(&mut self.updates.values, value);
                 self.has_stored = true;
-                self.updates.list.push(Update { own, from });
+                let is_whole = self.combiner.is_whole;
+                self.updates.list.push(Update { own, from, pushed_at: None, is_whole });
             }
         }
         Ok(())

@@ -131,6 +131,11 @@ pub(crate) fn retyped(kind: MetricType, value: &[u8]) -> Option<[u8; NUMBER_BYTE
     Some(encode_number(kind, number::value(last_field(value, value_field(other))?)))
 }
 
+/// The number in an untyped value.
+pub(crate) fn untyped_number(value: &[u8]) -> f64 {
+    last_field(value, value_field(MetricType::Untyped)).map_or(0.0, number::value)
+}
+
 fn replaces(rule: Rule) -> bool {
     matches!(rule, Rule::Replace | Rule::ReplaceFamily | Rule::Latest)
 }

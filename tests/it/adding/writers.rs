@@ -376,6 +376,85 @@ fn an_untyped_bound_goes_only_where_its_histogram_is_pushed_without_it() {
 }
 
 #[test]
+fn untyped_buckets_with_different_bounds_merge_like_typed_ones() {
+    use rand::{RngExt as _, SeedableRng as _};
+    let gate = Server::start(&[]);
+    let mut rng = rand::rngs::StdRng::seed_from_u64(1);
+    for round in 0..12 {
+        let bounds = [0, 1, 2].map(|_| [1, 2, 5, 10].map(|it| rng.random_bool(0.5).then_some(it)));
+        let mut observed: [Vec<u32>; 3] = Default::default();
+        let mut shown = [String::new(), String::new()];
+        for _ in 0..6 {
+            let writer = rng.random_range(0..3);
+            let values = &mut observed[writer];
+            values.extend((0..rng.random_range(0..9)).map(|_| rng.random_range(0..13)));
+            let finite = bounds[writer].into_iter().flatten().map(|it| (it.to_string(), it));
+            let lines = finite.chain([("+Inf".to_owned(), 99)]).map(|(text, bound)| {
+                let count = values.iter().filter(|it| **it <= bound).count();
+                format!("M_bucket{{le=\"{text}\"}} {count}\n")
+            });
+            let body = lines.collect::<String>() + &format!("M_count {}\nM_sum 0\n", values.len());
+            let route = if round % 2 == 0 { format!("sum/1-{writer}") } else { "add".to_owned() };
+            for (shown, (name, head)) in
+                shown.iter_mut().zip([("u", ""), ("t", "# TYPE M histogram\n")])
+            {
+                let job = format!("{name}{round}");
+                let body = (head.to_owned() + &body).replace('M', &job);
+                push(&gate, &format!("PUT /{route}/metrics/job/{job}"), &body);
+                let all = samples(&gate, &job).replace(&job, "M");
+                let mut all: Vec<_> = all.split("; ").collect();
+                all.sort_unstable();
+                *shown = all.join("; ");
+            }
+            assert_eq!(shown[0], shown[1], "round {round}");
+        }
+    }
+}
+
+#[test]
+fn untyped_buckets_count_no_observation_twice() {
+    let gate = Server::start(&[]);
+    // The route, and the pushed and the resulting counts by bound.
+    let stories: [&[(&str, &str, &str)]; 7] = [
+        // A writer changes its bounds, their spelling, and omits one for a while.
+        &[("sum/1-a", "1=5 +Inf=9", "+Inf=9 1=5"), ("sum/1-a", "2=5 +Inf=19", "+Inf=19 1=5 2=5")],
+        &[("sum/1-a", "1=5 +Inf=9", "+Inf=9 1=5"), ("sum/1-a", "1.0=5 +Inf=9", "+Inf=9 1=5 1.0=0")],
+        &[
+            ("sum/1-a", "1=1 5=1 +Inf=1", "+Inf=1 1=1 5=1"),
+            ("sum/1-a", "1=9 +Inf=9", "+Inf=9 1=9 5=9"),
+            ("sum/1-a", "1=9 5=9 +Inf=9", "+Inf=9 1=9 5=9"),
+        ],
+        &[
+            ("add", "1=0.25 +Inf=0.25", "+Inf=0.25 1=0.25"),
+            ("add", "2=0.5 +Inf=0.5", "+Inf=0.75 1=0.25 2=0.75"),
+        ],
+        // These buckets are not cumulative.
+        &[("add", "1=5 2=3 +Inf=1", "+Inf=1 1=5 2=3"), ("add", "1=1 +Inf=1", "+Inf=2 1=6 2=3")],
+        // Prometheus adds up the spellings of a bound.
+        &[
+            ("sum/1-a", "1=5 +Inf=9", "+Inf=9 1=5"),
+            ("sum/1-b", "1.0=2 +Inf=2", "+Inf=11 1=5 1.0=2"),
+        ],
+        // A script adds to one bucket at a time.
+        &[("add", "1=1", "1=1"), ("add", "+Inf=1", "+Inf=1 1=1"), ("add", "1=1", "+Inf=1 1=2")],
+    ];
+    for (job, story) in ["a", "b", "c", "d", "e", "f", "g"].into_iter().zip(stories) {
+        let lines = |counts: &str| {
+            let line = |it: &str| format!("h_bucket{{le=\"{}", it.replace('=', "\"} "));
+            counts.split(' ').map(line).collect::<Vec<_>>()
+        };
+        for (route, pushed, result) in story {
+            push(
+                &gate,
+                &format!("PUT /{route}/metrics/job/{job}"),
+                &(lines(pushed).join("\n") + "\n"),
+            );
+            assert_eq!(samples(&gate, job), lines(result).join("; "));
+        }
+    }
+}
+
+#[test]
 fn a_timer_with_a_created_time_never_falls_whatever_its_name() {
     let gate = Server::start(&[]);
     for (count, warning) in [(300, ""), (100, LATE)] {
