@@ -455,6 +455,25 @@ fn untyped_buckets_count_no_observation_twice() {
 }
 
 #[test]
+fn untyped_parts_start_again_with_a_newer_created_time() {
+    let gate = Server::start(&[]);
+    for (created, n, total) in
+        [("1.7e9", 5, 5), ("1.7e9", 6, 6), ("1.71e9", 2, 8), ("1.71e9", 2, 8)]
+    {
+        let parts = |n| {
+            format!(
+                "h_bucket{{k=\"v\",le=\"+Inf\"}} {n}; h_count{{k=\"v\"}} {n}; h_sum{{k=\"v\"}} {n}"
+            )
+        };
+        let body = format!("{}; h_created{{k=\"v\"}} {created}\n", parts(n)).replace("; ", "\n");
+        push(&gate, "PUT /sum/1-a/metrics/job/j", &body);
+        assert_eq!(samples(&gate, "j"), parts(total));
+    }
+    push(&gate, "PUT /sum/1-a/metrics/job/lone", "backup_count 3\nbackup_created 1700000000\n");
+    assert!(samples(&gate, "lone").contains("backup_created"));
+}
+
+#[test]
 fn a_timer_with_a_created_time_never_falls_whatever_its_name() {
     let gate = Server::start(&[]);
     for (count, warning) in [(300, ""), (100, LATE)] {

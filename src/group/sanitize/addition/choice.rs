@@ -28,25 +28,11 @@ impl Chooser<'_> {
     /// `all` is sorted.
     pub(super) fn is_total(&self, shape: ShapeRef<'_>, all: &[FamilyRef<'_>]) -> bool {
         let ShapeRef { kind, name, .. } = shape;
-        let has = |suffix: &[u8], other: &[u8]| {
-            name.strip_suffix(suffix)
-                .is_some_and(|stem| find(all, &[stem, other].concat()).is_some())
-        };
-        let has_bound = |rest| Labels { rest }.any(|it| matches!(it.name, b"le" | b"vmrange"));
         match kind {
             Counter | Histogram | Summary => true,
             _ if self.writer.is_none() || self.options.format < BatchFormat::V7 => false,
             _ if counts_running_tasks(kind, name) => true,
-            Untyped if name.ends_with(b"_bucket") => {
-                !has(b"_bucket", b"_gcount") && shape.series().all(has_bound)
-            }
-            Untyped => {
-                name.ends_with(b"_total")
-                    || has(b"_sum", b"_count")
-                    || has(b"_sum", b"_bucket")
-                    || has(b"_count", b"_sum")
-                    || has(b"_count", b"_bucket")
-            }
+            Untyped => name.ends_with(b"_total") || is_untyped_part(shape, all),
             _ => false,
         }
     }
@@ -106,6 +92,25 @@ impl Chooser<'_> {
     }
 }
 
+/// Whether the family is the count, the sum or the buckets of an untyped histogram or summary.
+fn is_untyped_part(
+    shape @ ShapeRef { kind, name, .. }: ShapeRef<'_>,
+    all: &[FamilyRef<'_>],
+) -> bool {
+    let has = |suffix: &[u8], other: &[u8]| {
+        name.strip_suffix(suffix).is_some_and(|stem| find(all, &[stem, other].concat()).is_some())
+    };
+    let has_bound = |rest| Labels { rest }.any(|it| is_bound(it.name));
+    kind == Untyped
+        && (name.ends_with(b"_bucket")
+            && !has(b"_bucket", b"_gcount")
+            && shape.series().all(has_bound)
+            || has(b"_sum", b"_count")
+            || has(b"_sum", b"_bucket")
+            || has(b"_count", b"_sum")
+            || has(b"_count", b"_bucket"))
+}
+
 /// Whether the metric describes the last run of a job. `quorumgate run` cannot know that `--add.jobs`
 /// matches its job, and a sum of these would break the batch job alerts.
 pub(crate) fn is_run_result(name: &[u8]) -> bool {
@@ -157,26 +162,46 @@ pub(super) fn has_created_times(family: &FamilyRef<'_>, all: &[FamilyRef<'_>]) -
             _ => kind == Untyped,
         })
     };
+    let has_part = |suffix| {
+        find(all, &[stem, suffix].concat()).is_some_and(|it| is_untyped_part(it.shape, all))
+    };
     let is_time = |(_, value)| number(kind, value).is_some_and(|it| UNIX_TIMES.contains(&it));
     (is_owner(stem, &[Counter, Summary, Histogram])
-        || is_owner(&[stem, b"_total"].concat(), &[Counter, Untyped]))
+        || is_owner(&[stem, b"_total"].concat(), &[Counter, Untyped])
+        || kind == Untyped && [&b"_count"[..], b"_bucket"].into_iter().any(has_part))
         && family.series().all(is_time)
 }
 
-/// The values of the family's `_created` samples, by their labels.
+/// Finds the value of the `_created` sample for the labels of a series of `owner`.
 pub(super) fn created_times<'a>(
     owner: ShapeRef<'_>,
     all: &[FamilyRef<'a>],
-) -> BTreeMap<&'a [u8], f64> {
-    let stem =
-        owner.name.strip_suffix(b"_total").filter(|_| matches!(owner.kind, Counter | Untyped));
+) -> impl Fn(&[u8]) -> Option<f64> + use<'a> {
+    let suffixes: &[&str] = match owner.kind {
+        Counter => &["_total"],
+        Untyped => &["_total", "_count", "_sum", "_bucket"],
+        _ => &[],
+    };
+    let stem = suffixes.iter().find_map(|it| owner.name.strip_suffix(it.as_bytes()));
     let family = find(all, &[stem.unwrap_or(owner.name), b"_created"].concat());
     let family = family.filter(|it| has_created_times(it, all)).into_iter();
-    family
+    let times: BTreeMap<_, _> = family
         .flat_map(|it| {
             it.series().filter_map(move |(own, value)| Some((own, number(it.shape.kind, value)?)))
         })
-        .collect()
+        .collect();
+    let has_bounds = !times.is_empty() && stem.is_some() && owner.name.ends_with(b"_bucket");
+    move |rest| {
+        let of_histogram = has_bounds.then(|| {
+            let others = Labels { rest }.filter(|it| !is_bound(it.name));
+            others.flat_map(|it| it.field).copied().collect::<Vec<_>>()
+        });
+        times.get(of_histogram.as_deref().unwrap_or(rest)).copied()
+    }
+}
+
+fn is_bound(label: &[u8]) -> bool {
+    matches!(label, b"le" | b"vmrange")
 }
 
 fn find<'a>(all: &[FamilyRef<'a>], name: &[u8]) -> Option<FamilyRef<'a>> {

@@ -183,8 +183,7 @@ fn streams(writer: WriterId, list: &[FamilyRef<'_>], rules: &[Option<Rule>]) -> 
             if (*rule)? != Rule::Cumulative {
                 return Some(Source::default());
             }
-            let of_sample =
-                || times.get_or_insert_with(|| created_times(*shape, list)).get(labels).copied();
+            let of_sample = || times.get_or_insert_with(|| created_times(*shape, list))(labels);
             let created =
                 combine::created_time(shape.kind, value).or_else(of_sample).map_or(0, f64::to_bits);
             Some(Source {
