@@ -1,5 +1,7 @@
 //! Translates the resources of one addition: chooses the type and the rule of each metric, and walks its points.
 
+use std::time::Duration;
+
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::{AggregationTemporality, Metric};
@@ -25,6 +27,8 @@ use crate::pb::client::MetricType;
 
 /// The memory of a family, apart from its texts and series.
 const FAMILY_BYTES: usize = 256;
+/// A point that is further ahead has a wrong time, which must not block the points that follow it.
+const POINT_AHEAD_MAX: Duration = Duration::from_mins(15);
 
 pub(super) fn translate(
     Bundle { position, key, resources }: Bundle<'_>,
@@ -194,6 +198,7 @@ impl<'a> Translator<'a> {
         let may_fall = kind != MetricType::Gauge
             && self.is_micrometer != Some(false)
             && counts_running_tasks(kind, name.as_bytes());
+        let latest = self.options.now.plus(POINT_AHEAD_MAX).0.cast_unsigned();
         for point in recorded_points(metric) {
             let header = point.header();
             // Only the start time of a delta differs between exports.
@@ -215,7 +220,18 @@ impl<'a> Translator<'a> {
                     let stream =
                         if is_total { origin.stable.stream(start, header.attributes) } else { 0 };
                     let labels = value.end..bytes.len();
-                    rows.push(Row { labels, value, rule, may_fall, stream, start, origin, point });
+                    let time = if header.time <= latest { header.time } else { 0 };
+                    rows.push(Row {
+                        labels,
+                        value,
+                        rule,
+                        may_fall,
+                        stream,
+                        start,
+                        time,
+                        origin,
+                        point,
+                    });
                 }
                 Err(reason) => {
                     bytes.truncate(start);

@@ -1,5 +1,6 @@
 //! Merges the points that have become one series.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::Options;
@@ -41,6 +42,8 @@ pub(super) struct Row<'a> {
     pub(super) stream: u64,
     /// The start time that identifies its writer.
     pub(super) start: u64,
+    /// The time of its point; 0 if that is missing or wrong.
+    pub(super) time: u64,
     pub(super) origin: Origin,
     pub(super) point: &'a dyn Point,
 }
@@ -50,7 +53,7 @@ impl Row<'_> {
     pub(super) fn source(&self, points: u32, mut index_of: impl FnMut(WriterId) -> u32) -> Source {
         let header = self.point.header();
         let is_gauge = self.stream == 0 && self.rule == Rule::Latest;
-        let time = if is_gauge || self.may_fall { header.time } else { 0 };
+        let time = if is_gauge || self.may_fall { self.time } else { 0 };
         let plain = Source { points, may_fall: self.may_fall, time, ..Source::default() };
         if self.stream == 0 {
             return Source { stream: if is_gauge { self.origin.of_gauges.0 } else { 0 }, ..plain };
@@ -70,16 +73,17 @@ impl Row<'_> {
         }
     }
 
-    /// Whether this row replaces one that precedes it in the request.
-    fn replaces(&self, earlier: &Self) -> bool {
-        let (old, new) = (earlier.point.header(), self.point.header());
+    /// Whether this row replaces one that precedes it in the request. `latest` is the latest time of its
+    /// process so far.
+    fn replaces(&self, earlier: &Self, latest: u64) -> bool {
         match self.rule {
-            Rule::Cumulative if self.may_fall => new.time >= old.time,
-            Rule::Cumulative => new.total >= old.total,
-            _ if self.stream == 0 && self.origin.of_gauges.0 == earlier.origin.of_gauges.0 => {
-                !(1..old.time).contains(&new.time)
+            Rule::Cumulative if !self.may_fall => {
+                self.point.header().total >= earlier.point.header().total
             }
-            _ => (self.origin.resource, new.time) >= (earlier.origin.resource, old.time),
+            _ if self.stream == 0 || self.rule == Rule::Cumulative => {
+                !(1..latest).contains(&self.time)
+            }
+            _ => (self.origin.resource, self.time) >= (earlier.origin.resource, earlier.time),
         }
     }
 
@@ -130,6 +134,7 @@ impl<'a> PointMerger<'a> {
         let PointMerger { bytes, context, value, sum } = self;
         let mut kept = rows.first().expect("a series has a row");
         let mut points = 1;
+        let mut latest = BTreeMap::new();
         part(bytes, &kept.value).clone_into(value);
         for [before, row] in rows.array_windows() {
             let pushed = part(bytes, &row.value);
@@ -146,7 +151,9 @@ impl<'a> PointMerger<'a> {
                 kept = std::cmp::max_by_key(kept, row, |it| it.point.header().time);
             } else {
                 rejections.warn(name, row.loss(before));
-                if row.replaces(kept) {
+                let time = latest.entry(before.origin.of_gauges.0).or_insert(0);
+                *time = before.time.max(*time);
+                if row.replaces(kept, latest.get(&row.origin.of_gauges.0).copied().unwrap_or(0)) {
                     pushed.clone_into(value);
                     kept = row;
                 }

@@ -101,6 +101,11 @@ impl Source {
         [self.stream, self.stable.1].contains(&stream)
     }
 
+    /// Whether its point is known to be older than one with this time.
+    pub(crate) fn is_before(self, time: u64) -> bool {
+        (1..time).contains(&self.time)
+    }
+
     /// Its writer and stream in this format, and those of format 5 if they differ.
     pub(crate) fn identities(self, format: BatchFormat) -> ((u32, u64), Option<(u32, u64)>) {
         let exact = (self.writer, self.stream);

@@ -1,7 +1,6 @@
 //! Applies the rule of one pushed series: computes its new value and note.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use super::plan::Delta;
 use super::pushed::Row;
@@ -18,10 +17,6 @@ use crate::time::clock::UnixNanos;
 /// An SDK keeps 160 buckets for each sign by lowering the scale. Short runs never have to, so their
 /// total does. Changing this requires a new log format.
 const EXPORT_NATIVE_BUCKETS: usize = 320;
-
-/// A point that is further ahead has a wrong time, which must not block the points that follow it.
-/// Changing this requires a new log format.
-const POINT_AHEAD_MAX: Duration = Duration::from_mins(15);
 
 const OVERWRITTEN: &str = "is cumulative, and has replaced the value of another process or instrument; to get their \
                            total, set --otlp.cumulative=sum, or use delta temporality";
@@ -97,7 +92,7 @@ impl<'s> Values<'s> {
             return Err(CombineError::invalid(IS_TOTAL));
         }
         let ((_, stream), _) = source.identities(*format);
-        if let Some(stored) = stored.filter(|it| self.has_later_point(*it, source)) {
+        if let Some(stored) = stored.filter(|it| has_later_point(*it, source)) {
             self.effects.remarks.add(RemarkKind::Other, 1, name, OVERTAKEN);
             out.extend_from_slice(stored.value);
             return Ok(());
@@ -161,18 +156,6 @@ impl<'s> Values<'s> {
         self.settings.renewed_at
     }
 
-    /// Whether a point is known to be older than the one with this time.
-    pub(super) fn is_overtaken(&self, source: Source, time: u64) -> bool {
-        (1..time).contains(&source.time)
-            && time <= self.now().plus(POINT_AHEAD_MAX).0.cast_unsigned()
-    }
-
-    /// Whether a gauge has a later point of the same process.
-    fn has_later_point(&self, stored: TimedSeries<'_>, source: Source) -> bool {
-        matches!(Note::split(stored.value).0, Note::Replaced(Some(origin), time)
-            if self.is_overtaken(source, time) && GaugeOrigin(source.stream).has_set(origin))
-    }
-
     /// The start of a total that continues this series. If a writer has stored its own total there, all
     /// writers that were running then may be counted already.
     pub(super) fn start<'v>(&self, kind: MetricType, stored: TimedSeries<'v>) -> Option<Start<'v>> {
@@ -214,4 +197,10 @@ impl<'s> Values<'s> {
             _ => Ok(()),
         }
     }
+}
+
+/// Whether a gauge has a later point of the same process.
+fn has_later_point(stored: TimedSeries<'_>, source: Source) -> bool {
+    matches!(Note::split(stored.value).0, Note::Replaced(Some(origin), time)
+        if source.is_before(time) && GaugeOrigin(source.stream).has_set(origin))
 }

@@ -27,7 +27,7 @@ pub(super) fn count_tasks<'s>(
     let stored = stored.filter(|it| keeps_tasks(kind, *it));
     let stream = baselines.find(within_total(row.source, stored, values.now()))?;
     let (last_time, before) = stream.baseline().map_or((0, None), |it| (it.0, Some(it.1)));
-    if let Some(stored) = stored.filter(|_| values.is_overtaken(row.source, last_time)) {
+    if let Some(stored) = stored.filter(|_| row.source.is_before(last_time)) {
         values.effects.remarks.add(RemarkKind::Other, 1, name, OVERTAKEN);
         out.extend_from_slice(stored.value);
         return Ok(());

@@ -193,6 +193,15 @@ fn a_gauge_keeps_the_latest_point_of_its_process() {
     assert_stored(&send(&gate, "b", &[level(soon * 1_000_000_000, 7)]));
     assert_partial(&send(&gate, "b", &[level((soon - 1) * 1_000_000_000, 8)]), 0, "later point");
     check(7);
+    // The same holds within one export.
+    for (points, value) in [
+        ([("c", u64::MAX, 1), ("c", 9, 2), ("c", 8, 3)], 2),
+        ([("d", 9, 4), ("e", 1, 5), ("d", 8, 6)], 5),
+    ] {
+        let batch = points.map(|(id, time, value)| process(id, &[level(time, value)]));
+        assert_eq!(export(&gate, &[], &request(&batch)).status, 200);
+        check(value);
+    }
 }
 
 #[test]
