@@ -198,6 +198,8 @@ impl<'a> Translator<'a> {
         let may_fall = kind != MetricType::Gauge
             && self.is_micrometer != Some(false)
             && counts_running_tasks(kind, name.as_bytes());
+        // Unlike that of a gauge, its start time tells processes apart.
+        let is_up_down = !is_total && !is_delta && matches!(metric.data, Some(Data::Sum(_)));
         let latest = self.options.now.plus(POINT_AHEAD_MAX).0.cast_unsigned();
         for point in recorded_points(metric) {
             let header = point.header();
@@ -220,6 +222,10 @@ impl<'a> Translator<'a> {
                     let stream =
                         if is_total { origin.stable.stream(start, header.attributes) } else { 0 };
                     let labels = value.end..bytes.len();
+                    let mut origin = origin;
+                    if is_up_down && self.options.format >= BatchFormat::V7 {
+                        origin.of_gauges = origin.of_gauges.started(start);
+                    }
                     let time = if header.time <= latest { header.time } else { 0 };
                     rows.push(Row {
                         labels,

@@ -3,6 +3,7 @@
 //! A note precedes the value, as a protobuf field that `Metric` does not have. So it is stored, copied
 //! and hashed with the value. Scrapes and the accounted size omit it.
 
+use super::stable_hash;
 use crate::exposition::wire::{put_delimited, take_delimited};
 use crate::time::clock::UnixNanos;
 
@@ -108,6 +109,11 @@ impl GaugeOrigin {
 
     pub(crate) fn new(place: u64, process: u64) -> GaugeOrigin {
         GaugeOrigin(place << 42 | (process & Self::MASK).max(1) << 21)
+    }
+
+    /// The origin of the process that started at this time.
+    pub(crate) fn started(self, start: u64) -> GaugeOrigin {
+        GaugeOrigin::new(self.0 >> 42, stable_hash(self.0, &start.to_le_bytes()))
     }
 
     fn parts(bits: u64) -> [u64; 3] {

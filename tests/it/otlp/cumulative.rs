@@ -205,6 +205,18 @@ fn a_gauge_keeps_the_latest_point_of_its_process() {
 }
 
 #[test]
+fn an_up_down_counter_with_another_start_time_is_another_process() {
+    let gate = Server::start(&SUM);
+    for (start, time, value, shown) in [(1, 90, 1, 1), (2, 50, 2, 2), (2, 40, 3, 2)] {
+        let mut level = cumulative("level", "sum", start, json!({"asInt": value}));
+        level["sum"]["isMonotonic"] = false.into();
+        level["sum"]["dataPoints"][0]["timeUnixNano"] = time.into();
+        assert_eq!(send(&gate, "shared", &[level]).status, 200);
+        assert_eq!(samples(&gate, "otlp"), format!("level {shown}"));
+    }
+}
+
+#[test]
 fn the_odd_points_of_stock_libraries_are_accepted() {
     let gate = Server::start(&SUM);
     for (counts, count) in [([1, 1], 1), ([1, 2], 1), ([1, 2], 0)] {
