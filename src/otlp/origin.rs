@@ -37,6 +37,7 @@ pub(super) struct Origin {
     /// With all attributes, as in log format 5, if that makes a difference.
     pub(super) exact: Option<Identity>,
     pub(super) of_gauges: GaugeOrigin,
+    pub(super) has_instance_id: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -71,6 +72,7 @@ impl Origin {
             stable,
             exact: Some(exact).filter(|it| it.writer != stable.writer),
             of_gauges,
+            has_instance_id: has_id,
         }
     }
 

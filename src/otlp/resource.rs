@@ -200,6 +200,11 @@ impl<'a> Translator<'a> {
             && counts_running_tasks(kind, name.as_bytes());
         // Unlike that of a gauge, its start time tells processes apart.
         let is_up_down = !is_total && !is_delta && matches!(metric.data, Some(Data::Sum(_)));
+        // An instance runs once at a time, so its tasks replace those of its earlier processes.
+        let ends_at_restart = may_fall
+            && origin.has_instance_id
+            && rule == Rule::Cumulative
+            && self.options.format >= BatchFormat::V7;
         let latest = self.options.now.plus(POINT_AHEAD_MAX).0.cast_unsigned();
         for point in recorded_points(metric) {
             let header = point.header();
@@ -218,7 +223,7 @@ impl<'a> Translator<'a> {
                 Ok((lines, label_bytes)) => {
                     budget.count_exposed(name.len() + label_bytes + key_bytes, lines)?;
                     budget.reserve(COPIES * (bytes.len() - start) + 2 * implied_bytes)?;
-                    let start = if is_delta { 0 } else { header.start };
+                    let start = if is_delta || ends_at_restart { 0 } else { header.start };
                     let stream =
                         if is_total { origin.stable.stream(start, header.attributes) } else { 0 };
                     let labels = value.end..bytes.len();

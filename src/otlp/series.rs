@@ -58,14 +58,17 @@ impl Row<'_> {
         if self.stream == 0 {
             return Source { stream: if is_gauge { self.origin.of_gauges.0 } else { 0 }, ..plain };
         }
-        let mut writer = |it: Identity| {
-            if self.rule == Rule::Cumulative { index_of(it.writer(self.start)) } else { 0 }
+        let mut writer = |it: Identity, start| {
+            if self.rule == Rule::Cumulative { index_of(it.writer(start)) } else { 0 }
         };
-        let stable = (writer(self.origin.stable), self.stream);
-        match self.origin.exact {
+        let stable = (writer(self.origin.stable, self.start), self.stream);
+        // The identity under which an earlier log format has stored its baseline.
+        let former =
+            if self.start == header.start { self.origin.exact } else { Some(self.origin.stable) };
+        match former {
             Some(it) => Source {
-                writer: writer(it),
-                stream: it.stream(self.start, header.attributes),
+                writer: writer(it, header.start),
+                stream: it.stream(header.start, header.attributes),
                 stable,
                 ..plain
             },

@@ -87,7 +87,8 @@ pub(crate) struct Source {
     pub(crate) points: u32,
     /// The bits of the client's created time in seconds, which sort like the time; 0 without one.
     pub(crate) created: u64,
-    /// The writer and the stream without the attributes that collectors add; the stream is 0 without those.
+    /// The writer and the stream without the attributes that collectors add, and for running tasks without
+    /// the start time. The stream is 0 if that makes no difference.
     pub(crate) stable: (u32, u64),
     /// Whether the value counts running tasks, so that a lower one is no late request. From format 7 on.
     pub(crate) may_fall: bool,

@@ -171,6 +171,28 @@ fn running_tasks_add_up_and_end() {
 }
 
 #[test]
+fn a_restart_of_an_instance_ends_its_tasks() {
+    let home = of_last_release();
+    let gate = Server::start_in(home.path(), &[SUM[0], "--otlp.cumulative=sum"]);
+    let report = |id, (start, time): (u64, u64), tasks: u32, total: u32| {
+        let mut timer =
+            cumulative("t.active", "histogram", start, json!({"count": tasks, "sum": 0}));
+        timer["unit"] = "s".into();
+        timer["histogram"]["dataPoints"][0]["timeUnixNano"] = time.into();
+        assert_eq!(send(&gate, id, &[timer]).status, 200);
+        assert!(samples(&gate, "otlp").ends_with(&format!("_count {total}")), "{id} at {time}");
+    };
+    report("a", (1, 2), 3, 3);
+    finish_upgrade(&gate);
+    report("a", (1, 3), 3, 3);
+    report("b", (1, 4), 2, 5);
+    report("a", (6, 7), 1, 3);
+    // The last export of the old process arrives late.
+    report("a", (1, 5), 4, 3);
+    report("a", (6, 8), 0, 2);
+}
+
+#[test]
 fn a_gauge_keeps_the_latest_point_of_its_process() {
     let gate = Server::start(&SUM);
     let level = |time: u64, value: u32| {
