@@ -121,6 +121,7 @@ impl GroupStore {
                     writers.forget_until(hasher, until);
                 }
                 forgotten.marks().for_each(|mark| writers.forget_mark(hasher, mark));
+                writers.forget_tasks(hasher, forgotten.tasks());
                 for mut writer in loaded.into_iter().map(Arc::unwrap_or_clone) {
                     writer.key = Arc::clone(key);
                     let baselines = writer.take_baselines();

@@ -28,7 +28,7 @@ pub(super) struct Stream<'s> {
     pub(super) writer: Known<'s>,
     /// The position of that writer in the addition.
     position: usize,
-    id: u64,
+    pub(super) id: u64,
     own: Option<&'s Baseline>,
     /// A baseline under the writer's identity of format 5, and the position of that identity.
     inherited: Option<(usize, &'s Baseline)>,
@@ -57,6 +57,8 @@ pub(super) struct Baselines<'s> {
     writer_bytes: u64,
     most: u64,
     writers: Vec<Known<'s>>,
+    /// Those that count the running tasks of forgotten writers.
+    pub(super) tasks_left: &'s [Baseline],
 }
 
 impl<'s> Baselines<'s> {
@@ -73,6 +75,7 @@ impl<'s> Baselines<'s> {
         };
         Baselines {
             format,
+            tasks_left: all.map_or(&[], |it| it.forgotten.tasks()),
             writer_bytes: Writer::header_bytes(&addition.key),
             most: addition.sources.as_ref().map_or(0, |it| it.limits.baselines),
             writers: addition.sources.iter().flat_map(|it| &it.writers).map(find).collect(),
@@ -110,7 +113,7 @@ impl<'s> Baselines<'s> {
     pub(super) fn set(
         &mut self,
         stream: &Stream<'_>,
-        (time, value): (u64, &[u8]),
+        new: Baseline,
         has_gap: bool,
         Effects { moves, writer_bytes, .. }: &mut Effects,
     ) {
@@ -119,7 +122,6 @@ impl<'s> Baselines<'s> {
         }
         let writer = self.writers.get_mut(stream.position).expect(IS_LISTED);
         writer.baselines += u64::from(stream.own.is_none());
-        let new = Baseline::new(stream.id, time, value);
         writer_bytes.added += new.state_bytes();
         writer_bytes.removed += stream.stored().map(Baseline::state_bytes).sum::<u64>();
         let moves = moves.get_mut(stream.position).expect(IS_LISTED);

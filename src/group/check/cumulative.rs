@@ -11,7 +11,7 @@ use super::tasks::count_tasks;
 use crate::group::change::{Addition, Source};
 use crate::group::combine::{self, CombineError, Progress};
 use crate::group::model::{
-    BatchFormat, Group, Note, RemarkKind, Rule, ShapeRef, Start, TimedSeries,
+    Baseline, BatchFormat, Group, Note, RemarkKind, Rule, ShapeRef, Start, TimedSeries,
 };
 use crate::pb::client::MetricType;
 
@@ -147,7 +147,8 @@ impl<'s> Combiner<'s> {
             effects.remarks.add(kind, row.source.points, shape.name, what);
         }
         if is_moved || stream.is_inherited() || replaced.is_some() || created > old_created {
-            let baseline = (created.max(old_created), before.filter(|_| !is_moved).unwrap_or(new));
+            let value = before.filter(|_| !is_moved).unwrap_or(new);
+            let baseline = Baseline::new(stream.id, created.max(old_created), value, false);
             let has_gap = matches!(remark, Some((RemarkKind::Uncounted, _)));
             self.baselines.set(&stream, baseline, has_gap, effects);
         } else {

@@ -8,13 +8,13 @@ use super::series::{OVERTAKEN, Values};
 use crate::group::change::Source;
 use crate::group::combine::{self, CombineError};
 use crate::group::model::{
-    BatchFormat, Note, RemarkKind, Rule, ShapeRef, Start, TimedSeries, stable_hash,
+    Baseline, BatchFormat, Note, RemarkKind, Rule, ShapeRef, Start, TimedSeries, stable_hash,
 };
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-const RETURNED: &str = "counts the running tasks of a writer that may have been forgotten; if it had tasks \
-                        then, they stay in the total until you delete the metric";
+const RETURNED: &str = "was not counted, and only sets its baseline: the total may have its running tasks \
+                        from before an import or an upgrade; if it is wrong, delete the metric once";
 
 /// Appends the new total to `out`, and moves the writer's baseline.
 pub(super) fn count_tasks<'s>(
@@ -26,7 +26,10 @@ pub(super) fn count_tasks<'s>(
 ) -> Result<(), CombineError> {
     let stored = stored.filter(|it| keeps_tasks(kind, *it));
     let stream = baselines.find(within_total(row.source, stored, values.now()))?;
-    let (last_time, before) = stream.baseline().map_or((0, None), |it| (it.0, Some(it.1)));
+    let left =
+        || baselines.tasks_left.iter().find(|it| it.stream == stream.id).map(Baseline::parts);
+    let (last_time, before) =
+        stream.baseline().or_else(left).map_or((0, None), |it| (it.0, Some(it.1)));
     if let Some(stored) = stored.filter(|_| row.source.is_before(last_time)) {
         values.effects.remarks.add(RemarkKind::Other, 1, name, OVERTAKEN);
         out.extend_from_slice(stored.value);
@@ -41,7 +44,7 @@ pub(super) fn count_tasks<'s>(
     let is_doubtful =
         before.is_none() && stored.is_some_and(|it| may_have_left(stream.writer, kind, it));
     let mut rest = Vec::new();
-    let others = match stored.zip(before) {
+    let others = match stored.zip(if is_doubtful { Some(new) } else { before }) {
         Some((stored, counted)) => {
             let (note, total) = Note::split(stored.value);
             note.write(&mut rest);
@@ -53,11 +56,11 @@ pub(super) fn count_tasks<'s>(
     values.write(shape, Row { rule: Rule::Sum, value, ..row }, others, out)?;
 
     if is_doubtful {
-        values.effects.remarks.add(RemarkKind::Other, 1, name, RETURNED);
+        values.effects.remarks.add(RemarkKind::Uncounted, row.source.points, name, RETURNED);
     }
-    let baseline = (row.source.time, new);
-    if stream.baseline() != Some(baseline) || stream.is_inherited() {
-        baselines.set(&stream, baseline, false, &mut values.effects);
+    if stream.baseline() != Some((row.source.time, new)) || stream.is_inherited() {
+        let baseline = Baseline::new(stream.id, row.source.time, new, combine::is_behind(&[], new));
+        baselines.set(&stream, baseline, is_doubtful, &mut values.effects);
     } else {
         baselines.keep(&stream, name);
     }
@@ -85,11 +88,12 @@ fn within_total(source: Source, total: Option<TimedSeries<'_>>, now: UnixNanos) 
     Source { writer, stream, stable: (0, 0), ..source }
 }
 
-/// Whether the total may have tasks of a writer whose baseline was forgotten. Most likely it has not,
-/// because that writer was idle. Writers of deltas have no start, so all of them look forgotten.
+/// Whether an import or an earlier format may have left this writer's tasks in the total, without a
+/// baseline. All writers without a start look forgotten.
 fn may_have_left(writer: Known<'_>, kind: MetricType, total: TimedSeries<'_>) -> bool {
-    let tasks = combine::baseline(kind, Note::split(total.value).1);
-    writer.may_be_forgotten
+    let (note, value) = Note::split(total.value);
+    !matches!(note, Note::Added(_, Some(Start::Tasks(_))))
+        && writer.may_be_forgotten
         && writer.started != UnixNanos(0)
-        && tasks.is_ok_and(|it| combine::is_behind(&[], it))
+        && combine::baseline(kind, value).is_ok_and(|it| combine::is_behind(&[], it))
 }

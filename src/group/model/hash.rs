@@ -329,6 +329,12 @@ impl GroupHasher {
         hash.finish()
     }
 
+    pub(super) fn forgotten_tasks(&self, baseline: &Baseline) -> Digest {
+        let mut hash = self.family;
+        hash.number(FORGOTTEN_MARK);
+        WriterHasher(hash).baseline(baseline)
+    }
+
     pub(super) fn writer(&self, id: WriterId) -> WriterHasher {
         let mut hash = self.family;
         hash.number(WRITER);

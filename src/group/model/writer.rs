@@ -48,24 +48,29 @@ pub(crate) fn stable_hash(before: u64, part: &[u8]) -> u64 {
 #[derive(Debug, Clone)]
 pub(crate) struct Baseline {
     pub(crate) stream: u64,
-    /// A `Counter`, `Summary` or `Histogram` message. A zero byte and a created time may precede it.
+    /// A `Counter`, `Summary` or `Histogram` message. A time may precede it, after the byte 0, or 1 if
+    /// it counts tasks that are running.
     pub(crate) value: SmallBytes,
 }
 
 impl Baseline {
     /// `created` is 0 if the client has sent no created time.
-    pub(crate) fn new(stream: u64, created: u64, message: &[u8]) -> Baseline {
-        let with_time =
-            (created != 0).then(|| [&[0][..], &created.to_le_bytes(), message].concat());
+    pub(crate) fn new(stream: u64, created: u64, message: &[u8], has_tasks: bool) -> Baseline {
+        let with_time = (created != 0 || has_tasks)
+            .then(|| [&[has_tasks.into()][..], &created.to_le_bytes(), message].concat());
         Baseline { stream, value: with_time.as_deref().unwrap_or(message).into() }
     }
 
     /// The created time and the message.
     pub(crate) fn parts(&self) -> (u64, &[u8]) {
         match self.value.split_first_chunk::<9>() {
-            Some(([0, created @ ..], message)) => (u64::from_le_bytes(*created), message),
+            Some(([0 | 1, created @ ..], message)) => (u64::from_le_bytes(*created), message),
             _ => (0, &self.value),
         }
+    }
+
+    pub(super) fn has_tasks(&self) -> bool {
+        self.value.first() == Some(&1)
     }
 
     /// Its contribution to the size of the state.

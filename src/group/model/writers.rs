@@ -64,6 +64,11 @@ impl Writers {
         self.forgotten.add_mark(hasher, mark, &mut self.digest);
     }
 
+    /// Keeps those of a forgotten writer's baselines that count running tasks.
+    pub(crate) fn forget_tasks(&mut self, hasher: &GroupHasher, baselines: &[Baseline]) {
+        self.forgotten.add_tasks(hasher, baselines, &mut self.digest);
+    }
+
     /// Takes a writer out in order to change it. Its baselines stay counted.
     pub(crate) fn take(&mut self, hasher: &GroupHasher, id: WriterId) -> Option<Arc<Writer>> {
         let writer = self.list.remove(&id)?;
@@ -72,13 +77,15 @@ impl Writers {
         Some(writer)
     }
 
-    /// Stores a writer that is new or was [taken](Self::take), and sets baselines of distinct streams.
+    /// Stores a writer that is new or was [taken](Self::take), and sets baselines of ascending streams.
     pub(crate) fn put(
         &mut self,
         hasher: &GroupHasher,
         mut writer: Writer,
         moved: Vec<Baseline>,
     ) -> Arc<Writer> {
+        let has_returned = |_, stream| moved.binary_search_by_key(&stream, |it| it.stream).is_ok();
+        self.forgotten.drop_tasks(hasher, has_returned, &mut self.digest);
         let hasher = hasher.writer(writer.id);
         for baseline in &moved {
             self.baselines += 1;
@@ -114,6 +121,7 @@ impl Writers {
         let Some(writer) = self.take(hasher, id) else { return };
         if format >= BatchFormat::V7 {
             self.forget_mark(hasher, mark(id));
+            self.forget_tasks(hasher, writer.baselines());
         } else {
             self.forget_until(hasher, id.started);
         }

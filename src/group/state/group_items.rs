@@ -8,8 +8,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::group::model::{
-    Deadlines, Forgotten, Group, GroupFamily, GroupTimes, GroupingKey, Origin, PackedFamilies,
-    Packer, decode_kind, kind_number,
+    Baseline, Deadlines, Forgotten, Group, GroupFamily, GroupTimes, GroupingKey, Origin,
+    PackedFamilies, Packer, decode_kind, kind_number,
 };
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::v1;
@@ -126,6 +126,8 @@ pub(super) fn encode_group(group: &Group, is_packed: bool) -> v1::StoredGroup {
         origin: if is_packed { group.origin as u32 } else { 0 },
         forgotten_until_nanos: forgotten.until.filter(|_| is_packed).map(|at| at.0),
         forgotten_marks: forgotten.marks().collect(),
+        task_streams: forgotten.tasks().iter().map(|it| it.stream).collect(),
+        task_values: forgotten.tasks().iter().map(|it| it.value.to_vec().into()).collect(),
     }
 }
 
@@ -139,6 +141,7 @@ pub(super) fn load_group(value: v1::StoredGroup) -> GroupItem {
         succeeded: value.success_at_nanos.map(UnixNanos),
         failed: value.failure_at_nanos.map(UnixNanos),
     };
+    let tasks = value.task_streams.into_iter().zip(value.task_values);
     GroupItem {
         times,
         deadlines: value.deadlines.map(Deadlines::from_pb).unwrap_or_default(),
@@ -147,6 +150,7 @@ pub(super) fn load_group(value: v1::StoredGroup) -> GroupItem {
         forgotten: Forgotten::new(
             value.forgotten_until_nanos.map(UnixNanos),
             value.forgotten_marks,
+            tasks.map(|(stream, value)| Baseline { stream, value: (*value).into() }).collect(),
         ),
     }
 }

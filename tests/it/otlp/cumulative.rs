@@ -193,6 +193,35 @@ fn a_restart_of_an_instance_ends_its_tasks() {
 }
 
 #[test]
+fn the_tasks_of_a_forgotten_writer_count_once_and_end() {
+    let home = tempfile::tempdir().unwrap();
+    let start = || Server::start_in(home.path(), &[SUM[0], "--limits.writer-series=1"]);
+    let mut gate = start();
+    let reports =
+        [("a", 3, 3), ("b", 1, 4), ("a", 5, 6), ("a", 0, 1), ("a", 2, 3), ("b", 0, 2), ("a", 0, 0)];
+    for (time, (id, tasks, total)) in (1..).zip(reports) {
+        let point = json!({"count": tasks, "sum": tasks, "startTimeUnixNano": time});
+        let mut timer = metric("u.active", "histogram", point);
+        timer["unit"] = "ms".into();
+        let sdk = ("telemetry.sdk.name", "io.micrometer");
+        let resource = [("service.name", "otlp"), ("service.instance.id", id), sdk];
+        assert_stored(&export(&gate, &[], &request(&[resource_with(&resource, &[timer])])));
+        assert!(
+            samples(&gate, "otlp")
+                .ends_with(&format!("_sum {total}; u_active_milliseconds_count {total}")),
+            "{id} at {time}"
+        );
+        // This writer displaces it.
+        assert_stored(&send(&gate, "other", &[rows(1_700_000_000_000_000_000 + time, 1)]));
+        if time == 2 {
+            gate.signal("TERM");
+            assert!(gate.wait().success());
+            gate = start();
+        }
+    }
+}
+
+#[test]
 fn a_gauge_keeps_the_latest_point_of_its_process() {
     let gate = Server::start(&SUM);
     let level = |time: u64, value: u32| {
