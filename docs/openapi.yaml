@@ -513,6 +513,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/match"
         - $ref: "#/components/parameters/older_than"
+        - $ref: "#/components/parameters/pushed_before"
         - $ref: "#/components/parameters/keep_scheduled"
         - {name: limit, in: query, description: The most groups to list., schema: {type: integer, minimum: 0}}
         - $ref: "#/components/parameters/consistency"
@@ -535,6 +536,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/match"
         - $ref: "#/components/parameters/older_than"
+        - $ref: "#/components/parameters/pushed_before"
         - $ref: "#/components/parameters/keep_scheduled"
         - {name: dry_run, in: query, description: Only list what would be deleted., schema: {type: boolean}}
         - $ref: "#/components/parameters/Idempotency-Key"
@@ -918,6 +920,11 @@ components:
       description: Select only groups that have had no push for this long. 0 counts as no age.
       schema: {type: string, pattern: "^(0|([0-9.]+(ms|s|m|h|d|w|y))+)$"}
       example: 7d
+    pushed_before:
+      name: pushed_before
+      in: query
+      description: Select only groups whose last push was before this time.
+      schema: {type: string, format: date-time}
     keep_scheduled:
       name: keep_scheduled
       in: query

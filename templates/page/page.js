@@ -333,10 +333,10 @@ async function sendCleanup({ query, found }) {
   const deleted = `Deleted ${groupCount(data.count)}.`;
   if (data.warning) toast(data.warning, true);
   else if (data.count === Number(found.replace(/\D/g, ""))) toast(deleted);
-  else toast(`${deleted} The matching groups changed after the dialog showed ${found}.`, true);
+  else toast(`${deleted} The dialog showed ${found}, but some have changed since.`, true);
 }
 
-/** The gateway evaluates the criteria when it deletes, so this first checks that the list holds. */
+/** A list's query spares the groups that were pushed to since, so this reloads the list first. */
 async function removeMatching() {
   const plan = cleanupPlan(document);
   const question = `Delete all matching groups (currently ${plan.found})?`;
@@ -344,13 +344,13 @@ async function removeMatching() {
   const changed = await runDeletion(plan.found, async () => {
     const fresh = cleanupPlan(await load(`${plan.query}&view=cleanup`));
     if (fresh.statement !== plan.statement) return fresh;
-    await sendCleanup(plan);
+    await sendCleanup(fresh);
     return undefined;
   });
   if (!changed) return;
   toast("Nothing was deleted, because the matching groups have changed.", true);
   // Do not check a second time: on a busy gateway, the list never stops changing.
-  const again = `The list has changed. Delete all groups that match when you confirm (currently ${changed.found})?`;
+  const again = `The list has changed. Delete ${changed.found}, except any that get a push meanwhile?`;
   if (changed.query && (await confirmDelete(again, changed.subjects)))
     await runDeletion(changed.found, () => sendCleanup(changed));
 }

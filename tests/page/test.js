@@ -513,7 +513,8 @@ describe("the web UI", () => {
     await press(page, "Delete");
     await push(gate, { job: "e", zone: "east" });
     release();
-    await sees(page, "Deleted 3 groups. The matching groups changed");
+    await sees(page, "Deleted 2 groups.");
+    assert.equal(await stored(gate), "a e");
   });
 
   story("completes a bulk deletion after the user has left", async ({ page, gate }) => {

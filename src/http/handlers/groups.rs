@@ -17,7 +17,8 @@ use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;
 use crate::http::request::selection::{
-    self, DRY_RUN, GroupQuery, KEEP_SCHEDULED, MATCH, MatchedGroups, OLDER_THAN, is_scheduled,
+    self, DRY_RUN, GroupQuery, KEEP_SCHEDULED, MATCH, MatchedGroups, OLDER_THAN, PUSHED_BEFORE,
+    is_scheduled,
 };
 use crate::http::response::document::json_response;
 use crate::http::response::error::{ApiError, ApiResult};
@@ -115,7 +116,9 @@ async fn parse_selection(
     parameters: Parameters,
     others: &[&str],
 ) -> ApiResult<GroupQuery> {
-    parameters.reject_unknown(&[&MATCH[..], &[OLDER_THAN, KEEP_SCHEDULED], others].concat())?;
+    parameters.reject_unknown(
+        &[&MATCH[..], &[OLDER_THAN, PUSHED_BEFORE, KEEP_SCHEDULED], others].concat(),
+    )?;
     run_in_parser_slot(state, ctx, move || GroupQuery::from_parameters(&parameters)).await
 }
 

@@ -1,4 +1,4 @@
-//! Selects groups by the query parameters `match[]`, `older_than` and `keep_scheduled`.
+//! Selects groups by the query parameters `match[]`, `older_than`, `pushed_before` and `keep_scheduled`.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -14,6 +14,7 @@ use crate::time::period;
 /// Prometheus' name for the selector parameter, and an alias that needs no escaping.
 pub(crate) const MATCH: [&str; 2] = ["match[]", "match"];
 pub(crate) const OLDER_THAN: &str = "older_than";
+pub(crate) const PUSHED_BEFORE: &str = "pushed_before";
 pub(crate) const KEEP_SCHEDULED: &str = "keep_scheduled";
 pub(crate) const DRY_RUN: &str = "dry_run";
 
@@ -24,6 +25,7 @@ const ALWAYS_ESCAPED: [char; 8] = ['=', '{', '}', '"', '`', '|', '^', '\\'];
 pub(crate) struct GroupQuery {
     pub(crate) selectors: Vec<Selector>,
     pub(crate) older_than: Option<Duration>,
+    pushed_before: Option<UnixNanos>,
     keep_scheduled: bool,
 }
 
@@ -71,7 +73,16 @@ impl GroupQuery {
     pub(crate) fn from_parameters(parameters: &Parameters) -> ApiResult<GroupQuery> {
         let texts: Vec<_> = MATCH.iter().flat_map(|name| parameters.all(name)).collect();
         let older_than = parameters.single(OLDER_THAN)?.map(period::parse).transpose();
+        let time = |text: &str| {
+            let nanos = text
+                .parse()
+                .ok()
+                .and_then(|it: jiff::Timestamp| it.as_nanosecond().try_into().ok());
+            let why = || format!("{PUSHED_BEFORE} must be a time such as 2030-01-31T12:00:00Z");
+            nanos.map(UnixNanos).ok_or_else(|| ApiError::Query(why()))
+        };
         Ok(GroupQuery {
+            pushed_before: parameters.single(PUSHED_BEFORE)?.map(time).transpose()?,
             older_than: older_than.map_err(|why| ApiError::Query(format!("{OLDER_THAN} {why}")))?,
             selectors: Selector::parse_all(&texts).map_err(ApiError::Query)?,
             keep_scheduled: parameters.flag(KEEP_SCHEDULED)?,
@@ -99,7 +110,8 @@ impl GroupQuery {
         now: UnixNanos,
         rules: &TtlRules,
     ) -> ApiResult<MatchedGroups<'a>> {
-        let before = self.older_than.map(|age| now.minus(age));
+        let before =
+            self.older_than.map(|age| now.minus(age)).into_iter().chain(self.pushed_before).min();
         let selection = Selection { selectors: self.selectors, before };
         let matched = find(|| view.groups(), &selection)?;
         let mut deletion = Deletion::new(selection, view);

@@ -47,3 +47,21 @@ fn a_dry_run_marks_scheduled_groups_and_the_option_keeps_them() {
     );
     assert_eq!(stored(&server), "jforever jmonthly release");
 }
+
+#[test]
+fn the_cleanup_page_deletes_no_group_that_begins_to_match_later() {
+    let server = Server::start(&[]);
+    for criteria in ["older_than=1ms", "match=%7Bjob!=''%7D"] {
+        push(&server, "listed", &[]);
+        until_old(&server, "job='listed'", 1);
+        let page = server.get(&format!("/?view=cleanup&{criteria}"));
+        let query = page.split("data-query=\"").nth(1).unwrap().split('"').next().unwrap();
+        push(&server, "later", &[]);
+        until_old(&server, "job='later'", 1);
+        let query = query.replace("&#38;", "&").replace("&amp;", "&");
+        assert_eq!(server.send("DELETE", &format!("/api/v1/groups{query}"), "").status, 200);
+        assert_eq!(stored(&server), "later");
+        server.send("DELETE", "/metrics/job/later", "");
+    }
+    assert_eq!(server.send("GET", "/api/v1/groups?pushed_before=today", "").status, 400);
+}

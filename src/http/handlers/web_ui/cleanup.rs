@@ -6,9 +6,12 @@ use super::group::GroupSummary;
 use super::page_budget::PageBudget;
 use crate::group::Group;
 use crate::http::request::parameters::Parameters;
-use crate::http::request::selection::{GroupQuery, KEEP_SCHEDULED, OLDER_THAN, is_scheduled};
+use crate::http::request::selection::{
+    GroupQuery, KEEP_SCHEDULED, OLDER_THAN, PUSHED_BEFORE, is_scheduled,
+};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::PAGE_ROWS_MAX;
+use crate::time::clock::{UnixNanos, rfc3339};
 
 #[derive(askama::Template)]
 #[template(path = "page/cleanup.html")]
@@ -41,7 +44,7 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     let is_filled = !selector.is_empty() || !older_than.is_empty();
     let error = matching_groups.as_ref().err().filter(|_| is_filled).map(ApiError::to_string);
     let is_scheduled = |group: &Group| is_scheduled(group, &page.options.ttl);
-    let groups = matching_groups.unwrap_or_default();
+    let (groups, before) = matching_groups.unwrap_or_default();
     let mut budget = PageBudget::new();
     let row = |group: &&Group| {
         let summary =
@@ -56,7 +59,7 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
         older_than,
         keep_scheduled: parameters.flag(KEEP_SCHEDULED).unwrap_or_default(),
         shows_all: page.shows_all,
-        query: link(parameters.0),
+        query: link(parameters.0.into_iter().chain([(PUSHED_BEFORE.into(), rfc3339(before))])),
         error,
         found: count_with_noun(groups.len() as u64, "group", "groups"),
         scheduled: (scheduled > 0).then(|| count_with_noun(scheduled, "group has", "groups have")),
@@ -67,14 +70,18 @@ pub(super) fn show(page: &PageContext<'_>) -> ApiResult<Content> {
     Ok(Content { title: "Clean up".to_owned(), ..Content::render("Groups", &view)? })
 }
 
+/// Also returns a time that excludes each group that begins to match later.
 fn matching_groups<'a>(
     page: &PageContext<'a>,
     parameters: &Parameters,
-) -> ApiResult<Vec<&'a Group>> {
+) -> ApiResult<(Vec<&'a Group>, UnixNanos)> {
     let query = GroupQuery::from_parameters(parameters)?;
     query.check_for_deletion()?;
     if let Some(error) = page.clock_error.as_ref().filter(|_| query.older_than.is_some()) {
         return Err(error.clone());
     }
-    Ok(query.find(page.view, page.now, &page.options.ttl)?.groups)
+    let found = query.find(page.view, page.now, &page.options.ttl)?;
+    let last = found.groups.iter().map(|it| it.last_push_at()).fold(page.view.last_at(), Ord::max);
+    let after_all = UnixNanos(last.0.saturating_add(1));
+    Ok((found.groups, found.deletion.selection.before.unwrap_or(after_all)))
 }
