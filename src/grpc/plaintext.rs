@@ -80,7 +80,7 @@ pub(super) struct Fallback {
     cluster: Mutex<Option<Cluster>>,
     /// Each outgoing plaintext connection holds a clone.
     outgoing: Arc<()>,
-    /// Whether the replica has found a peer without TLS before it had credentials itself.
+    /// Whether the replica needs plaintext for as long as it has no credentials.
     is_forced: AtomicBool,
     has_ended: AtomicBool,
 }

@@ -229,8 +229,10 @@ impl PeerSecurity {
             _ => {}
         }
         // During a move to TLS, members call in plaintext before this replica has found out why.
-        let why = if self.may_fall_back() {
-            tls.map_or(NO_SECRET, |_| TLS_PREFERRED)
+        let why = if tls.is_none() {
+            NO_SECRET
+        } else if self.may_fall_back() {
+            TLS_PREFERRED
         } else {
             self.log_rejection(from, TLS_REQUIRED);
             TLS_REQUIRED

@@ -88,16 +88,18 @@ impl Host {
     /// Starts the background tasks, which end when the result is dropped. The data directory must be locked.
     pub(super) async fn start(self: &Arc<Self>, replica: &Replica, peer_port: u16) -> JoinSet<()> {
         let mut tasks = JoinSet::new();
+        let has_own = self.settings.cluster.as_ref().is_some_and(|it| it.tls.is_some());
+        let name = self.settings.kubernetes_secret.clone().filter(|_| !has_own);
+        if let Some((api, name)) = self.api.clone().zip(name) {
+            let own = self.load_secret().await;
+            tasks.spawn(Arc::clone(self).keep_secret(PeerSecret { api, name }, own));
+        }
+        // Only now, because a replica without a secret may use plaintext.
         if self.settings.cluster.is_some() {
             let settings = Arc::clone(&self.settings);
             tasks.spawn(peer_tls::follow_move(self.security.clone(), replica.clone(), settings));
         }
         let Some(api) = &self.api else { return tasks };
-        let has_own = self.settings.cluster.as_ref().is_some_and(|it| it.tls.is_some());
-        if let Some(name) = self.settings.kubernetes_secret.clone().filter(|_| !has_own) {
-            let own = self.load_secret().await;
-            tasks.spawn(Arc::clone(self).keep_secret(PeerSecret { api: api.clone(), name }, own));
-        }
         let internal_port =
             self.settings.internal_address.as_deref().and_then(|it| split_host_port(it).ok());
         let (action, port) = match (self.settings.kubernetes_dead_pods.as_str(), internal_port) {

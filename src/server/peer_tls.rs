@@ -18,10 +18,8 @@ use crate::telemetry::Metrics;
 use crate::tls::peers::PeerCredentials::Generated;
 use crate::tls::peers::{Mode, PeerSettings, PeerTls, generate_secret};
 
-/// Empty files in the data directory: the mode `auto` has become `require`, or it has had no secret since
-/// its cluster ran without TLS.
+/// A file in the data directory, with the id of the cluster in which the mode `auto` has become `require`.
 const REQUIRED: &str = "PEER_TLS_REQUIRED";
-const PLAINTEXT: &str = "PEER_PLAINTEXT";
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Loads the credentials, unless they come from Kubernetes.
@@ -46,11 +44,6 @@ pub(super) fn security(settings: &Settings, metrics: &Metrics) -> Result<PeerSec
         let tls = PeerTls::load_and_watch(presented, also_trusted, metrics);
         security.set_credentials(tls.map_err(|err| Error::PeerTls(err.to_string()))?);
     }
-    if mode == Mode::Auto && settings.storage_path.join(REQUIRED).exists() {
-        security.require_tls();
-    } else if mode == Mode::Auto && settings.storage_path.join(PLAINTEXT).exists() {
-        security.force_plaintext();
-    }
     Ok(security)
 }
 
@@ -72,53 +65,56 @@ pub(super) async fn probe_peers(settings: &Settings) -> Vec<Response> {
 
 /// Allows plaintext during a move to TLS, and ends that once all members use TLS and no rollback is possible.
 pub(super) async fn follow_move(security: PeerSecurity, replica: Replica, settings: Arc<Settings>) {
-    let record = async |name, exists: bool| {
-        let file = settings.storage_path.join(name);
-        let change = move || match (exists, file.exists()) {
-            (true, false) => private::write(&file, b"", true),
-            (false, true) => std::fs::remove_file(file),
-            _ => Ok(()),
-        };
-        if let Ok(Err(err)) = spawn_blocking(change).await {
-            tracing::warn!(name, %err, "cannot record the TLS mode in the data directory");
+    let file = settings.storage_path.join(REQUIRED);
+    let allow = |id| security.allow_fallback(Cluster { id, label: settings.cluster_label.clone() });
+    let (path, id, mode) = (file.clone(), replica.cluster_id(), security.mode());
+    let is_recorded = spawn_blocking(move || {
+        // The operator has left TLS, or has restored another cluster here. Either may move to TLS again.
+        let is_other = |recorded| !id.is_empty() && recorded != id;
+        if !matches!(mode, Some(Mode::Auto | Mode::Require))
+            || std::fs::read(&path).is_ok_and(is_other)
+        {
+            let _absent = std::fs::remove_file(&path);
         }
-    };
-    let allow = |id: Option<[u8; 16]>| {
-        let (id, label) = (id.map(Vec::from).unwrap_or_default(), settings.cluster_label.clone());
-        security.allow_fallback(Cluster { id, label });
-    };
+        path.exists()
+    });
+    let is_recorded = is_recorded.await.unwrap_or(true);
     if !security.may_fall_back() {
-        // If the operator has left TLS, the replica may move to it again.
-        if security.mode() != Some(Mode::Require) {
-            record(REQUIRED, false).await;
-        }
-        return allow(None);
-    }
-    // A new disk has no record. This evidence is unauthenticated, so it is not recorded either.
-    if probe_peers(&settings).await.contains(&Response::RequiresTls) {
-        security.require_tls();
+        return allow(Vec::new());
     }
     let uses_tls =
         |mode: &str| [Mode::Auto, Mode::Prefer, Mode::Require].map(Mode::name).contains(&mode);
-    let mut was_plaintext = None;
-    loop {
-        let status = replica.status();
-        allow(status.cluster_id);
-        let is_plaintext = security.mode().is_none();
-        if was_plaintext.replace(is_plaintext) != Some(is_plaintext) {
-            record(PLAINTEXT, is_plaintext).await;
+    let evidence = loop {
+        if is_recorded {
+            break file.display().to_string();
         }
-        let others = || status.members.iter().filter(|it| it.name != status.replica);
+        let id = replica.cluster_id();
+        // A new disk has no record. This evidence is unauthenticated, so it is not recorded either.
+        let responses = if id.is_empty() { probe_peers(&settings).await } else { Vec::new() };
+        let mut peers = settings.cluster_join.iter().zip(responses);
+        if let Some((address, _)) = peers.find(|it| it.1 == Response::RequiresTls) {
+            break address.clone();
+        }
+        allow(id);
+        let status = replica.status();
+        let members = status.members.iter().chain(&status.stored_members);
+        let others = || members.clone().filter(|it| it.name != status.replica);
+        // A cluster that has run without a secret must not stop because that is unavailable.
+        if others().next().is_some() {
+            security.force_plaintext();
+        }
         let is_over = others().any(|it| it.tls_mode == Mode::Require.name())
             || !security.falls_back() && others().all(|it| uses_tls(&it.tls_mode));
         let is_final = replica.upgrade().is_some_and(|it| it.phase == UpgradePhase::Finished);
         if is_over && is_final && security.has_credentials() && !status.members.is_empty() {
-            record(REQUIRED, true).await;
-            security.require_tls();
-            return tracing::info!(
-                "the move to TLS is complete; the peer port requires it from now on"
-            );
+            let id = replica.cluster_id();
+            if let Ok(Err(err)) = spawn_blocking(move || private::write(&file, &id, true)).await {
+                tracing::warn!(%err, "cannot record the TLS mode in the data directory");
+            }
+            break "all members use TLS".to_owned();
         }
         sleep(CHECK_INTERVAL).await;
-    }
+    };
+    security.require_tls();
+    tracing::info!(evidence, "the move to TLS is complete; the peer port requires it from now on");
 }

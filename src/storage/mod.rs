@@ -17,8 +17,7 @@
 //! | `ADDRESSES` | last known IP addresses of the members | on change | not needed | ignored |
 //! | `JWKS-*` | last fetched public keys of a token issuer | on change | at once | ignored |
 //! | `PEER_SECRET` | the server's copy of the secret from Kubernetes | on change | at once | fetched again |
-//! | `PEER_TLS_REQUIRED` | marker: the TLS mode `auto` has become `require` | once | at once | – |
-//! | `PEER_PLAINTEXT` | marker: the mode `auto` has no secret yet, and its cluster no TLS | on change | at once | – |
+//! | `PEER_TLS_REQUIRED` | the cluster in which the TLS mode `auto` has become `require` | once | at once | recorded again |
 //! | `NOTES` | node metadata: cluster lineage, fence, incarnation | at start and on change | at once | treated as empty |
 //! | `MOVING` | marker: a move to `set-aside-N/` is in progress | at a reset | before the first move | – |
 //! | `new-content/` | staged replacement for the replica's data, marked as ours by `UNFINISHED` | by offline commands | before the first move | recreated |

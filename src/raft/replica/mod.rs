@@ -27,7 +27,7 @@ use super::error::Unavailable;
 use super::node::{running::Running, state::NodeState};
 use super::peers::table::PeerTable;
 use super::runtime::watch;
-use crate::storage::DataDir;
+use crate::storage::{DataDir, NO_CLUSTER};
 use crate::time::clock::UnixNanos;
 
 /// This process's replica. Cheap to clone.
@@ -118,6 +118,14 @@ impl Replica {
     /// The name of this replica in its cluster.
     pub(crate) fn name(&self) -> String {
         self.state().identity.name.clone()
+    }
+
+    /// The cluster that its data directory belongs to; empty before it has joined one.
+    pub(crate) fn cluster_id(&self) -> Vec<u8> {
+        Some(self.state().identity.cluster)
+            .filter(|it| *it != NO_CLUSTER)
+            .map(Vec::from)
+            .unwrap_or_default()
     }
 
     /// Whether there are other members.

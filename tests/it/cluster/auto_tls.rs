@@ -124,6 +124,24 @@ fn another_cluster_at_the_address_of_a_member_does_not_open_the_port() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn what_another_cluster_requires_does_not_end_a_move() {
+    let files = SecretsDir::new();
+    let generated = format!("--cluster.generated-secret-file={}", files.path("generated"));
+    let mut other = Cluster::new(&["g1"], &[]);
+    other.start_with("g1", &[&generated]);
+    other.server("g1").wait_for_log("the move to TLS is complete");
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    cluster.kill("g3");
+    // An earlier version leaves this file when it restores a backup into the directory.
+    let record = |cluster: &Cluster, name| cluster.data_dir(name).join("PEER_TLS_REQUIRED");
+    std::fs::copy(record(&other, "g1"), record(&cluster, "g3")).unwrap();
+    cluster.start_with("g3", &[&generated, &format!("--cluster.join={}", other.address("g1"))]);
+    cluster.until_ready(THREE);
+    until_modes(&cluster, ["off", "off", "auto"]);
+}
+
+#[test]
 fn credentials_on_the_web_port_need_a_protected_peer_port() {
     let files = SecretsDir::new();
     let secret = files.put("secret", &files.run("ctl secret").unwrap());

@@ -17,6 +17,7 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::{WAIT_TIMEOUT, free_port};
 use crate::harness::secrets_dir::SecretsDir;
+use crate::harness::web_config::users;
 use crate::support::proxy::Proxy;
 
 #[derive(Default)]
@@ -151,18 +152,50 @@ fn an_upgrade_without_the_api_server_stays_in_plaintext_until_the_secret_arrives
     }
     until_modes(&cluster, ["off"; 3]);
     until_notice(&cluster, true);
+    // A restart of all replicas works too, also with passwords.
+    let web = format!("--web.config.file={}", api.files.put("web.yml", &users(&["a"])));
     for name in THREE {
-        let record = cluster.data_dir(name).join("PEER_PLAINTEXT");
-        eventually(WAIT_TIMEOUT, "the record", || record.exists().then_some(()));
         cluster.kill(name);
     }
-    for name in THREE {
+    cluster.start_with("g1", &words(&format!("{} {web}", api.flags)));
+    api.start_replica(&mut cluster, "g2");
+    cluster.until_ready(&["g2"]);
+    cluster.kill("g1");
+    for name in ["g1", "g3"] {
         api.start_replica(&mut cluster, name);
     }
     wait_until_connected(&cluster);
     api.state.lock().is_forbidden = false;
     until_modes(&cluster, ["require"; 3]);
     wait_until_connected(&cluster);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_upgrade_of_all_replicas_at_once_needs_no_api_server() {
+    let api = Api::start(State { is_forbidden: true, ..State::default() }, "secret=s");
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    for name in THREE {
+        cluster.kill(name);
+    }
+    for name in THREE {
+        api.start_replica(&mut cluster, name);
+    }
+    cluster.until_ready(THREE);
+    cluster.push("g1", "job/j", "a 1\n");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replica_that_gives_up_its_own_secret_generates_one() {
+    let api = Api::start(State::default(), "secret=s");
+    let own = api.files.put("own", &api.files.run("ctl secret").unwrap());
+    let mut cluster = Cluster::new(&["g1"], &[]);
+    cluster.start_with("g1", &[&format!("--cluster.secret-file={own}"), "--cluster.tls.mode=auto"]);
+    cluster.server("g1").wait_for_log("the move to TLS is complete");
+    cluster.kill("g1");
+    api.start_replica(&mut cluster, "g1");
+    eventually(WAIT_TIMEOUT, "the secret", || api.state.lock().secret.clone());
 }
 
 #[test]
