@@ -101,7 +101,7 @@ pub(super) enum Ctl {
     Rollout(Rollout),
     /// Take the pods of dead replicas out of their Kubernetes Services.
     ///
-    /// Does what --kubernetes.dead-pods=mark does, from a container beside every replica. Members must
+    /// Marks pods as --kubernetes.dead-pods does, from a container beside every replica. Members must
     /// be named after their pods, and the service account needs get and patch on their pods/status.
     #[command(after_help = offline(&["ctl sidecar pushgateway-0 --namespace monitoring"], &[]))]
     Sidecar(args::Sidecar),
