@@ -27,6 +27,8 @@ def run_shared(gate: Gate, name: str, loads: Loads) -> str:
 
 def run_story(shared: Gate, name: str) -> bool:
     """Runs a story, and returns whether it passed."""
+    if name not in SHARED and shared.pods():
+        shared.remove()
     start = time.monotonic()
     gate = shared if name in SHARED else shared.sibling(name)
     loads, earlier = Loads(), removals()
