@@ -6,6 +6,7 @@ import http.server
 import json
 import struct
 import subprocess
+import time
 
 from node.api import Json
 from node.containers import Container
@@ -35,6 +36,8 @@ def execute(request: http.server.BaseHTTPRequestHandler, container: Container, c
         b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
         b"Sec-WebSocket-Protocol: v5.channel.k8s.io\r\nSec-WebSocket-Accept: %s\r\n\r\n" % base64.b64encode(proof)
     )
+    # kubectl 1.34 discards what arrives before it has created its streams: kubernetes/kubernetes#131189.
+    time.sleep(0.25)
     pipe, entered = subprocess.PIPE, container.entered(command)
     with subprocess.Popen(entered, env=container.environment, stdout=pipe, stderr=pipe) as process:
         while True:
