@@ -71,5 +71,5 @@ Kubernetes replaces only the highest of them. Only such an upgrade needs permiss
 
 {{- define "pushgateway.pendingAdvice" -}}
 {{- $selector := include "pushgateway.selectorLabels" . | replace ": " "=" | replace "\n" "," -}}
-If pods stay Pending with their old settings, run `kubectl delete pod --namespace {{ include "pushgateway.namespace" . }} --selector {{ $selector }} --field-selector status.phase=Pending` while this upgrade waits, or afterwards.
+If pods stay Pending with their old settings, run `kubectl delete pod --wait=false --namespace {{ include "pushgateway.namespace" . }} --selector {{ $selector }} --field-selector status.phase=Pending` while this upgrade waits, or afterwards.
 {{- end }}

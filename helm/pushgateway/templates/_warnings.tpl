@@ -17,7 +17,7 @@
 - The data directory is in memory, and can exceed its half of resources.limits.memory. Set persistentVolume.emptyDir.sizeLimit, at least 128Mi below that limit.
 {{- end }}
 {{- with include "pushgateway.podsOutOfMemory" . }}
-- Pods were OOMKilled, and Kubernetes may never replace them. To give them the new limit, run `kubectl delete pod --ignore-not-found --namespace {{ include "pushgateway.namespace" $ }} {{ . }}` now. Their volumes keep the data.
+- Pods were OOMKilled, and Kubernetes may never replace them. To give them the new limit, run `kubectl delete pod --wait=false --ignore-not-found --namespace {{ include "pushgateway.namespace" $ }} {{ . }}` now. Their volumes keep the data.
 {{- end }}
 {{- $volume := .Values.persistentVolume }}
 {{- $size := $volume.enabled | ternary (and (not $volume.existingClaim) $volume.size) ($volume.emptyDir).sizeLimit }}

@@ -15,7 +15,9 @@ def all_restarted(gate: Gate, load: Load) -> str:
     """All pods are deleted at once; the same cluster returns."""
     before = gate.cluster_id()
     with load.outage():
-        gate.kubectl("delete", "pods", *gate.pods())
+        old = gate.uids("pods")
+        gate.kubectl("delete", "pods", "--wait=false", *old)
+        until(lambda: "an old pod is left" if old.items() & gate.uids("pods").items() else "")
         elapsed = gate.settled(3)
     if gate.cluster_id() != before:
         raise Failed("the pods formed a new cluster")
