@@ -23,7 +23,7 @@ def two_namespaces(first: Gate, loads: Loads) -> str:
         try:
             with _misdirected(second, first):
                 second.install(*MONITORED, *OWN_NAMESPACE, wait=False)
-                until(lambda: _unnoticed(second, first))
+                until(lambda: _unnoticed(second))
             second.settled(3)
             if second.cluster_id() == first.cluster_id():
                 raise Failed("the releases form one cluster")
@@ -55,8 +55,8 @@ def _misdirected(gate: Gate, other: Gate) -> Iterator[None]:
             fault("resolve", name)
 
 
-def _unnoticed(gate: Gate, other: Gate) -> str:
-    """Returns "" once every replica of `gate` has logged the cluster label of `other`."""
+def _unnoticed(gate: Gate) -> str:
+    """Returns "" once every replica of `gate` has reached a replica with a secret, and waits instead of generating one."""
     running = [name for name, pod in gate.pods().items() if pod["status"]["phase"] == "Running"]
-    noticed = [name for name in running if f"{other.namespace}/" in gate.kubectl("logs", name)]
-    return "" if len(noticed) == 3 else f"only {noticed} logged the other release's cluster label"
+    noticed = [name for name in running if "a running replica uses TLS" in gate.kubectl("logs", name)]
+    return "" if len(noticed) == 3 else f"only {noticed} have reached the other release"
