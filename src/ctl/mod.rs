@@ -44,7 +44,7 @@ use crate::client::container::ContainerServer;
 pub(crate) use crate::client::credentials::Environment;
 use crate::client::{NoResponse, Rejection, SetupError};
 use crate::os::escape;
-use crate::raft::offline;
+use crate::recovery::offline;
 
 /// The last line of a dry run.
 const DRY_RUN: &str = "dry run: nothing was changed";

@@ -25,6 +25,7 @@ pub(crate) mod change;
 mod check;
 mod chunked;
 mod combine;
+pub(crate) mod job_pattern;
 mod model;
 mod render;
 mod render_cache;

@@ -25,8 +25,9 @@ use crate::pb::v1::{
     self, IdentifyRequest, IdentifyResponse, LeaveRequest, LeaveResponse, ProposeRequest,
     ReadIndexRequest, ReadIndexResponse,
 };
-use crate::raft::{
-    Call, CallError, Lane, Peer, RequestStream, Resolver, ResponseFuture, ResponseStream, Transport,
+use crate::peers::resolver::Resolver;
+use crate::peers::transport::{
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
 };
 use crate::tls::peers::PeerCredentials;
 
@@ -349,7 +350,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::raft::Route;
+    use crate::peers::transport::Route;
 
     /// Starts a server that responds to every request itself, like a proxy without a backend.
     async fn proxy(status: u16) -> SocketAddr {

@@ -1,4 +1,4 @@
-//! The transport between replicas: gRPC client and server for the calls of [`crate::raft::Peer`].
+//! The transport between replicas: gRPC client and server for the calls of [`crate::peers::transport::Peer`].
 //!
 //! Every call has a deadline and names its sender and recipient. A connection is opened on first use,
 //! kept alive, and reopened with a new DNS lookup when it is lost. This module decides only which

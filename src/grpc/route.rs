@@ -5,7 +5,7 @@ use std::str::FromStr;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
-use crate::raft::{CallError, Route};
+use crate::peers::transport::{CallError, Route};
 
 const CLUSTER: &str = "quorumgate-cluster";
 const FROM: &str = "quorumgate-from";

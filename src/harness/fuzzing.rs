@@ -107,12 +107,12 @@ pub fn otlp(data: &[u8]) {
 
 /// Routes a request and reads the grouping key from its path.
 pub fn path(data: &[u8]) {
-    crate::http::fuzzing::path(data);
+    crate::http::fuzzing::path(data, crate::ui::delete_paths);
 }
 
 /// Parses and verifies a JSON Web Token.
 pub fn token(data: &[u8]) {
-    crate::jwt::fuzzing::token(data);
+    crate::auth::tokens::fuzzing::token(data);
 }
 
 /// Decodes a compressed body.
@@ -273,7 +273,7 @@ fn check_view(view: &View) {
         let after_restore = restored.exposition(&[], format, false);
         assert!(after_restore == escaped, "the restored state renders differently");
     }
-    crate::http::fuzzing::render(view);
+    crate::http::fuzzing::render(view, crate::ui::delete_paths);
 }
 
 /// Parses each family of a protobuf scrape on its own, since two may have the same name.

@@ -13,7 +13,6 @@ use tower::ServiceExt as _;
 use super::capacity::concurrency::{ConnectionCounts, CountedConnection};
 use super::connection::activity::InProgress;
 use super::connection::arrival::Arrival;
-use super::connection::listener::Peer;
 use super::exchange::Exchange;
 use super::handlers::unmatched::unmatched;
 use super::options::Options;
@@ -25,9 +24,10 @@ use super::state::AppState;
 use super::{layers, routes};
 use crate::limits::OTLP_TIMEOUT;
 use crate::memory::{self, Use};
-use crate::raft::Replica;
+use crate::replica::Replica;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
+use crate::telemetry::client_log::Peer;
 
 /// Serves HTTP requests. Cheap to clone.
 #[derive(Clone)]

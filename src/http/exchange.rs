@@ -9,10 +9,10 @@ use tokio::time::Instant;
 
 use super::connection::activity::InProgress;
 use super::connection::arrival::Arrival;
-use super::connection::listener::Peer;
 use super::request::body::BodyReader;
 use super::response::error::{ApiError, ApiResult};
 use crate::otlp::Encoding;
+use crate::telemetry::client_log::Peer;
 
 /// One request, from its head until its response is sent.
 pub(super) struct Exchange {

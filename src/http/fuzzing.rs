@@ -4,7 +4,6 @@ use std::sync::LazyLock;
 
 use http::{Method, Uri};
 
-use super::handlers::web_ui;
 use super::request::decode::{gzip, snappy};
 use super::request::path::PathLabels;
 use super::response::metric_json::AllGroups;
@@ -46,7 +45,7 @@ static PREFIXED: LazyLock<Paths> = LazyLock::new(|| {
 });
 
 /// Routes a request and parses its grouping key. The first byte selects options; the rest is the path.
-pub(crate) fn path(data: &[u8]) {
+pub(crate) fn path(data: &[u8], buttons: DeletePaths) {
     let Some((options, path)) = data.split_first() else { return };
     let Ok(path) = std::str::from_utf8(path) else { return };
     let (paths, prefix) = if options & 1 == 0 { (&PLAIN, "") } else { (&PREFIXED, PREFIX) };
@@ -60,7 +59,7 @@ pub(crate) fn path(data: &[u8]) {
         assert!(peak <= max, "the key takes {peak} bytes, not {max}");
         if let Ok(Ok(key)) = key {
             assert!(!key.job().is_empty(), "a grouping key has a job");
-            check_delete_buttons(&key, utf8_names);
+            check_delete_buttons(&key, utf8_names, buttons);
         }
     }
     let miss = |target: &str| paths.miss(&method, &Uri::try_from(target).ok()?);
@@ -95,14 +94,14 @@ pub(crate) fn populated_store(hash_key: [u8; 16]) -> GroupStore {
 }
 
 /// Checks that each delete button of the web UI addresses its own group.
-fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
+fn check_delete_buttons(key: &GroupingKey, utf8_names: bool, buttons: DeletePaths) {
     let mut store = populated_store([0; 16]);
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation::new(RequestId([0; 16]), change)];
     store.apply_entry(2, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let view = store.view();
-    for (path, group) in web_ui::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
+    for (path, group) in buttons(&view, utf8_names).iter().zip(view.groups()) {
         let path = format!("/{path}");
         let miss = Uri::try_from(&path).ok().and_then(|uri| PLAIN.miss(&Method::DELETE, &uri));
         let named = GroupPath::split("", None, &path).filter(|_| miss.is_none());
@@ -113,13 +112,13 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
 }
 
 /// Renders a state for the JSON API and the web UI.
-pub(crate) fn render(view: &View) {
+pub(crate) fn render(view: &View, buttons: DeletePaths) {
     let json = crate::api::json::success(&AllGroups(view)).concat();
     assert!(std::str::from_utf8(&json).is_ok(), "the response is UTF-8");
     // Only tests parse the output; fuzz builds check the encoding alone.
     #[cfg(test)]
     assert!(serde_json::from_slice::<serde_json::Value>(&json).is_ok(), "the response is JSON");
-    let paths = web_ui::delete_paths(view, true);
+    let paths = buttons(view, true);
     assert_eq!(paths.len() as u64, view.group_count());
 }
 
@@ -142,6 +141,9 @@ pub(crate) fn body(data: &[u8]) {
     }
 }
 
+/// Renders the groups for the web UI, and returns the paths of their delete buttons.
+type DeletePaths = fn(&View, bool) -> Vec<String>;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,13 +152,13 @@ mod tests {
     proptest! {
         #[test]
         fn targets_never_panic(data in proptest::collection::vec(any::<u8>(), 0..64)) {
-            path(&data);
+            path(&data, crate::ui::delete_paths);
             body(&data);
         }
 
         #[test]
         fn paths_never_panic(options: u8, text in "/(prefix/)?(add/)?(metrics/(job(@base64)?/)?)?[a-zA-Z0-9/@%=._-]{0,40}") {
-            path(&[&[options], text.as_bytes()].concat());
+            path(&[&[options], text.as_bytes()].concat(), crate::ui::delete_paths);
         }
     }
 }

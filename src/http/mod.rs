@@ -9,20 +9,19 @@
 //! This module must never make decisions about the state, use openraft or the disk, or keep
 //! anything between requests except counters and cached checks of credentials.
 
-mod access;
 mod app;
 mod capacity;
 mod connection;
 mod exchange;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
-mod handlers;
+pub(crate) mod handlers;
 mod internal;
 mod jobs;
 mod layers;
-mod options;
-mod request;
-mod response;
+pub(crate) mod options;
+pub(crate) mod request;
+pub(crate) mod response;
 mod routes;
 mod routing;
 mod scrape_history;
@@ -31,7 +30,6 @@ mod spans;
 mod state;
 mod subsets;
 
-pub(crate) use access::{AccessGuard, Origins};
 pub(crate) use app::App;
 pub(crate) use connection::listener::Listener;
 pub(crate) use internal::serve_internal;

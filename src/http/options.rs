@@ -3,15 +3,16 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::access::{AccessGuard, Origins};
+use super::handlers::page::RenderPage;
 use super::jobs::limits::JobLimitRules;
-use super::jobs::pattern::JobPattern;
 use super::request::adding::AddRules;
 use super::request::otlp::OtlpRules;
 use super::request::schedule::TtlRules;
 use super::routing::GroupPath;
+use crate::auth::{AccessGuard, Origins};
 use crate::exposition::ParseOptions;
 use crate::group::MixedTypes;
+use crate::group::job_pattern::JobPattern;
 use crate::settings::{Settings, list_items};
 use crate::telemetry::BuildInfo;
 use crate::time::clock::UnixNanos;
@@ -20,6 +21,7 @@ use crate::time::clock::UnixNanos;
 #[derive(Debug, Clone)]
 pub(crate) struct Options {
     pub(crate) settings: Arc<Settings>,
+    pub(crate) render_page: RenderPage,
     /// Access control, if `--web.config.file` or `--auth.config.file` is set.
     pub(crate) guard: Option<Arc<AccessGuard>>,
     /// `--web.cors.origin`, if it is set.

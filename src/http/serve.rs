@@ -18,14 +18,15 @@ use super::app::App;
 use super::connection::activity::Activity;
 use super::connection::arrival::{DatedIo, DatedListener};
 use super::connection::buffers::Buffers;
-use super::connection::client_log::{self, warn_about_client};
-use super::connection::listener::{Listener, Peer, Socket};
+use super::connection::listener::{Listener, Socket};
 use super::connection::pauses::Pauses;
 use super::connection::quotes::QuoteEscaper;
 use super::connection::tasks::Tasks;
 use super::connection::timeouts::TimeoutIo;
 use crate::limits::Limits;
 use crate::telemetry::RejectReason;
+use crate::telemetry::client_log::Peer;
+use crate::telemetry::client_log::{self, warn_about_client};
 
 /// The smallest read buffer that hyper accepts.
 const HEADER_BYTES_MIN: usize = 8 << 10;

@@ -2,7 +2,7 @@
 //!
 //! What is in use is measured, so nothing can be forgotten. What is about to be used is announced with
 //! a [`Lease`]. As their sum rises through the levels of the [`Limit`], caches stop growing and are
-//! dropped, requests wait, and at last applying slows down. `raft::requests::admission` limits the state.
+//! dropped, requests wait, and at last applying slows down. `write::admission` limits the state.
 //!
 //! The budget is global, because the kernel limits the process.
 

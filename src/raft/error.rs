@@ -1,5 +1,6 @@
 //! Why a replica cannot serve a request, or cannot run.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use crate::memory::Limit;
@@ -54,7 +55,7 @@ pub(crate) enum Unavailable {
 }
 
 impl Unavailable {
-    pub(super) fn installing() -> Unavailable {
+    pub(crate) fn installing() -> Unavailable {
         Unavailable::Stalled("it is installing a snapshot".to_owned())
     }
 
@@ -91,7 +92,7 @@ fn staleness(age: Option<Duration>) -> String {
 
 impl Error {
     /// Whether a write failed for lack of disk space.
-    pub(super) fn is_disk_full(&self) -> bool {
+    pub(crate) fn is_disk_full(&self) -> bool {
         let cause = match self {
             Error::Storage(err) => Some(err),
             Error::Write { source, .. } => source.get_ref().and_then(|err| err.downcast_ref()),
@@ -101,7 +102,7 @@ impl Error {
     }
 
     /// Whether the disk works but its contents cannot be trusted.
-    pub(super) fn is_untrusted_disk(&self) -> bool {
+    pub(crate) fn is_untrusted_disk(&self) -> bool {
         match self {
             Error::Untrusted(_) => true,
             Error::Storage(err) => err.kind == storage::Kind::Corrupt,
@@ -151,4 +152,9 @@ pub(crate) enum Error {
         "the raft log was not closed within {0:?}: the disk is unresponsive; acknowledged pushes are durable: check the disk, then restart"
     )]
     CloseTimeout(Duration),
+}
+
+/// Wraps an error that stops Raft, or keeps it from starting.
+pub(crate) fn raft_error(err: impl Display) -> Error {
+    Error::Raft(err.to_string())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use crate::raft::Replica;
+use crate::replica::Replica;
 use crate::time::period;
 
 /// Limits how long a stopping voter keeps serving while the quorum needs it. Not a flag, so that the

@@ -10,12 +10,13 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
 use super::{Error, peer_tls};
+use crate::auth::AccessGuard;
+use crate::fencing;
 use crate::grpc::PeerSecurity;
 use crate::grpc::plaintext::Response;
-use crate::http::AccessGuard;
 use crate::kubernetes::{self, Action, ApiServer, CHECK_INTERVAL, DeadPods, Failures, PeerSecret};
 use crate::os::private;
-use crate::raft::{self, Replica};
+use crate::replica::Replica;
 use crate::settings::{Settings, split_host_port};
 use crate::telemetry::Metrics;
 use crate::tls::peers::{Mode, PeerCredentials, PeerTls, check_secret};
@@ -39,7 +40,7 @@ impl fmt::Debug for Host {
     }
 }
 
-impl raft::Host for Host {
+impl fencing::state::Host for Host {
     fn tls_mode(&self) -> &'static str {
         self.security.mode().map_or("off", Mode::name)
     }

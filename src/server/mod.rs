@@ -27,14 +27,25 @@ use tokio_util::task::AbortOnDropHandle;
 use self::drain::Drain;
 use self::host::Host;
 use self::listen::{Listeners, bind};
-pub(crate) use self::telemetry::start_telemetry;
+use crate::auth;
+use crate::fencing::state::ClusterOptions;
+use crate::grpc;
+use crate::health::diagnosis::OPEN_PORT_REMEDY;
+use crate::http;
 use crate::limits::FILES_RESERVED;
+use crate::members::autopilot::CleanUp;
 use crate::memory;
-use crate::raft::{self, Replica};
+use crate::peers::timings::Timing;
+use crate::quorum::slots;
+use crate::raft;
+use crate::recovery::{data_dir, offline};
+use crate::replica::service::Service;
+use crate::replica::{Replica, running, start};
 use crate::settings::{Settings, is_wildcard, join_host_port, split_host_port};
 use crate::telemetry::{BuildInfo, Metrics, trace};
 use crate::time::clock::Clock;
-use crate::{grpc, http};
+
+pub(crate) use self::telemetry::start_telemetry;
 
 /// The name of the Unix socket for `ctl`, in the data directory.
 const SOCKET: &str = "ctl.sock";
@@ -81,7 +92,7 @@ pub(crate) enum Error {
     /// The peer port would bypass the credentials of the web port.
     #[error(
         "the web port requires credentials, but the peer port lets anyone read and change all data: {}",
-        raft::OPEN_PORT_REMEDY
+        OPEN_PORT_REMEDY
     )]
     PeerPortOpen,
     /// The replica cannot start or has failed.
@@ -89,8 +100,8 @@ pub(crate) enum Error {
     Replica(Box<dyn std::error::Error + Send + Sync>),
 }
 
-impl From<raft::Error> for Error {
-    fn from(err: raft::Error) -> Self {
+impl From<raft::error::Error> for Error {
+    fn from(err: raft::error::Error) -> Self {
         Error::Replica(Box::new(err))
     }
 }
@@ -127,7 +138,7 @@ impl PeerServer {
         (listener, address): (TcpListener, SocketAddr),
         security: grpc::PeerSecurity,
         election_timeout: Duration,
-        service: raft::Service,
+        service: Service,
     ) -> Self {
         tracing::info!(address = %address, "listening for other replicas");
         let stop = CancellationToken::new();
@@ -138,7 +149,7 @@ impl PeerServer {
 
     /// Serves on a Unix socket, for a standalone replica. Returns `None` with a warning if the socket
     /// cannot be created, as on a file system without sockets.
-    fn serve_unix(data_dir: &Path, service: raft::Service) -> Option<Self> {
+    fn serve_unix(data_dir: &Path, service: Service) -> Option<Self> {
         let path = std::path::absolute(data_dir).ok()?.join(SOCKET);
         // Remove a stale socket. The directory is locked, so no other process listens on it.
         let _absent = std::fs::remove_file(&path);
@@ -209,7 +220,7 @@ impl Server {
             guard.watch_auth_file(settings.storage_path.clone(), &metrics);
         }
         let tasks = host.start(&replica, peer_port).await;
-        let service = raft::Service::new(replica.clone());
+        let service = Service::new(replica.clone());
         let peers = match peer_listener {
             Some(listener) => Some(PeerServer::serve_tcp(
                 listener,
@@ -327,7 +338,7 @@ fn import_pushgateway_file(settings: &Settings, name: &str) -> Result<(), Error>
     if data_dir.is_file() && data_dir.parent() == file.parent() {
         return Err(Error::FolderIsFile(data_dir.clone()));
     }
-    let import = || raft::offline::import_persistence_file(file, data_dir, name);
+    let import = || offline::import_persistence_file(file, data_dir, name);
     let imported = tokio::task::block_in_place(import);
     if let Some(imported) = imported.map_err(|err| Error::Replica(Box::new(err)))? {
         let (groups, series) = (imported.summary.groups, imported.summary.series);
@@ -355,8 +366,8 @@ fn advertised_address(settings: &Settings, port: u16) -> String {
 }
 
 /// Raft timing without cluster flags. It matters only if the data directory lists other members.
-const STANDALONE_TIMING: raft::Timing =
-    raft::Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
+const STANDALONE_TIMING: Timing =
+    Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
 
 /// Builds the Raft options. `peer_port` is the one that was bound, if the replica has one.
 fn replica_options(
@@ -365,29 +376,29 @@ fn replica_options(
     peer_port: u16,
     metrics: &Metrics,
     host: &Arc<Host>,
-) -> raft::Options {
+) -> start::options::Options {
     let cluster = settings.cluster.as_ref();
-    let timing = cluster.map_or(STANDALONE_TIMING, |_| raft::Timing {
+    let timing = cluster.map_or(STANDALONE_TIMING, |_| Timing {
         heartbeat: settings.cluster_heartbeat_interval,
         election: settings.cluster_election_timeout,
     });
-    let voters = cluster.map(|_| raft::VoterPolicy {
+    let voters = cluster.map(|_| slots::Policy {
         expect: settings.cluster_bootstrap_expect,
         replace_after: Some(settings.cluster_replace_after).filter(|after| !after.is_zero()),
     });
-    let clean_up = cluster.map(|_| raft::CleanUp {
+    let clean_up = cluster.map(|_| CleanUp {
         after: settings.cluster_dead_member_timeout,
         voters_min: settings.cluster_voters_min,
     });
-    raft::Options {
-        storage: raft::StorageOptions {
+    start::options::Options {
+        storage: data_dir::Options {
             path: settings.storage_path.clone(),
             name,
             disk_free_min: settings.limits.disk_free_bytes,
             #[cfg(test)]
             log_driver: None,
         },
-        cluster: cluster.map(|cluster| raft::ClusterOptions {
+        cluster: cluster.map(|cluster| ClusterOptions {
             address: advertised_address(settings, peer_port),
             // Not a flag, so that the Helm chart can set it for an image of any version.
             node_name: std::env::var("QUORUMGATE_NODE_NAME").unwrap_or_default().trim().to_owned(),
@@ -397,12 +408,12 @@ fn replica_options(
             rejoin: settings.cluster_rejoin,
             label: settings.cluster_label.clone(),
         }),
-        run: raft::RunOptions {
+        run: running::Options {
             transport: Arc::new(grpc::TcpTransport::new(host.security.clone())),
             timing,
             voters: voters.unwrap_or_default(),
             clean_up: clean_up.filter(|clean_up| !clean_up.after.is_zero()),
-            snapshots: raft::SnapshotPolicy {
+            snapshots: raft::housekeeping::Policy {
                 entries: settings.snapshot_entries,
                 bytes: settings.snapshot_bytes,
             },
@@ -435,9 +446,10 @@ fn host_name() -> String {
 fn http_options(settings: &Arc<Settings>, metrics: &Metrics) -> Result<http::Options, Error> {
     let web_file = settings.web_config_file.clone();
     let auth_file = settings.auth_config_file.clone();
-    let origins = settings.cors_origin.as_deref().map(http::Origins::new);
+    let origins = settings.cors_origin.as_deref().map(auth::Origins::new);
     Ok(http::Options {
-        guard: http::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
+        render_page: crate::ui::render,
+        guard: auth::AccessGuard::open(web_file, auth_file, metrics).map_err(Error::Access)?,
         origins: origins.transpose().map_err(Error::Access)?,
         add: http::AddRules::new(settings),
         mixed_types: http::Options::mixed_types(settings),

@@ -12,11 +12,12 @@ use super::Error;
 use crate::grpc::PeerSecurity;
 use crate::grpc::plaintext::{self, Cluster, Response};
 use crate::os::private;
-use crate::raft::{Replica, UpgradePhase};
+use crate::replica::Replica;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
 use crate::tls::peers::PeerCredentials::Generated;
 use crate::tls::peers::{Mode, PeerSettings, PeerTls, generate_secret};
+use crate::write::upgrade::UpgradePhase;
 
 /// A file in the data directory, with the id of the cluster in which the mode `auto` has become `require`.
 const REQUIRED: &str = "PEER_TLS_REQUIRED";

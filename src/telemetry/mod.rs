@@ -6,6 +6,7 @@
 
 pub(crate) mod audit;
 mod build_info;
+pub(crate) mod client_log;
 mod line_queue;
 mod log;
 mod metrics;

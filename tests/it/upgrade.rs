@@ -1,4 +1,4 @@
-//! The log format in use, and the downgrade window. `src/raft/tests/formats.rs` tests that of a cluster.
+//! The log format in use, and the downgrade window. `src/replica/tests/formats.rs` tests that of a cluster.
 
 use serde_json::Value;
 use tempfile::TempDir;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{snapshot, timestamped};
 use crate::ctl::args::Save;
 use crate::ctl::{Answer, DRY_RUN, table};
-use crate::raft::offline::{self, InspectedSnapshot};
+use crate::recovery::offline::{self, InspectedSnapshot};
 
 /// The existing files that a new snapshot displaces.
 #[derive(Default)]

@@ -13,7 +13,7 @@ use crate::ctl::remote::peers::Cluster;
 use crate::ctl::table::pairs;
 use crate::ctl::{Answer, DRY_RUN, Failure, table};
 use crate::pb::v1::{self, change_members_request::Change};
-use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
+use crate::recovery::offline::{OfflineReplica, ReadOnlyDataDir};
 
 const WARNING: &str = "\
 WARNING: use this only if the cluster has permanently lost its quorum.

@@ -23,7 +23,9 @@ use crate::ctl::{Answer, Failure, local_path};
 use crate::group::BatchFormat;
 use crate::os::terminal;
 use crate::pb::v1;
-use crate::raft::{self, Lane, offline};
+use crate::peers::transport::Lane;
+
+use crate::recovery::offline;
 
 pub(in crate::ctl) async fn save(args: &Save, out: &mut dyn Write) -> Result<Answer, Failure> {
     let dir = Some(local_path::destination(&args.file)?).filter(|path| path.is_dir());
@@ -114,7 +116,7 @@ async fn stream_to(
 /// Where the snapshot is read from.
 enum Source {
     /// The peer port.
-    Peer(raft::ResponseStream<v1::SnapshotChunk>),
+    Peer(crate::peers::transport::ResponseStream<v1::SnapshotChunk>),
     /// The admin API.
     Api(Box<ResponseStream>),
     /// The data directory of a stopped replica.

@@ -10,7 +10,7 @@ use crate::ctl::args::{Format, Inspect, Restore};
 use crate::ctl::progress::Progress;
 use crate::ctl::table::{columns, or_dash, pairs, yes_no};
 use crate::ctl::{Answer, DRY_RUN, Failure, cluster_id, host_name, local_path, table};
-use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
+use crate::recovery::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
 pub(in crate::ctl) fn inspect(args: &Inspect) -> Result<Answer, Failure> {
     let file = local_path::source(&args.file)?;

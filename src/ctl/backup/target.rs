@@ -36,7 +36,7 @@ impl Target {
         }
         match fs::metadata(path) {
             Ok(found) if !found.is_file() => Ok(Target::Stream(path.to_path_buf())),
-            Ok(_) if crate::raft::offline::is_replica_file(&fs::canonicalize(path)?) => {
+            Ok(_) if crate::recovery::offline::is_replica_file(&fs::canonicalize(path)?) => {
                 Err(io::Error::other(
                     "the file is part of a replica's data directory: choose another path",
                 ))
@@ -73,7 +73,7 @@ static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 /// Removes this process's unfinished temporary files. Call it before exiting on a signal.
 pub(crate) fn drop_unfinished() {
-    crate::raft::offline::remove_temp_copies();
+    crate::recovery::offline::remove_temp_copies();
     if let Some(path) = UNFINISHED.lock().take() {
         fs::remove_file(path).unwrap_or(());
     }

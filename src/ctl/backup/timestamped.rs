@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::raft::offline::{cluster_of, inspect};
+use crate::recovery::offline::{cluster_of, inspect};
 use crate::time::clock::{Clock, timestamp};
 
 /// The file of `--separate-empty`.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::http::connection::listener::Peer;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::Limits;
+use crate::telemetry::client_log::Peer;
 
 /// A pool of `--limits.concurrent-requests` slots for one kind of request.
 #[derive(Debug)]

@@ -20,9 +20,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::futures::OwnedNotified;
 
-use super::listener::{Listener, Peer, Socket};
+use super::listener::{Listener, Socket};
 use super::pauses::{Pauses, Reading};
 use crate::limits::ACCEPT_QUEUE_LEN;
+use crate::telemetry::client_log::Peer;
 
 /// How long a request has been kept waiting by pauses, and by earlier requests on its connection.
 pub(in crate::http) struct Arrival {

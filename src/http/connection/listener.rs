@@ -1,13 +1,14 @@
 //! Client listeners: a TCP port, or a Unix socket passed by systemd.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::time::Duration;
+use std::{fmt, io};
 
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio_util::either::Either;
+
+use crate::telemetry::client_log::Peer;
 
 /// Pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -20,14 +21,6 @@ pub(crate) enum Listener {
 }
 
 pub(in crate::http) type Socket = Either<TcpStream, UnixStream>;
-
-/// The remote end of a client connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum Peer {
-    Tcp(SocketAddr),
-    /// A local process on a Unix socket, which has no address.
-    Unix,
-}
 
 impl Listener {
     /// Accepts the next connection, retrying on errors.
@@ -73,25 +66,6 @@ impl fmt::Display for Listener {
                     None => f.write_str("an abstract Unix socket"),
                 }
             }
-        }
-    }
-}
-
-impl Peer {
-    /// The client's address, with an IPv4-mapped IPv6 address converted to IPv4.
-    pub(in crate::http) fn address(self) -> Option<SocketAddr> {
-        match self {
-            Peer::Tcp(peer) => Some(SocketAddr::new(peer.ip().to_canonical(), peer.port())),
-            Peer::Unix => None,
-        }
-    }
-}
-
-impl fmt::Display for Peer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.address() {
-            Some(address) => address.fmt(f),
-            None => f.write_str("unix"),
         }
     }
 }

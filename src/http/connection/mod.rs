@@ -3,7 +3,6 @@
 pub(super) mod activity;
 pub(super) mod arrival;
 pub(super) mod buffers;
-pub(super) mod client_log;
 pub(super) mod listener;
 pub(super) mod pauses;
 pub(super) mod quotes;

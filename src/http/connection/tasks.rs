@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::task::{AbortHandle, Id, JoinSet};
 
 use super::activity::Activity;
-use super::client_log::warn_about_client;
-use super::listener::Peer;
 use crate::memory::{self, Use};
+use crate::telemetry::client_log::Peer;
+use crate::telemetry::client_log::warn_about_client;
 
 /// During how many shortages, of about 0.1 s, a client may keep others waiting: before its first request,
 /// and for each request.

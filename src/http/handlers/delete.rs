@@ -7,9 +7,9 @@ use axum::response::IntoResponse as _;
 use http::StatusCode;
 use tokio::time::Instant;
 
+use crate::auth::Verb;
 use crate::group::change::Change;
 use crate::group::{GroupingKey, Outcome, View};
-use crate::http::access::Verb;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{request_id, selection, warnings, writer};
 use crate::http::response::error::{ApiError, ApiResult};
@@ -17,8 +17,11 @@ use crate::http::response::reply::{self, Reply};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::http::state::{LogPosition, RequestContext, SharedState};
-use crate::raft::{Applied, Consistency, Replica, Unavailable};
+use crate::raft::error::Unavailable;
+use crate::replica::Replica;
+use crate::replica::read::Consistency;
 use crate::telemetry::audit;
+use crate::write::attempt::Applied;
 
 const NOTHING_DELETED: &str = "nothing was deleted: no group has exactly these labels, but the job \
                                has other groups; list or delete them by selector at /api/v1/groups";

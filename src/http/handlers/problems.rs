@@ -8,7 +8,7 @@ use crate::time::clock::UnixNanos;
 const DELIVERY_SECONDS: f64 = 1.0;
 
 /// The names of the group's problems. The lists call this for every group, so it does not allocate.
-pub(super) fn of(group: &Group) -> impl Iterator<Item = &'static str> + use<> {
+pub(crate) fn of(group: &Group) -> impl Iterator<Item = &'static str> + use<> {
     let problems = [
         run_failed_at(group).map(|_| "failed"),
         group.deadlines().expected.filter(|push| push.overdue).map(|_| "overdue"),
@@ -30,23 +30,23 @@ fn is_rejected_since_run_began(group: &Group) -> bool {
     })
 }
 
-pub(super) fn is_failing(group: &Group) -> bool {
+pub(crate) fn is_failing(group: &Group) -> bool {
     of(group).next().is_some()
 }
 
 /// The time of the last rejected push, or of the last run if that failed and came later.
-pub(super) fn last_failure(group: &Group) -> Option<UnixNanos> {
+pub(crate) fn last_failure(group: &Group) -> Option<UnixNanos> {
     group.push_failure_time().max(run_failed_at(group))
 }
 
 /// When the last run reported its result, if that is a failure.
-pub(super) fn run_failed_at(group: &Group) -> Option<UnixNanos> {
+pub(crate) fn run_failed_at(group: &Group) -> Option<UnixNanos> {
     let success = group.family(b"batch_job_success")?;
     numbers(success).any(|value| value == 0.0).then(|| success.pushed_at())
 }
 
 /// The exit code that was pushed together with a failure.
-pub(super) fn exit_code(group: &Group) -> Option<f64> {
+pub(crate) fn exit_code(group: &Group) -> Option<f64> {
     let at = run_failed_at(group)?;
     let codes = group.family(b"batch_job_exit_code").filter(|codes| codes.pushed_at() == at)?;
     numbers(codes).find(|code| *code != 0.0)

@@ -13,10 +13,10 @@ use tokio::time::Instant;
 use super::parse_body::{Leased, parse_body};
 use super::push_body::{Notes, PendingPush};
 use super::push_request::{Action, PushKey, PushRequest};
+use crate::auth::Verb;
 use crate::exposition::alterations::reports_loss;
 use crate::group::change::{Change, Mutation};
 use crate::group::{AddMode, GroupingKey, KEY_REUSED, KeyedBody, Outcome, Remark, RemarkKind};
-use crate::http::access::Verb;
 use crate::http::request::import::IMPORT;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{protocol, request_id, warnings};
@@ -27,9 +27,9 @@ use crate::http::spans;
 use crate::http::state::{AppState, LogPosition, RequestContext, SharedState};
 use crate::limits::ADDITION_RETRY_MAX;
 use crate::memory::{self, Shortage};
-use crate::raft::Applied;
 use crate::telemetry::Loss;
 use crate::telemetry::trace::Span;
+use crate::write::attempt::Applied;
 
 const REPEATED: &str = "an earlier request had this Idempotency-Key, so the body is ignored and this \
                         is the earlier result; use a new key for every push that is not a retry";

@@ -6,13 +6,13 @@ use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, LOCATION};
 
 use crate::group::shorten;
-use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::{protocol, warnings};
 use crate::http::response::error::ApiError;
 use crate::http::response::reply::{self, Reply};
 use crate::http::routing::{self, GroupPath, Miss, PathKind};
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::limits::REFUSAL_BYTES_LOGGED;
+use crate::telemetry::client_log::warn_about_client;
 
 const READ_ONLY_API: &str =
     "the API only reads, except for DELETE /api/v1/groups and the routes below /api/v1/admin";

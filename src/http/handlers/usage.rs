@@ -23,7 +23,7 @@ const DEFAULT_LIMIT: usize = 100;
 type SortKey = fn(&JobUsage) -> u64;
 
 /// The values of `?sort=`. Jobs are sorted in descending order, and ties by name.
-pub(super) const JOB_ORDERS: &[(&str, SortKey)] = &[
+pub(crate) const JOB_ORDERS: &[(&str, SortKey)] = &[
     ("bytes", |job| job.bytes),
     ("series", |job| job.series),
     ("groups", |job| job.groups),
@@ -33,7 +33,7 @@ pub(super) const JOB_ORDERS: &[(&str, SortKey)] = &[
 ];
 
 /// Lists one page of jobs (`?sort=`, `?from=`, `?limit=`), or a single `?job=`.
-pub(crate) async fn usage(
+pub(in crate::http) async fn usage(
     State(state): SharedState,
     parameters: Parameters,
     ctx: RequestContext,
@@ -85,7 +85,7 @@ pub(crate) async fn usage(
 }
 
 /// The number of aggregated groups of each job that has any.
-pub(super) fn aggregated_groups_by_job(view: &View) -> BTreeMap<&str, u64> {
+pub(crate) fn aggregated_groups_by_job(view: &View) -> BTreeMap<&str, u64> {
     let mut counts = BTreeMap::new();
     for group in view.groups().filter(|group| group.is_aggregated()) {
         *counts.entry(group.key().job()).or_default() += 1;

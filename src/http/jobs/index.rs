@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Included, Unbounded};
 
-use super::pattern::JobPattern;
+use crate::group::job_pattern::JobPattern;
 
 /// The position of each pattern, under one of the literal texts between its stars.
 #[derive(Debug)]

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use super::pattern::JobPattern;
 use super::rules::{JobRule, Rules};
+use crate::group::job_pattern::JobPattern;
 use crate::group::{JobLimit, JobQuota, JobUsage};
-use crate::raft::QuotaLookup;
 use crate::reload::Reloaded;
 use crate::settings::Settings;
 use crate::telemetry::Metrics;
+use crate::write::committer::QuotaLookup;
 
 /// What a limit counts.
 #[derive(Debug, Clone, Copy)]

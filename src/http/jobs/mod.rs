@@ -2,5 +2,4 @@
 
 mod index;
 pub(super) mod limits;
-pub(super) mod pattern;
 pub(super) mod rules;

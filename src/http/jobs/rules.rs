@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::index::PatternIndex;
-use super::pattern::JobPattern;
+use crate::group::job_pattern::JobPattern;
 use crate::reload::{FileError, Reloaded, list, with_path};
 use crate::telemetry::Metrics;
 

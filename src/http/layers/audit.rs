@@ -7,8 +7,7 @@ use tokio::time::timeout;
 
 use super::{context::RouteContext, observe};
 use crate::api::error::Effect;
-use crate::http::access::{Principal, has_certificate};
-use crate::http::connection::listener::Peer;
+use crate::auth::{Principal, has_certificate};
 use crate::http::exchange::Exchange;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::path::PathLabels;
@@ -17,6 +16,7 @@ use crate::http::response::error::ApiError;
 use crate::http::response::reply::Reply;
 use crate::http::routing::Permission;
 use crate::telemetry::audit::{self, AuditOutcome, Line, Record};
+use crate::telemetry::client_log::Peer;
 use crate::telemetry::trace::Span;
 
 /// The query parameters that are logged besides selectors. Others may hold a proxy's token.

@@ -6,7 +6,7 @@ use http::Uri;
 use tokio::time::Instant;
 
 use super::context::RouteContext;
-use crate::http::access::{RequiredAccess, Verb, has_certificate};
+use crate::auth::{RequiredAccess, Verb, has_certificate};
 use crate::http::exchange::Exchange;
 use crate::http::request::path::decoded_job;
 use crate::http::response::error::ApiError;

@@ -5,7 +5,7 @@ use http::header::{self, HeaderName, HeaderValue};
 use http::{Method, StatusCode};
 
 use super::context::RouteContext;
-use crate::http::access::AllowedOrigin;
+use crate::auth::AllowedOrigin;
 use crate::http::exchange::Exchange;
 use crate::http::response::reply::{self, Reply};
 use crate::http::state::AppState;

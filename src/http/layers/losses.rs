@@ -6,14 +6,14 @@ use http::{StatusCode, Uri};
 use tokio::sync::Semaphore;
 
 use super::context::RouteContext;
+use crate::auth::denial::Denial;
 use crate::group::{Group, shorten};
-use crate::http::connection::client_log::warn_about_client;
-use crate::http::connection::listener::Peer;
 use crate::http::exchange::Exchange;
 use crate::http::request::path::{PathLabels, base64_job};
-use crate::http::response::denial::Denial;
 use crate::http::response::error::ApiError;
 use crate::limits::REFUSAL_BYTES_LOGGED;
+use crate::telemetry::client_log::Peer;
+use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::{Handler, Loss};
 
 /// The KiB of memory for the pushes whose retry is awaited. Further ones are not reported.

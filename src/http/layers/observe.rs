@@ -11,18 +11,18 @@ use super::context::RouteContext;
 use super::head::head_bytes;
 use super::losses;
 use crate::api::error::ErrorHeader;
+use crate::auth::denial::Denial;
 use crate::group::shorten;
-use crate::http::connection::client_log::warn_about_client;
-use crate::http::connection::listener::Peer;
 use crate::http::exchange::Exchange;
 use crate::http::request::path::base64_job;
-use crate::http::response::denial::Denial;
 use crate::http::response::error::ApiError;
 use crate::http::response::otlp;
 use crate::http::response::reply::Reply;
 use crate::http::spans;
 use crate::limits::REFUSAL_BYTES_LOGGED;
-use crate::raft::Unavailable;
+use crate::raft::error::Unavailable;
+use crate::telemetry::client_log::Peer;
+use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::{Handler, Metrics};
 
 pub(super) async fn observe<F: Future<Output = Reply>>(

@@ -4,8 +4,8 @@ use http::HeaderMap;
 
 use super::import::IMPORT;
 use super::path::decoded_job;
+use crate::group::job_pattern::JobPattern;
 use crate::group::{AddLimits, AddMode, AddOptions, BatchFormat, WriterLimits};
-use crate::http::jobs::pattern::JobPattern;
 use crate::http::routing::{GroupPath, PathKind};
 use crate::settings::{Settings, list_items};
 

@@ -7,9 +7,9 @@ use http::request::Parts;
 use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
 use super::schedule;
+use crate::auth::Principal;
 use crate::group::change::{Change, Mutation};
 use crate::group::{BatchFormat, GroupingKey, JOB, KeyedBody, RequestId, stable_hash};
-use crate::http::access::Principal;
 use crate::telemetry::audit;
 
 pub(crate) const IDEMPOTENCY_KEY: &str = "idempotency-key";

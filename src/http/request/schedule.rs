@@ -7,7 +7,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
-use crate::http::jobs::pattern::JobPattern;
+use crate::group::job_pattern::JobPattern;
 use crate::http::jobs::rules::{JobRule, Rules};
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::reload::{FileError, Reloaded};

@@ -4,8 +4,8 @@ use ring::digest::{Context, SHA256};
 
 use super::parameters::Parameters;
 use super::selection::{self, MATCH};
+use crate::auth::ReadScope;
 use crate::group::{GroupingKey, Selection, Selector};
-use crate::http::access::ReadScope;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::limits::SCRAPE_SHARDS_MAX;
 

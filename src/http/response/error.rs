@@ -4,12 +4,13 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use http::header::{CONNECTION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 
-use super::denial::Denial;
 use super::reply::{self, Reply};
 use crate::api::error::{Effect, ErrorCode, ErrorHeader};
+use crate::auth::denial::Denial;
 use crate::exposition::ParseError;
+use crate::members::error::MembershipError;
 use crate::memory::{self, Shortage};
-use crate::raft::{MembershipError, Unavailable};
+use crate::raft::error::Unavailable;
 use crate::telemetry::{RejectReason, redact};
 
 pub(crate) type ApiResult<T> = Result<T, ApiError>;

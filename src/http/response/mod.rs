@@ -1,10 +1,9 @@
 //! Building responses: bodies, errors, and the JSON of the API.
 
-pub(super) mod denial;
 pub(super) mod document;
-pub(super) mod error;
+pub(crate) mod error;
 pub(super) mod metric_json;
-pub(super) mod native;
+pub(crate) mod native;
 pub(super) mod otlp;
-pub(super) mod ranking;
+pub(crate) mod ranking;
 pub(super) mod reply;

@@ -2,7 +2,7 @@
 
 /// Returns `count` items from position `from`, highest rank first. Ties keep their input order.
 /// `reverse` inverts the entire order, ties included.
-pub(in crate::http) fn ranked<T, R: Ord>(
+pub(crate) fn ranked<T, R: Ord>(
     items: impl Iterator<Item = T>,
     rank: impl Fn(&T) -> R,
     reverse: bool,

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use http::Method;
 
+use super::handlers::page;
 use super::handlers::{
-    admin, api_v1, cluster, delete, groups, lifecycle, members, otlp, push, scrape, usage, web_ui,
+    admin, api_v1, cluster, delete, groups, lifecycle, members, otlp, push, scrape, usage,
 };
 use super::request::otlp::OTLP_PATH;
 use super::routing::Pattern::{self, Below, Exact, Group};
@@ -107,9 +108,9 @@ fn ui_routes(prefix: &str) -> Routes {
     let page = RouteSpec::new(ReadGroups).counted(Handler::Status);
     let public = RouteSpec::new(Public);
     vec![
-        Route::new(GET, at("/"), web_ui::status_page, page),
-        Route::new(GET, at("/status"), web_ui::status_page, page),
-        Route::new(GET, below("/static/"), web_ui::static_file, public.counted(Handler::Static)),
+        Route::new(GET, at("/"), page::status_page, page),
+        Route::new(GET, at("/status"), page::status_page, page),
+        Route::new(GET, below("/static/"), page::static_file, public.counted(Handler::Static)),
         Route::new(GET, below("/debug/pprof/"), lifecycle::pprof, public),
     ]
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::memory::{self, Lease};
-use crate::raft::runtime::blocking;
+use crate::memory;
+use crate::memory::Lease;
+use crate::runtime::blocking;
 use crate::storage::RaftLog;
 
 /// Unwritten bytes at which a replica stops accepting entries.
@@ -16,12 +17,12 @@ fn waiting_bytes_max() -> usize {
 }
 
 /// The same limit as a number of appends.
-pub(in crate::raft) const WAITING_APPENDS_MAX: usize = 4096;
+pub(crate) const WAITING_APPENDS_MAX: usize = 4096;
 /// How often the backlog is checked.
 const INTERVAL: Duration = Duration::from_millis(5);
 
 /// Waits until the log's write backlog is below the limits.
-pub(in crate::raft) async fn wait_for_capacity(log: &RaftLog) {
+pub(crate) async fn wait_for_capacity(log: &RaftLog) {
     let is_full = |(len, bytes)| len >= WAITING_APPENDS_MAX || bytes >= waiting_bytes_max();
     while is_full(log.backlog()) {
         tokio::time::sleep(INTERVAL).await;
@@ -29,24 +30,24 @@ pub(in crate::raft) async fn wait_for_capacity(log: &RaftLog) {
 }
 
 /// Limits the unacknowledged entries of one stream. The log's backlog omits those that wait in openraft.
-pub(in crate::raft) struct Unacknowledged {
+pub(crate) struct Unacknowledged {
     free: Arc<Semaphore>,
     max: usize,
 }
 
 impl Unacknowledged {
-    pub(in crate::raft) fn new() -> Unacknowledged {
+    pub(crate) fn new() -> Unacknowledged {
         let max = 2 * waiting_bytes_max();
         Unacknowledged { free: Arc::new(Semaphore::new(max)), max }
     }
 
-    pub(in crate::raft) async fn admit(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub(crate) async fn admit(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.free).acquire_many_owned(bytes.min(self.max).try_into().ok()?).await.ok()
     }
 }
 
 /// Makes room for the copies of a large entry that the log and the network need.
-pub(in crate::raft) async fn make_room(bytes: usize) -> Option<Lease> {
+pub(crate) async fn make_room(bytes: usize) -> Option<Lease> {
     let copies = Some(6 * bytes as u64).filter(|it| *it > memory::limit().reserve() / 8)?;
     blocking::spawn_blocking(move || memory::make_room(copies)).await.ok()
 }

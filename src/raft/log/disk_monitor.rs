@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 
 use super::disk_space::DiskSpace;
 use crate::instrument::fault_injection::{Bug, bug};
+use crate::peers::timings::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
 use crate::quorum::Fault;
-use crate::raft::runtime::blocking;
-use crate::raft::runtime::ticks::Ticks;
-use crate::raft::timings::{DISK_TIMEOUT, MONITOR_INTERVAL, PROBE_INTERVAL};
+use crate::runtime::blocking;
+use crate::runtime::ticks::Ticks;
 use crate::storage::RaftLog;
 
 /// The slowest fsync that a failover tolerates.
@@ -23,7 +23,7 @@ const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The health of the local disk. Clones share their state.
 #[derive(Clone, Default)]
-pub(in crate::raft) struct DiskMonitor(Arc<Mutex<Waits>>);
+pub(crate) struct DiskMonitor(Arc<Mutex<Waits>>);
 
 #[derive(Debug, Default)]
 struct Waits {
@@ -68,14 +68,14 @@ impl Waits {
 
 impl DiskMonitor {
     /// Probes the disk and samples its free space.
-    pub(in crate::raft) async fn run(self, log: Arc<RaftLog>, space: Arc<DiskSpace>, ticks: Ticks) {
+    pub(crate) async fn run(self, log: Arc<RaftLog>, space: Arc<DiskSpace>, ticks: Ticks) {
         let writes = self.probe_writes(&log, ticks);
         let reads = self.probe_reads(&log, ticks);
         tokio::join!(biased; writes, reads, sample_space(&log, &space, ticks));
     }
 
     /// The stall of this disk, if it has one.
-    pub(in crate::raft) fn fault(&self) -> Option<Fault> {
+    pub(crate) fn fault(&self) -> Option<Fault> {
         let waits = self.0.lock();
         let reads = (waits.read >= PROBE_INTERVAL + DISK_TIMEOUT).then_some(Fault::DiskReads);
         let fault = waits.is_write_stalled().then_some(Fault::DiskWrites).or(reads);
@@ -83,22 +83,22 @@ impl DiskMonitor {
     }
 
     /// The approximate duration of an fsync, to extend timeouts by. Zero on a fast disk.
-    pub(in crate::raft) fn latency(&self) -> Duration {
+    pub(crate) fn latency(&self) -> Duration {
         self.0.lock().latency()
     }
 
     /// Whether an fsync takes longer than the timeouts of a failover are extended for.
-    pub(in crate::raft) fn is_too_slow(&self) -> bool {
+    pub(crate) fn is_too_slow(&self) -> bool {
         self.latency() >= LATENCY_MAX && !self.0.lock().is_write_stalled()
     }
 
     /// Whether an optional read is worth trying. On a hung disk, each one would block another thread.
-    pub(in crate::raft) fn is_readable(&self) -> bool {
+    pub(crate) fn is_readable(&self) -> bool {
         self.0.lock().read <= 2 * PROBE_INTERVAL
     }
 
     /// Runs an optional read without waiting long for it. `None`: the disk did not respond in time.
-    pub(in crate::raft) async fn try_read<T: Send + 'static>(
+    pub(crate) async fn try_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
@@ -122,7 +122,7 @@ impl DiskMonitor {
             ticks.tick().await;
             let log = Arc::clone(log);
             #[cfg(test)]
-            crate::raft::tests::sim::until_readable(&log).await;
+            crate::simulator::until_readable(&log).await;
             if blocking::spawn_blocking(move || log.probe_read()).await.unwrap_or(false) {
                 self.0.lock().read = Duration::ZERO;
             }
@@ -142,7 +142,7 @@ async fn sample_space(log: &Arc<RaftLog>, space: &DiskSpace, ticks: Ticks) {
             continue;
         }
         #[cfg(test)]
-        if let Some(free) = crate::raft::tests::sim::free_bytes(log) {
+        if let Some(free) = crate::simulator::free_bytes(log) {
             space.set_free(free);
             continue;
         }

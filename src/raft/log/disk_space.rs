@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::group::change::{Change, Mutation};
 use crate::raft::error::Unavailable;
-use crate::raft::runtime::log_throttle::LogThrottle;
+use crate::runtime::log_throttle::LogThrottle;
 use crate::storage::BALLAST_BYTES;
 
 /// The value of `free` before the first sample.
@@ -16,7 +16,7 @@ const UNKNOWN: u64 = u64::MAX;
 
 /// The free disk space, shared by the task that samples it and the writers that reserve it.
 #[derive(Debug)]
-pub(in crate::raft) struct DiskSpace {
+pub(crate) struct DiskSpace {
     free: AtomicU64,
     reserved: AtomicU64,
     /// Free space below which pushes are rejected (`--limits.disk-free-bytes`); 0 disables the check.
@@ -26,13 +26,13 @@ pub(in crate::raft) struct DiskSpace {
 
 /// Disk space reserved for a write. When dropped, it counts as used until the next sample.
 #[derive(Debug)]
-pub(in crate::raft) struct Reservation {
+pub(crate) struct Reservation {
     space: Arc<DiskSpace>,
     bytes: u64,
 }
 
 impl DiskSpace {
-    pub(in crate::raft) fn new(reserve: u64) -> DiskSpace {
+    pub(crate) fn new(reserve: u64) -> DiskSpace {
         DiskSpace {
             free: AtomicU64::new(UNKNOWN),
             reserved: AtomicU64::new(0),
@@ -42,50 +42,46 @@ impl DiskSpace {
     }
 
     /// Stores a new sample of the free space.
-    pub(in crate::raft) fn set_free(&self, bytes: u64) {
+    pub(crate) fn set_free(&self, bytes: u64) {
         self.free.store(bytes, Ordering::Relaxed);
     }
 
     /// The free bytes; `None` before the first sample.
-    pub(in crate::raft) fn free(&self) -> Option<u64> {
+    pub(crate) fn free(&self) -> Option<u64> {
         Some(self.free.load(Ordering::Relaxed)).filter(|free| *free != UNKNOWN)
     }
 
     /// The free space that pushes must leave untouched.
-    pub(in crate::raft) fn reserve(&self) -> u64 {
+    pub(crate) fn reserve(&self) -> u64 {
         self.reserve
     }
 
     /// Fails if less than the reserve is free.
-    pub(in crate::raft) fn check(&self) -> Result<(), Unavailable> {
+    pub(crate) fn check(&self) -> Result<(), Unavailable> {
         self.check_free(self.reserve)
     }
 
     /// Whether less than 1.25 times the reserve is free: pushes are rejected, or soon will be.
-    pub(in crate::raft) fn is_low(&self) -> bool {
+    pub(crate) fn is_low(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve.saturating_add(self.reserve / 4)
     }
 
     /// Whether at least 1.5 times the reserve is free, so that this replica may take over leadership.
     /// The gap to `is_low` keeps leadership from circling among disks that fill up together.
-    pub(in crate::raft) fn has_headroom(&self) -> bool {
+    pub(crate) fn has_headroom(&self) -> bool {
         self.free.load(Ordering::Relaxed) >= self.reserve.saturating_add(self.reserve / 2)
     }
 
     /// Checks that `bytes` of replicated entries fit. They may use half of the reserve, since rejecting
     /// them stalls replication.
-    pub(in crate::raft) fn check_replicated(&self, bytes: u64) -> Result<(), Unavailable> {
+    pub(crate) fn check_replicated(&self, bytes: u64) -> Result<(), Unavailable> {
         self.check_free((self.reserve / 2).saturating_add(bytes))
     }
 
     /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes. If the quorum
     /// needs this replica, entries may use the rest of the reserve and the ballast: the leader then
     /// appends no pushes.
-    pub(in crate::raft) fn accepts_replicated(
-        &self,
-        bytes: u64,
-        is_needed: impl FnOnce() -> bool,
-    ) -> bool {
+    pub(crate) fn accepts_replicated(&self, bytes: u64, is_needed: impl FnOnce() -> bool) -> bool {
         const BLOCKED: &str = "cannot follow the leader";
         let result = self.check_replicated(bytes).or_else(|full| {
             if is_needed() {
@@ -108,7 +104,7 @@ impl DiskSpace {
 
     /// Reserves log space for a mutation. Mutations that store no group data are always admitted.
     /// `is_quorum_full`: too few followers have space for the others.
-    pub(in crate::raft) fn try_reserve_for(
+    pub(crate) fn try_reserve_for(
         self: &Arc<Self>,
         mutation: &Mutation,
         is_quorum_full: bool,
@@ -136,10 +132,7 @@ impl DiskSpace {
     }
 
     /// Reserves `bytes`, if that leaves the reserve untouched.
-    pub(in crate::raft) fn try_reserve(
-        self: &Arc<Self>,
-        bytes: u64,
-    ) -> Result<Reservation, Unavailable> {
+    pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Result<Reservation, Unavailable> {
         let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
         let reservation = Reservation { space: Arc::clone(self), bytes };
         match self.check_free(self.reserve.saturating_add(others).saturating_add(bytes)) {

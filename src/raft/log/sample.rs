@@ -6,10 +6,9 @@ use std::io;
 
 use openraft::EntryPayload;
 
+use super::store::{entry_at, known_committed};
 use crate::raft::types::{Entry, LogId};
 use crate::storage::RaftLog;
-
-use super::store::{entry_at, known_committed};
 
 /// The bytes of a batch that are hashed. They identify it, since they hold its time and first request.
 const PREFIX_BYTES: usize = 1024;
@@ -18,10 +17,10 @@ const LOOKBACK_MAX: u64 = 32;
 
 /// The fingerprint of an entry that holds a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::raft) struct Sample {
-    pub(in crate::raft) id: LogId,
+pub(crate) struct Sample {
+    pub(crate) id: LogId,
     /// The CRC-32 of the first [`PREFIX_BYTES`] of the batch.
-    pub(in crate::raft) crc: u32,
+    pub(crate) crc: u32,
 }
 
 impl Sample {
@@ -32,7 +31,7 @@ impl Sample {
     }
 
     /// Samples the newest batch that is known to be committed. May read from disk.
-    pub(in crate::raft) fn newest(log: &RaftLog) -> io::Result<Option<Sample>> {
+    pub(crate) fn newest(log: &RaftLog) -> io::Result<Option<Sample>> {
         let Some(committed) = known_committed(log)? else { return Ok(None) };
         let first = committed.index.saturating_sub(LOOKBACK_MAX);
         for index in (first..=committed.index).rev() {
@@ -45,7 +44,7 @@ impl Sample {
     }
 
     /// Whether `log` has committed a different entry at this sample's index.
-    pub(in crate::raft) fn is_contradicted_by(&self, log: &RaftLog) -> io::Result<bool> {
+    pub(crate) fn is_contradicted_by(&self, log: &RaftLog) -> io::Result<bool> {
         if known_committed(log)?.is_none_or(|committed| committed.index < self.id.index) {
             return Ok(false);
         }

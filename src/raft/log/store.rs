@@ -11,18 +11,17 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
-use crate::instrument::fault_injection::{self, FailPoint};
-use crate::memory;
-use crate::raft::runtime::blocking;
-use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
-use crate::storage::{DataDir, Identity, OnDurable, RaftLog, Record};
-
 use super::tail::LogTail;
 use super::traced::TraceContexts;
 use super::votes::Votes;
+use crate::instrument::fault_injection::{self, FailPoint};
+use crate::memory;
+use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
+use crate::runtime::blocking;
+use crate::storage::{DataDir, Identity, OnDurable, RaftLog, Record};
 
 /// The byte limit of one read, so that a message to a peer stays small.
-pub(in crate::raft) fn read_bytes_max() -> usize {
+pub(crate) fn read_bytes_max() -> usize {
     memory::limit().share(256, 4 << 20)
 }
 
@@ -32,17 +31,17 @@ const WAITING_BATCH_BYTES_MAX: usize = 16 << 10;
 
 /// The Raft log and the vote, on disk.
 #[derive(Clone)]
-pub(in crate::raft) struct LogStore {
-    pub(in crate::raft) log: Arc<RaftLog>,
-    pub(in crate::raft) tail: Arc<LogTail>,
+pub(crate) struct LogStore {
+    pub(crate) log: Arc<RaftLog>,
+    pub(crate) tail: Arc<LogTail>,
     traced: Arc<TraceContexts>,
-    pub(in crate::raft) votes: Votes,
+    pub(crate) votes: Votes,
     /// The log's data directory and identity, for marking it as untrusted.
     owner: (Arc<DataDir>, Identity),
 }
 
 impl LogStore {
-    pub(in crate::raft) fn new(log: Arc<RaftLog>, dir: Arc<DataDir>, identity: Identity) -> Self {
+    pub(crate) fn new(log: Arc<RaftLog>, dir: Arc<DataDir>, identity: Identity) -> Self {
         let votes = Votes::new(&log);
         Self { log, votes, tail: Arc::default(), traced: Arc::default(), owner: (dir, identity) }
     }
@@ -86,7 +85,7 @@ impl LogStore {
     }
 
     /// Completes an entry from [`RaftLogReader::entries_stream`], which omits large batches.
-    pub(in crate::raft) async fn with_batch(&mut self, entry: Entry) -> io::Result<Entry> {
+    pub(crate) async fn with_batch(&mut self, entry: Entry) -> io::Result<Entry> {
         if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
             return Ok(entry);
         }
@@ -99,7 +98,7 @@ impl LogStore {
     #[cfg(test)]
     async fn until_readable(&self, index: u64) {
         if self.log.is_cold(index) && self.tail.read(index, index + 1, usize::MAX).is_none() {
-            crate::raft::tests::sim::until_readable(&self.log).await;
+            crate::simulator::until_readable(&self.log).await;
         }
     }
 
@@ -147,7 +146,7 @@ fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
 }
 
 /// The id of the last entry, even if that was compacted.
-pub(in crate::raft) fn last_log_id(log: &RaftLog) -> io::Result<Option<LogId>> {
+pub(crate) fn last_log_id(log: &RaftLog) -> io::Result<Option<LogId>> {
     match log.last_index() {
         Some(last) => Ok(entry_at(log, last)?.map(|entry| entry.log_id)),
         None => last_purged(log),
@@ -162,7 +161,7 @@ pub(super) fn entry_at(log: &RaftLog, index: u64) -> io::Result<Option<Entry>> {
 
 /// The last entry known to be committed. The stored commit hint causes everything up to it to be
 /// applied, so it counts only if the log has exactly that entry.
-pub(in crate::raft) fn known_committed(log: &RaftLog) -> io::Result<Option<LogId>> {
+pub(crate) fn known_committed(log: &RaftLog) -> io::Result<Option<LogId>> {
     let hint = log.committed().map(|bytes| convert::decode_log_id(&bytes)).transpose()?;
     let Some(id) = hint else { return Ok(None) };
     Ok(entry_at(log, id.index)?.map(|entry| entry.log_id).filter(|found| *found == id))

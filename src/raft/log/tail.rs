@@ -15,7 +15,7 @@ const ENTRY_OVERHEAD: usize = 128;
 
 /// A cache of consecutive entries that ends where the log ends. May be empty.
 #[derive(Default)]
-pub(in crate::raft) struct LogTail {
+pub(crate) struct LogTail {
     cache: Mutex<Cache>,
 }
 
@@ -61,7 +61,7 @@ impl LogTail {
 
     /// Drops the entries that were already cached at the previous call. They have been replicated and
     /// applied by now, and a lagging follower gets them from disk.
-    pub(in crate::raft) fn evict_old(&self) {
+    pub(crate) fn evict_old(&self) {
         let mut cache = self.cache.lock();
         if let Some(upto) = cache.evict_up_to {
             cache.drop_up_to(upto);

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::raft::runtime::watch;
-use crate::raft::timings::DISK_TIMEOUT;
+use crate::peers::timings::DISK_TIMEOUT;
 use crate::raft::types::{Vote, convert};
+use crate::runtime::watch;
 use crate::storage::RaftLog;
 
 /// The vote in the log. Cheap to clone.
 #[derive(Clone)]
-pub(in crate::raft) struct Votes {
+pub(crate) struct Votes {
     log: Arc<RaftLog>,
     write: Arc<watch::Sender<Write>>,
 }
@@ -31,23 +31,23 @@ impl Votes {
     }
 
     /// The newest vote, even if it is not durable yet. No higher vote has been granted.
-    pub(in crate::raft) fn newest(&self) -> Option<Vote> {
+    pub(crate) fn newest(&self) -> Option<Vote> {
         // Raft does not start with a vote that cannot be decoded.
         convert::decode_vote(&self.log.vote()?).ok()
     }
 
     /// Whether an election is waiting for disks. Starting another one would discard its work.
-    pub(in crate::raft) fn is_election_pending(&self) -> bool {
+    pub(crate) fn is_election_pending(&self) -> bool {
         !matches!(*self.write.borrow(), Write::Done(until) if until <= Instant::now())
     }
 
     /// Whether this vote is being written.
-    pub(in crate::raft) fn is_pending(&self, vote: Vote) -> bool {
+    pub(crate) fn is_pending(&self, vote: Vote) -> bool {
         *self.write.borrow() == Write::Pending(vote)
     }
 
     /// Waits until a vote above `previous` is being written, and returns it.
-    pub(in crate::raft) async fn next_pending(&self, previous: Option<Vote>) -> Option<Vote> {
+    pub(crate) async fn next_pending(&self, previous: Option<Vote>) -> Option<Vote> {
         let is_next = |it: &Write| matches!(*it, Write::Pending(vote) if Some(vote) > previous);
         match *self.write.subscribe().wait_for(is_next).await.ok()? {
             Write::Pending(vote) => Some(vote),
@@ -56,7 +56,7 @@ impl Votes {
     }
 
     /// Waits until the newest vote is for `node`.
-    pub(in crate::raft) async fn until_for(&self, node: u64) {
+    pub(crate) async fn until_for(&self, node: u64) {
         let is_for = |_: &Write| self.newest().is_some_and(|vote| vote.leader_id.node_id == node);
         // This cannot fail, because `self` holds the sender.
         drop(self.write.subscribe().wait_for(is_for).await);

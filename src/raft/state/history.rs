@@ -16,18 +16,18 @@ const SPANS_MAX: usize = 64;
 
 /// The last committed memberships of a log, the oldest first. Some may be missing in between.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::raft) struct History(pub(in crate::raft) Vec<MembershipSpan>);
+pub(crate) struct History(pub(crate) Vec<MembershipSpan>);
 
 impl History {
     /// Records that the membership at index `first` is in effect up to the committed index `last`.
-    pub(in crate::raft) fn add(&mut self, first: u64, last: u64, membership: &Membership) {
+    pub(crate) fn add(&mut self, first: u64, last: u64, membership: &Membership) {
         if membership.nodes().next().is_some() {
             self.insert(MembershipSpan { first, last: last.max(first), hash: hash_of(membership) });
         }
     }
 
     /// Merges in another history of the same log.
-    pub(in crate::raft) fn merge(mut self, other: &[MembershipSpan]) -> History {
+    pub(crate) fn merge(mut self, other: &[MembershipSpan]) -> History {
         for span in other {
             self.insert(*span);
         }
@@ -44,12 +44,12 @@ impl History {
     }
 
     /// The index of the newest membership.
-    pub(in crate::raft) fn newest(&self) -> Option<u64> {
+    pub(crate) fn newest(&self) -> Option<u64> {
         self.0.last().map(|span| span.first)
     }
 
     /// The index at which this log replaced the newest membership of `other`, if it did.
-    pub(in crate::raft) fn continues(&self, other: &History) -> Option<u64> {
+    pub(crate) fn continues(&self, other: &History) -> Option<u64> {
         let newest = other.0.last()?;
         let mut pairs = self.0.iter().zip(self.0.iter().skip(1));
         let shared = pairs.find(|(it, _)| (it.first, it.hash) == (newest.first, newest.hash));
@@ -57,14 +57,14 @@ impl History {
     }
 
     /// Whether the two cannot belong to one log. A history that only lags behind does not diverge.
-    pub(in crate::raft) fn diverges_from(&self, other: &History) -> bool {
+    pub(crate) fn diverges_from(&self, other: &History) -> bool {
         let conflict = |a: &MembershipSpan, b: &MembershipSpan| {
             a.first <= b.last && b.first <= a.last && (a.first, a.hash) != (b.first, b.hash)
         };
         self.0.iter().any(|mine| other.0.iter().any(|theirs| conflict(mine, theirs)))
     }
 
-    pub(in crate::raft) fn to_pb(&self) -> Vec<v1::MembershipSpan> {
+    pub(crate) fn to_pb(&self) -> Vec<v1::MembershipSpan> {
         let span = |&MembershipSpan { first, last, hash }| v1::MembershipSpan {
             first_index: first,
             last_index: last,
@@ -73,7 +73,7 @@ impl History {
         self.0.iter().map(span).collect()
     }
 
-    pub(in crate::raft) fn from_pb(pb: &[v1::MembershipSpan]) -> History {
+    pub(crate) fn from_pb(pb: &[v1::MembershipSpan]) -> History {
         let span = |pb: &v1::MembershipSpan| MembershipSpan {
             first: pb.first_index,
             last: pb.last_index,
@@ -90,7 +90,7 @@ fn hash_of(membership: &Membership) -> u64 {
 }
 
 /// A hash that is the same in every version and on every platform.
-pub(in crate::raft) fn stable_hash(texts: impl IntoIterator<Item = impl AsRef<str>>) -> u64 {
+pub(crate) fn stable_hash(texts: impl IntoIterator<Item = impl AsRef<str>>) -> u64 {
     let mut hasher = SipHasher13::new();
     for text in texts {
         hasher.write(text.as_ref().as_bytes());

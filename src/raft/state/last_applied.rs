@@ -10,9 +10,9 @@ use crate::raft::types::{LogId, StoredMembership, convert};
 
 /// The last applied log entry, and the membership at that entry.
 #[derive(Debug, Clone, Default)]
-pub(in crate::raft) struct LastApplied {
-    pub(in crate::raft) log_id: Option<LogId>,
-    pub(in crate::raft) membership: StoredMembership,
+pub(crate) struct LastApplied {
+    pub(crate) log_id: Option<LogId>,
+    pub(crate) membership: StoredMembership,
 }
 
 impl LastApplied {
@@ -21,7 +21,7 @@ impl LastApplied {
     }
 
     /// Like [`LastApplied::encode`], plus the cluster id, so that a snapshot file identifies its cluster.
-    pub(in crate::raft) fn encode_with_cluster(&self, cluster: [u8; 16]) -> Bytes {
+    pub(crate) fn encode_with_cluster(&self, cluster: [u8; 16]) -> Bytes {
         self.encode_with(Bytes::copy_from_slice(&cluster))
     }
 
@@ -38,11 +38,11 @@ impl LastApplied {
     }
 
     /// The cluster id that [`LastApplied::encode_with_cluster`] stored.
-    pub(in crate::raft) fn decode_cluster(bytes: &[u8]) -> Option<[u8; 16]> {
+    pub(crate) fn decode_cluster(bytes: &[u8]) -> Option<[u8; 16]> {
         v1::LastApplied::decode(bytes).ok()?.cluster_id.as_ref().try_into().ok()
     }
 
-    pub(in crate::raft) fn decode(bytes: &[u8]) -> io::Result<LastApplied> {
+    pub(crate) fn decode(bytes: &[u8]) -> io::Result<LastApplied> {
         let pb = v1::LastApplied::decode(bytes)
             .map_err(|err| io::Error::new(io::ErrorKind::InvalidData, err))?;
         let stored = pb.membership.unwrap_or_default();
@@ -54,12 +54,12 @@ impl LastApplied {
         })
     }
 
-    pub(in crate::raft) fn index(&self) -> Option<u64> {
+    pub(crate) fn index(&self) -> Option<u64> {
         self.log_id.map(|id| id.index)
     }
 
     /// The index and term of the last applied entry, or zeros.
-    pub(in crate::raft) fn index_and_term(&self) -> (u64, u64) {
+    pub(crate) fn index_and_term(&self) -> (u64, u64) {
         self.log_id.map_or((0, 0), |id| (id.index, id.leader_id.term))
     }
 }

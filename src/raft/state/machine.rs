@@ -11,6 +11,11 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
+use super::deletions::{self, Deletions};
+use super::digests::Digests;
+use super::history::History;
+use super::last_applied::LastApplied;
+use super::rehash::{QUICK_SERIES_MAX, Rehash};
 use crate::group::change::{Batch, Change};
 use crate::group::{
     BatchFormat, Dirty, EntryReport, Footprint, GroupStore, HashKey, Outcome, Removal,
@@ -20,24 +25,21 @@ use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::memory;
 use crate::os::allocator;
-use crate::raft::runtime::{blocking, random::random, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership, entry_id};
+use crate::runtime::random::random;
+use crate::runtime::{blocking, watch};
 use crate::storage::LeaderMarks;
 use crate::telemetry;
 use crate::time::clock::{Clock, UnixNanos};
 
-use super::deletions::{self, Deletions};
-use super::rehash::{QUICK_SERIES_MAX, Rehash};
-use super::{digests::Digests, history::History, last_applied::LastApplied};
-
 const HAS_STORE: &str = "Raft stops if a snapshot fails to load";
 
 /// The state machine: the groups, and the last log entry applied to them.
-pub(in crate::raft) struct Machine {
+pub(crate) struct Machine {
     state: Mutex<State>,
     /// Held while the store is out of `state`, or to keep it there. Taken before `state`.
     store_lent: Mutex<()>,
-    pub(in crate::raft) rehash: Rehash,
+    pub(crate) rehash: Rehash,
     /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
     /// The newest log format in the state, or 0. This and the next three fields mirror the state, for
@@ -128,7 +130,7 @@ impl State {
 }
 
 impl Machine {
-    pub(in crate::raft) fn new(
+    pub(crate) fn new(
         store: GroupStore,
         last_applied: LastApplied,
         metrics: telemetry::Metrics,
@@ -164,18 +166,18 @@ impl Machine {
         memory::set_state(groups + window, deletion + largest_write + footprint.further_copy());
     }
 
-    pub(in crate::raft) fn footprint(&self) -> Footprint {
+    pub(crate) fn footprint(&self) -> Footprint {
         *self.footprint.lock()
     }
 
     /// Frees the lists of deleted groups.
-    pub(in crate::raft) fn forget_deletions(&self) {
+    pub(crate) fn forget_deletions(&self) {
         let old = self.lock().deletions.take_old();
         drop(old);
     }
 
     /// Reads the store, unless it is being replaced. It blocks, and holds up applying but no reader.
-    pub(in crate::raft) fn with_store<T>(&self, read: impl FnOnce(&GroupStore) -> T) -> Option<T> {
+    pub(crate) fn with_store<T>(&self, read: impl FnOnce(&GroupStore) -> T) -> Option<T> {
         let _guard = self.store_lent.lock();
         let store = self.lock().store.lend()?;
         let result = read(&store);
@@ -189,25 +191,25 @@ impl Machine {
     }
 
     /// The applied memberships, as far as this process has seen them.
-    pub(in crate::raft) fn history(&self) -> History {
+    pub(crate) fn history(&self) -> History {
         let mut state = self.lock();
         state.record_membership();
         state.history.clone()
     }
 
-    pub(in crate::raft) fn leader_marks(&self) -> LeaderMarks {
+    pub(crate) fn leader_marks(&self) -> LeaderMarks {
         self.lock().leader_marks.clone()
     }
 
     /// Whether an expensive entry is being applied.
     #[cfg(test)]
-    pub(in crate::raft) fn is_applying(&self) -> bool {
+    pub(crate) fn is_applying(&self) -> bool {
         matches!(self.lock().store, Store::Lent(_))
     }
 
     /// Applies one committed entry. One that cannot be decoded is an error and stops the replica: skipping
     /// it would make replicas diverge.
-    pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
+    pub(crate) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
         let started = Instant::now();
         let index = entry.log_id.index;
         fault_injection::at(FailPoint::ApplyBefore)?;
@@ -307,7 +309,7 @@ impl Machine {
 
     /// The hash key for the next entry to carry, if the state has none: a random one while the state is
     /// small, otherwise the announced one once this replica has prepared for it.
-    pub(in crate::raft) fn next_hash_key(&self) -> Option<HashKey> {
+    pub(crate) fn next_hash_key(&self) -> Option<HashKey> {
         if self.has_hash_key() {
             return None;
         }
@@ -315,53 +317,53 @@ impl Machine {
     }
 
     /// Whether the state can be rehashed without holding up pushes.
-    pub(in crate::raft) fn is_small(&self) -> bool {
+    pub(crate) fn is_small(&self) -> bool {
         self.view().series_count() <= QUICK_SERIES_MAX
     }
 
     /// The earliest expiry time of any group.
-    pub(in crate::raft) fn next_deadline(&self) -> Option<UnixNanos> {
+    pub(crate) fn next_deadline(&self) -> Option<UnixNanos> {
         Some(self.next_deadline.load(Ordering::Relaxed)).filter(|at| *at < i64::MAX).map(UnixNanos)
     }
 
     /// The groups removed by a deletion by selector, if this replica applied it recently.
-    pub(in crate::raft) fn deleted(&self, id: RequestId) -> Option<RemovedKeys> {
+    pub(crate) fn deleted(&self, id: RequestId) -> Option<RemovedKeys> {
         self.lock().deletions.get(id)
     }
 
     /// The newest log format among the applied entries; `None`: no batch has been applied.
-    pub(in crate::raft) fn newest_format(&self) -> Option<BatchFormat> {
+    pub(crate) fn newest_format(&self) -> Option<BatchFormat> {
         BatchFormat::of_number(self.newest_format.load(Ordering::Relaxed))
     }
 
     /// Whether the state's hashes have a key that clients do not know.
-    pub(in crate::raft) fn has_hash_key(&self) -> bool {
+    pub(crate) fn has_hash_key(&self) -> bool {
         self.has_hash_key.load(Ordering::Relaxed)
     }
 
     /// Subscribes to the applied index.
-    pub(in crate::raft) fn applied(&self) -> watch::Receiver<Option<u64>> {
+    pub(crate) fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.applied.subscribe()
     }
 
-    pub(in crate::raft) fn last_applied(&self) -> LastApplied {
+    pub(crate) fn last_applied(&self) -> LastApplied {
         self.lock().last_applied.clone()
     }
 
     /// The latest checkpoint index, which is the same on all replicas, and its digest; `None` until one is
     /// reached after a start.
-    pub(in crate::raft) fn checkpoint(&self) -> Option<(u64, u128)> {
+    pub(crate) fn checkpoint(&self) -> Option<(u64, u128)> {
         self.lock().digests.checkpoint()
     }
 
     /// The applied index and the digest at that index.
-    pub(in crate::raft) fn digest(&self) -> (u64, u128) {
+    pub(crate) fn digest(&self) -> (u64, u128) {
         let state = self.lock();
         (state.last_applied.index().unwrap_or(0), state.store.digest())
     }
 
     /// Whether the local state had a peer's digest at `index`; `None`: unknown.
-    pub(in crate::raft) fn agrees(&self, index: u64, digest: &[u8]) -> Option<bool> {
+    pub(crate) fn agrees(&self, index: u64, digest: &[u8]) -> Option<bool> {
         // A peer that has applied nothing also reports index 0.
         let local = self.lock().digests.at(index).filter(|_| index > 0)?;
         Some(local == u128::from_be_bytes(digest.try_into().ok()?))
@@ -369,12 +371,12 @@ impl Machine {
 
     /// An immutable view of the state. Taking it blocks applying only for an instant. While a snapshot is
     /// installed, it has only counts.
-    pub(in crate::raft) fn view(&self) -> View {
+    pub(crate) fn view(&self) -> View {
         self.lock().store.view()
     }
 
     /// A view of the state, and the last entry applied to it; `None` while a snapshot is installed.
-    pub(in crate::raft) fn view_at(&self) -> Option<(View, LastApplied)> {
+    pub(crate) fn view_at(&self) -> Option<(View, LastApplied)> {
         let state = self.lock();
         (!matches!(state.store, Store::Freed(_)))
             .then(|| (state.store.view(), state.last_applied.clone()))
@@ -388,7 +390,7 @@ impl Machine {
     }
 
     /// Replaces the entire state with that of a received snapshot. The old state is freed first.
-    pub(in crate::raft) fn replace(
+    pub(crate) fn replace(
         &self,
         last_applied: LastApplied,
         load: impl FnOnce() -> io::Result<GroupStore>,
@@ -414,7 +416,7 @@ fn next_deadline(store: &GroupStore) -> i64 {
 }
 
 /// Decodes the batch of the log entry at `index`.
-pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
+pub(crate) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
     let mut batch = Batch::decode(bytes.clone()).map_err(|err| {
         let message =
             format!("cannot apply log entry {index}: {err}; a newer version may be needed");

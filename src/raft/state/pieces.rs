@@ -4,11 +4,13 @@ use std::iter::Peekable;
 
 use super::last_applied::LastApplied;
 use crate::group::View;
-use crate::memory::{self, Lease, Limit, Use};
-use crate::storage::{self, StateDb};
+use crate::memory;
+use crate::memory::{Lease, Limit, Use};
+use crate::storage;
+use crate::storage::StateDb;
 
 /// The database key of the last applied log position.
-pub(in crate::raft) const LAST_APPLIED_KEY: &[u8] = b"position";
+pub(crate) const LAST_APPLIED_KEY: &[u8] = b"position";
 /// Changes per write. sled keeps a copy of a page for each change until all are written, and freeing
 /// those fragments the heap.
 const PIECE_CHANGES: usize = 512;
@@ -23,7 +25,7 @@ const COPIES: usize = 6;
 
 /// Why a write has left the database incomplete.
 #[derive(Debug)]
-pub(in crate::raft) enum WriteError {
+pub(crate) enum WriteError {
     Failed(storage::Error),
     /// A piece needs these bytes, and they are not free.
     Memory(u64),
@@ -31,7 +33,7 @@ pub(in crate::raft) enum WriteError {
 }
 
 /// Writes the entire state to an empty database.
-pub(in crate::raft) fn write_all(
+pub(crate) fn write_all(
     db: &mut StateDb,
     view: &View,
     last_applied: &LastApplied,

@@ -6,7 +6,7 @@
 use parking_lot::Mutex;
 
 use crate::group::{BatchHeader, HashKey, Rekeyed, View};
-use crate::raft::runtime::blocking;
+use crate::runtime::blocking;
 
 /// Series that are rehashed in a fraction of a second.
 pub(super) const QUICK_SERIES_MAX: u64 = 50_000;
@@ -15,7 +15,7 @@ const ROUNDS_MAX: u32 = 10;
 
 /// The announced hash key, and a copy of the state rehashed with it.
 #[derive(Default)]
-pub(in crate::raft) struct Rehash {
+pub(crate) struct Rehash {
     progress: Mutex<Progress>,
     /// Locked while it is being computed.
     prepared: Mutex<Option<Rekeyed>>,
@@ -38,7 +38,7 @@ impl Rehash {
     }
 
     /// The key that was announced last in the log.
-    pub(in crate::raft) fn announced(&self) -> Option<HashKey> {
+    pub(crate) fn announced(&self) -> Option<HashKey> {
         self.progress.lock().key
     }
 
@@ -50,7 +50,7 @@ impl Rehash {
 
     /// Does one round: rehashes everything, or what has changed since the last round. Returns
     /// [`Rehash::ready`].
-    pub(in crate::raft) fn prepare(&self, view: impl FnOnce() -> View) -> Option<HashKey> {
+    pub(crate) fn prepare(&self, view: impl FnOnce() -> View) -> Option<HashKey> {
         let mut prepared = self.prepared.lock();
         let key = self.announced()?;
         let view = Some(view()).filter(|it| !it.has_hash_key())?;
@@ -80,7 +80,7 @@ impl Rehash {
     }
 
     /// Frees an unused rehashed state, for example after a snapshot supplied the key.
-    pub(in crate::raft) fn discard(&self) {
+    pub(crate) fn discard(&self) {
         blocking::drop_in_background(self.prepared.lock().take());
     }
 }

@@ -3,12 +3,13 @@
 use super::machine::Machine;
 use crate::group::change::{Batch, Change, Mutation};
 use crate::group::{BatchHeader, Forecast, Size};
-use crate::memory::{self, Lease, Limit};
-use crate::raft::runtime::blocking;
+use crate::memory;
+use crate::memory::{Lease, Limit};
+use crate::runtime::blocking;
 
 impl Machine {
     /// See [`crate::group::GroupStore::forecast`] and [`Machine::with_store`].
-    pub(in crate::raft) fn forecast<'m>(
+    pub(crate) fn forecast<'m>(
         &self,
         header: BatchHeader,
         mutations: impl Iterator<Item = &'m Mutation> + Clone,
@@ -21,7 +22,7 @@ impl Machine {
     }
 
     /// See [`crate::group::View::copies`]. Empty if they are evidently negligible under this limit.
-    pub(in crate::raft) fn copies<'m>(
+    pub(crate) fn copies<'m>(
         &self,
         mutations: impl Iterator<Item = &'m Mutation> + Clone,
         limit: Limit,
@@ -39,7 +40,7 @@ impl Machine {
     }
 
     /// Leases memory, for which readers may first have to release older states. It blocks.
-    pub(in crate::raft) fn lease(&self, bytes: u64) -> Lease {
+    pub(crate) fn lease(&self, bytes: u64) -> Lease {
         let lease = memory::make_room(bytes);
         memory::wait_for_readers(bytes, || self.view().has_other_readers());
         lease

@@ -10,22 +10,22 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::last_applied::LastApplied;
 use crate::group::{GroupStore, Restore, View};
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::memory;
 use crate::raft::types::{SnapshotMeta, TypeConfig};
-use crate::storage::{self, SnapshotFile, Snapshots as SnapshotDir};
+use crate::storage;
+use crate::storage::{SnapshotFile, Snapshots as SnapshotDir};
 use crate::time::clock::UnixNanos;
 
-use super::last_applied::LastApplied;
-
 /// A complete, verified snapshot file.
-pub(in crate::raft) type SnapshotData = Arc<SnapshotFile>;
-pub(in crate::raft) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
+pub(crate) type SnapshotData = Arc<SnapshotFile>;
+pub(crate) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// The snapshots on disk, and which of them are known to be intact.
-pub(in crate::raft) struct Snapshots {
-    pub(in crate::raft) directory: SnapshotDir,
+pub(crate) struct Snapshots {
+    pub(crate) directory: SnapshotDir,
     cluster: [u8; 16],
     /// Oldest first; only files that this process has written or verified.
     intact: Mutex<Vec<SnapshotData>>,
@@ -51,7 +51,7 @@ fn spare() -> usize {
 }
 
 impl Snapshots {
-    pub(in crate::raft) fn new(
+    pub(crate) fn new(
         directory: SnapshotDir,
         cluster: [u8; 16],
         newest: Option<SnapshotFile>,
@@ -66,12 +66,12 @@ impl Snapshots {
         }
     }
 
-    pub(in crate::raft) fn newest(&self) -> Option<SnapshotData> {
+    pub(crate) fn newest(&self) -> Option<SnapshotData> {
         self.intact.lock().last().cloned()
     }
 
     /// The index of the second newest intact snapshot, up to which the log may be compacted.
-    pub(in crate::raft) fn second_newest_index(&self) -> Option<u64> {
+    pub(crate) fn second_newest_index(&self) -> Option<u64> {
         self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
     }
 
@@ -82,13 +82,13 @@ impl Snapshots {
     }
 
     /// Whether deletions have left a snapshot much larger than a new one would be.
-    pub(in crate::raft) fn is_oversized(&self, state_bytes: u64) -> bool {
+    pub(crate) fn is_oversized(&self, state_bytes: u64) -> bool {
         let limit = 2 * state_bytes + self.overhead.load(Ordering::Relaxed) + SLACK_BYTES;
         self.intact.lock().iter().any(|file| file.bytes > limit)
     }
 
     /// Writes a durable snapshot of `view`, which ends with `last_applied`.
-    pub(in crate::raft) fn write(
+    pub(crate) fn write(
         &self,
         view: &View,
         last_applied: &LastApplied,
@@ -123,7 +123,7 @@ impl Snapshots {
     }
 
     /// Whether the pause after a failed write is still running.
-    pub(in crate::raft) fn is_postponed(&self) -> bool {
+    pub(crate) fn is_postponed(&self) -> bool {
         let until = *self.retry_at.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
@@ -154,14 +154,14 @@ fn no_file() -> SnapshotData {
 }
 
 /// Removes a corrupt snapshot that nothing depends on any more.
-pub(in crate::raft) fn discard(path: &Path) {
+pub(crate) fn discard(path: &Path) {
     if let Err(err) = std::fs::remove_file(path) {
         tracing::warn!(path = %path.display(), err = %err, "cannot remove a corrupt snapshot; continuing, since it is not needed");
     }
 }
 
 /// Reads a snapshot back into a state, verifying every part of it.
-pub(in crate::raft) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::Result<GroupStore> {
+pub(crate) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::Result<GroupStore> {
     let mut restore = Restore::new(hash_key);
     for (item, count) in file.items().map_err(io::Error::other)?.zip(0_u64..) {
         // Readers may still hold the state that this one replaces.
@@ -172,7 +172,7 @@ pub(in crate::raft) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::R
 }
 
 /// Wraps a snapshot file with the metadata that openraft needs.
-pub(in crate::raft) fn describe(file: SnapshotData) -> io::Result<Snapshot> {
+pub(crate) fn describe(file: SnapshotData) -> io::Result<Snapshot> {
     let LastApplied { log_id, membership } = LastApplied::decode(&file.meta)?;
     let meta = SnapshotMeta { last_log_id: log_id, last_membership: membership };
     Ok(openraft::Snapshot { meta, snapshot: file })

@@ -8,31 +8,32 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 
+use super::last_applied::LastApplied;
+use super::machine::Machine;
+use super::snapshots::{self, Snapshot, SnapshotData, Snapshots};
+use super::writer::StateWriter;
 use crate::group::View;
 use crate::instrument::fault_injection::{self, FailPoint};
 use crate::memory;
 use crate::raft::log::store::LogStore;
-use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
+use crate::runtime::blocking;
 use crate::telemetry::trace::{Span, key};
 
-use super::snapshots::{self, Snapshot, SnapshotData, Snapshots};
-use super::{last_applied::LastApplied, machine::Machine, writer::StateWriter};
-
 /// The openraft handle, bound to this state machine.
-pub(in crate::raft) type Raft = openraft::Raft<TypeConfig, StateStore>;
+pub(in crate::raft) type Openraft = openraft::Raft<TypeConfig, StateStore>;
 
 /// Implements openraft's state machine over the applied state, the snapshots and the state database.
 #[derive(Clone)]
-pub(in crate::raft) struct StateStore {
-    pub(in crate::raft) machine: Arc<Machine>,
-    pub(in crate::raft) log: LogStore,
-    pub(in crate::raft) snapshots: Arc<Snapshots>,
-    pub(in crate::raft) writer: StateWriter,
+pub(crate) struct StateStore {
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) log: LogStore,
+    pub(crate) snapshots: Arc<Snapshots>,
+    pub(crate) writer: StateWriter,
     /// The initial key of the state's hashes, the same on all replicas of a cluster.
-    pub(in crate::raft) hash_key: [u8; 16],
+    pub(crate) hash_key: [u8; 16],
     /// Held by each [`Builder`]. An installation waits for them, because they keep the old state in memory.
-    pub(in crate::raft) builders: Arc<RwLock<()>>,
+    pub(crate) builders: Arc<RwLock<()>>,
 }
 
 impl RaftStateMachine<TypeConfig> for StateStore {
@@ -101,7 +102,7 @@ impl RaftStateMachine<TypeConfig> for StateStore {
 }
 
 /// Builds one snapshot of the state as it was when the builder was made.
-pub(in crate::raft) struct Builder {
+pub(crate) struct Builder {
     state_store: StateStore,
     view: View,
     last_applied: LastApplied,

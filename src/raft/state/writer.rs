@@ -13,13 +13,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::instrument::fault_injection::{self, Bug};
-use crate::memory::{self, Limit};
-use crate::storage::{self, DataDir, StateDb};
-
 use super::machine::Machine;
 use super::pieces::{PIECE_BYTES, WriteError, write_all, write_changes};
 use super::snapshots::Snapshots;
+use crate::instrument::fault_injection::{self, Bug};
+use crate::memory;
+use crate::memory::Limit;
+use crate::storage;
+use crate::storage::{DataDir, StateDb};
 
 /// How long changes are collected before they are written: at least, and at most.
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
@@ -54,7 +55,7 @@ enum WriterCommand {
 
 /// The handle of the writing thread. Cheap to clone.
 #[derive(Clone)]
-pub(in crate::raft) struct StateWriter {
+pub(crate) struct StateWriter {
     commands: SyncSender<WriterCommand>,
     up: Arc<AtomicBool>,
     /// Whether the state is about to be replaced.
@@ -64,7 +65,7 @@ pub(in crate::raft) struct StateWriter {
 
 impl StateWriter {
     /// Starts the thread. Without a database (`None`), one is written from scratch at once.
-    pub(in crate::raft) fn start(
+    pub(crate) fn start(
         db: Option<StateDb>,
         data_dir: Arc<DataDir>,
         machine: Arc<Machine>,
@@ -98,7 +99,7 @@ impl StateWriter {
 
     /// A writer without a thread or database.
     #[cfg(test)]
-    pub(in crate::raft) fn absent() -> StateWriter {
+    pub(crate) fn absent() -> StateWriter {
         let (commands, _) = sync_channel(COMMANDS_MAX);
         StateWriter {
             commands,
@@ -109,7 +110,7 @@ impl StateWriter {
     }
 
     /// Whether the database is working.
-    pub(in crate::raft) fn is_up(&self) -> bool {
+    pub(crate) fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
     }
 
@@ -148,7 +149,7 @@ impl StateWriter {
     }
 
     /// Writes the remaining changes, makes them durable and joins the thread.
-    pub(in crate::raft) fn stop(&self) {
+    pub(crate) fn stop(&self) {
         let _gone = self.commands.send(WriterCommand::Stop);
         let handle = self.thread.lock().take();
         if let Some(handle) = handle {
@@ -418,8 +419,8 @@ mod tests {
     use crate::group::change::{Batch, Mutation};
     use crate::group::{BatchHeader, GroupStore, StateLimits};
     use crate::raft::state::last_applied::LastApplied;
-    use crate::raft::tests::{id, push};
     use crate::raft::types::{Command, Entry, LeaderId, LogId};
+    use crate::replica::tests::{id, push};
     use crate::telemetry::Metrics;
     use crate::time::clock::UnixNanos;
 

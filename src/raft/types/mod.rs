@@ -3,8 +3,8 @@
 //! Data written or sent by any version keeps its meaning. openraft's own encoding is not stable, so
 //! it never leaves the process.
 
-pub(super) mod convert;
-pub(super) mod traces;
+pub(crate) mod convert;
+pub(crate) mod traces;
 
 use std::fmt;
 use std::time::Duration;
@@ -12,7 +12,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::group::Outcome;
-use crate::quorum::{majority, slots::Voter};
+use crate::quorum::majority;
+use crate::quorum::slots::Voter;
 use crate::telemetry::trace::Context;
 
 openraft::declare_raft_types!(
@@ -28,7 +29,7 @@ openraft::declare_raft_types!(
 #[cfg(not(test))]
 type Runtime = openraft::TokioRuntime;
 #[cfg(test)]
-type Runtime = super::tests::sim::Runtime;
+type Runtime = crate::simulator::Runtime;
 
 pub(crate) type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub(crate) type LeaderId = openraft::alias::LeaderIdOf<TypeConfig>;
@@ -37,9 +38,11 @@ pub(crate) type Entry = openraft::alias::EntryOf<TypeConfig>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
+pub(crate) type MembershipChange = openraft::ChangeMembers<u64, Member>;
+pub(crate) type Payload = openraft::alias::EntryPayloadOf<TypeConfig>;
 pub(crate) type AppendRequest = openraft::raft::AppendEntriesRequest<TypeConfig>;
 pub(crate) type AppendResult = openraft::raft::AppendResult<TypeConfig>;
-pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
+pub(super) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// The payload of a log entry: an encoded batch of mutations, and its trace context.
 ///
@@ -104,7 +107,7 @@ impl fmt::Display for Member {
 }
 
 /// Displays a node id as 16 hex digits, the form that `ctl` accepts.
-pub(super) struct NodeId(pub(super) u64);
+pub(crate) struct NodeId(pub(crate) u64);
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -113,13 +116,13 @@ impl fmt::Display for NodeId {
 }
 
 /// Whether more than half of the voters satisfy `counts`. A joint configuration counts as one set.
-pub(super) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
+pub(crate) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
     membership.voter_ids().filter(|id| counts(*id)).count()
         >= majority(membership.voter_ids().count())
 }
 
 /// The voters of a membership. `down_for` returns how long a node has been unresponsive.
-pub(super) fn voters_of(
+pub(crate) fn voters_of(
     members: &Membership,
     down_for: impl Fn(u64) -> Option<Duration>,
 ) -> Vec<Voter<'_>> {
@@ -127,12 +130,10 @@ pub(super) fn voters_of(
     members.voter_ids().filter_map(voter).collect()
 }
 
-pub(in crate::raft) fn entry_id(id: LogId) -> crate::storage::EntryId {
+pub(crate) fn entry_id(id: LogId) -> crate::storage::EntryId {
     [id.leader_id.term, id.leader_id.node_id, id.index]
 }
 
-/// A member's name, or its node id if it is not a member.
-pub(super) fn name_of(metrics: &Metrics, id: u64) -> String {
-    let member = metrics.membership_config.membership().get_node(&id);
-    member.map_or_else(|| format!("node {}", NodeId(id)), |member| member.name.clone())
+pub(crate) fn log_id(term: u64, node_id: u64, index: u64) -> LogId {
+    LogId::new(LeaderId { term, node_id }, index)
 }

@@ -2,12 +2,11 @@
 
 use openraft::EntryPayload;
 
+use super::{Command, Entry, Member};
 use crate::telemetry::trace::{Context, Span, key};
 
-use super::{Command, Entry, Member};
-
 /// The trace that an entry belongs to, if it is recorded.
-pub(in crate::raft) fn context_of(entry: &Entry) -> Option<&Context> {
+pub(crate) fn context_of(entry: &Entry) -> Option<&Context> {
     match &entry.payload {
         EntryPayload::Normal(Command(_, context)) if context.is_sampled() => Some(context),
         _ => None,
@@ -15,7 +14,7 @@ pub(in crate::raft) fn context_of(entry: &Entry) -> Option<&Context> {
 }
 
 /// Attaches a trace context to an entry.
-pub(in crate::raft) fn with_context(mut entry: Entry, context: Context) -> Entry {
+pub(crate) fn with_context(mut entry: Entry, context: Context) -> Entry {
     if let EntryPayload::Normal(command) = &mut entry.payload {
         command.1 = context;
     }
@@ -23,10 +22,7 @@ pub(in crate::raft) fn with_context(mut entry: Entry, context: Context) -> Entry
 }
 
 /// If the entry is traced, creates a span with `begin` and adds the entry's position and size to it.
-pub(in crate::raft) fn span_of(
-    entry: &Entry,
-    begin: impl FnOnce(&Context) -> Span,
-) -> Option<Span> {
+pub(crate) fn span_of(entry: &Entry, begin: impl FnOnce(&Context) -> Span) -> Option<Span> {
     let EntryPayload::Normal(Command(bytes, _)) = &entry.payload else { return None };
     let span = begin(context_of(entry)?);
     span.set_log_id(entry.log_id.index, entry.log_id.leader_id.term)
@@ -36,7 +32,7 @@ pub(in crate::raft) fn span_of(
 
 impl Member {
     /// Adds this member's name and address to the span of a call to it.
-    pub(in crate::raft) fn describe(&self, call: &Span) {
+    pub(crate) fn describe(&self, call: &Span) {
         call.set_text(key::PEER, &self.name);
         if call.is_recorded()
             && let Some((host, port)) = self.address.rsplit_once(':')

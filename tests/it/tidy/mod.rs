@@ -9,158 +9,49 @@ use std::path::{Path, PathBuf};
 use crate::support::{self, root};
 
 /// Which of our modules, and which of the guarded crates, each layer may name.
-const LAYERS: &[(&str, &[&str], &[&str])] = &[
-    ("pb", &[], &["prost", "tonic"]),
-    ("limits", &[], &[]),
-    ("instrument", &[], &["fail"]),
-    ("os", &[], &["tokio"]),
-    ("time", &["limits"], &[]),
-    ("api", &[], &[]),
-    ("quorum", &["api", "pb"], &[]),
-    ("exposition", &["limits", "pb", "time"], &["prost"]),
-    ("group", &["limits", "pb", "time", "instrument", "exposition"], &["prost"]),
-    ("otlp", &["limits", "pb", "time", "exposition", "group"], &["prost"]),
-    ("persistence", &["pb", "time", "exposition", "group"], &["prost"]),
-    ("memory", &["os"], &["tokio", "tracing"]),
-    ("storage", &["limits", "time", "instrument", "memory", "os"], &["sled", "raft_engine"]),
-    (
-        "telemetry",
-        &["limits", "pb", "time", "exposition", "os"],
-        &["tracing", "prost", "tokio", "opentelemetry", "hyper_util", "tonic", "rand"],
-    ),
-    ("reload", &["limits", "telemetry"], &["tracing"]),
-    ("tls", &["limits", "time", "reload", "telemetry"], &["tokio", "tracing"]),
-    (
-        "raft",
-        &[
-            "api",
-            "limits",
-            "pb",
-            "time",
-            "instrument",
-            "group",
-            "memory",
-            "os",
-            "persistence",
-            "quorum",
-            "storage",
-            "telemetry",
-        ],
-        &["openraft", "tokio", "tracing", "rand", "prost"],
-    ),
-    (
-        "http",
-        &[
-            "api",
-            "limits",
-            "pb",
-            "time",
-            "instrument",
-            "exposition",
-            "group",
-            "jwt",
-            "memory",
-            "otlp",
-            "quorum",
-            "raft",
-            "settings",
-            "telemetry",
-            "reload",
-            "tls",
-        ],
-        &["axum", "hyper", "hyper_util", "tokio", "tracing", "rand"],
-    ),
-    (
-        "grpc",
-        &["limits", "memory", "pb", "raft", "telemetry", "reload", "tls"],
-        &["tonic", "prost", "tower", "hyper", "hyper_util", "tokio", "tracing"],
-    ),
-    ("settings", &["limits", "time", "telemetry", "tls"], &[]),
-    ("client", &["api", "limits", "settings", "reload", "tls"], &["hyper", "hyper_util", "tokio"]),
-    ("jwt", &["client", "reload", "storage", "time"], &["tokio", "tracing"]),
-    ("kubernetes", &["api", "client", "quorum", "time", "tls"], &["tokio", "tracing"]),
-    (
-        "ctl",
-        &[
-            "api",
-            "kubernetes",
-            "client",
-            "settings",
-            "time",
-            "exposition",
-            "group",
-            "grpc",
-            "limits",
-            "os",
-            "pb",
-            "quorum",
-            "raft",
-            "reload",
-            "tls",
-        ],
-        &["tokio", "tracing", "rand"],
-    ),
-    ("drill", &["api", "client", "limits", "settings", "time", "ctl", "os"], &["tokio", "rand"]),
-    (
-        "job",
-        &["client", "settings", "ctl", "exposition", "limits", "os", "time"],
-        &["tokio", "rand"],
-    ),
-    (
-        "server",
-        &[
-            "limits",
-            "time",
-            "settings",
-            "client",
-            "grpc",
-            "http",
-            "kubernetes",
-            "memory",
-            "os",
-            "raft",
-            "telemetry",
-            "reload",
-            "tls",
-        ],
-        &["tokio", "tracing"],
-    ),
-    ("completion", &["settings", "ctl", "drill", "job", "os"], &[]),
-    (
-        "harness",
-        &[
-            "limits",
-            "time",
-            "exposition",
-            "group",
-            "http",
-            "jwt",
-            "otlp",
-            "pb",
-            "instrument",
-            "storage",
-            "ctl",
-        ],
-        &["prost"],
-    ),
-    (
-        "program",
-        &[
-            "completion",
-            "ctl",
-            "drill",
-            "instrument",
-            "job",
-            "os",
-            "server",
-            "settings",
-            "storage",
-            "telemetry",
-        ],
-        &["tokio", "tracing"],
-    ),
-    ("main", &[], &[]),
-    ("lib", &[], &[]),
+#[rustfmt::skip]
+const LAYERS: &[(&str, &str, &str)] = &[
+    ("pb", "", "prost tonic"),
+    ("limits", "", ""),
+    ("instrument", "", "fail"),
+    ("os", "", "tokio"),
+    ("time", "limits", ""),
+    ("api", "", ""),
+    ("quorum", "api pb", ""),
+    ("exposition", "limits pb time", "prost"),
+    ("group", "limits pb time instrument exposition", "prost"),
+    ("otlp", "limits pb time exposition group", "prost"),
+    ("persistence", "pb time exposition group", "prost"),
+    ("memory", "os", "tokio tracing"),
+    ("storage", "limits time instrument memory os", "sled raft_engine"),
+    ("telemetry", "limits pb time exposition os", "tracing prost tokio opentelemetry hyper_util tonic rand"),
+    ("reload", "limits telemetry", "tracing"),
+    ("tls", "limits time reload telemetry", "tokio tracing"),
+    ("runtime", "", "rand tokio"),
+    ("peers", "limits pb time quorum group storage runtime", "tokio tracing"),
+    ("raft", "limits pb time os instrument memory quorum group storage telemetry runtime peers", "openraft prost tokio tracing"),
+    ("recovery", "time instrument group persistence storage telemetry runtime raft", "tracing"),
+    ("write", "limits pb time instrument memory quorum group storage telemetry runtime peers raft recovery", "tokio tracing"),
+    ("members", "limits pb quorum group telemetry runtime peers raft write", "tokio tracing"),
+    ("fencing", "limits pb time instrument memory quorum group storage telemetry runtime peers raft recovery members", "prost tokio tracing"),
+    ("health", "api pb time instrument quorum storage telemetry peers raft write members fencing", "tokio tracing"),
+    ("replica", "api limits pb time instrument memory quorum group storage telemetry runtime peers raft recovery write members fencing health", "tokio tracing"),
+    ("auth", "limits time memory group storage telemetry reload tls client", "rand tokio tracing"),
+    ("http", "api limits pb time instrument memory exposition group otlp telemetry reload settings raft write members health replica auth", "axum hyper hyper_util rand tokio tracing"),
+    ("ui", "limits pb time memory quorum exposition group health replica http", ""),
+    ("grpc", "limits pb memory telemetry tls runtime peers replica", "hyper hyper_util prost tokio tonic tracing"),
+    ("settings", "limits time telemetry tls", ""),
+    ("client", "api limits settings reload tls", "hyper hyper_util tokio"),
+    ("kubernetes", "api client quorum time tls", "tokio tracing"),
+    ("ctl", "api kubernetes client settings time exposition group grpc limits os pb quorum peers recovery reload tls", "tokio tracing rand"),
+    ("drill", "api client limits settings time ctl os", "tokio rand"),
+    ("job", "client settings ctl exposition limits os time", "tokio rand"),
+    ("server", "limits time os memory quorum telemetry tls settings client kubernetes peers raft recovery write members fencing health replica auth http ui grpc", "tokio tracing"),
+    ("completion", "settings ctl drill job os", ""),
+    ("harness", "limits time exposition group http auth ui otlp pb instrument storage ctl", "prost"),
+    ("program", "completion ctl drill instrument job os server settings storage telemetry", "tokio tracing"),
+    ("main", "", ""),
+    ("lib", "", ""),
 ];
 
 /// Crates that only the layers listed beside them may name.
@@ -229,6 +120,7 @@ fn violations(layer: &str, depth: usize, code: &str) -> Vec<String> {
     let Some((_, ours, crates)) = LAYERS.iter().find(|(name, ..)| *name == layer) else {
         return vec![format!("layer `{layer}` is not in the table")];
     };
+    let (ours, crates): (Vec<_>, Vec<_>) = (ours.split(' ').collect(), crates.split(' ').collect());
     let mut wrong = Vec::new();
     for used in layers_named(depth, code) {
         let is_layer = LAYERS.iter().any(|(name, ..)| *name == used);
@@ -327,6 +219,8 @@ fn layer_violations_are_found() {
         ("group", "use std::time;"),
         ("exposition", "fn a() { std::env::var(\"A\") }"),
         ("exposition", "use std::{fmt, thread};"),
+        ("write", "use openraft::Raft;"),
+        ("raft", "use crate::replica::Replica;"),
         ("elsewhere", ""),
     ] {
         assert_eq!(
@@ -433,7 +327,7 @@ fn links_in_documents_resolve() {
     assert!(wrong.is_empty(), "dead links:\n{}", wrong.join("\n"));
 }
 
-/// `raft/start.rs` stands for `src/raft/start.rs`.
+/// `raft/engine.rs` stands for `src/raft/engine.rs`.
 #[test]
 fn paths_in_documents_exist() {
     let dirs = ["src", "tests", "benches", "fuzz", "scripts", "proto", "helm", "deploy", "build"];

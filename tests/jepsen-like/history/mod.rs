@@ -6,7 +6,7 @@
 mod file;
 mod request;
 pub(crate) mod sweeps;
-#[path = "../../../src/raft/tests/sim/totals.rs"]
+#[path = "../../../src/replica/tests/sim/totals.rs"]
 pub(crate) mod totals;
 pub(crate) mod writers;
 

@@ -30,7 +30,7 @@ use crate::ctl::status::probes::server_status;
 use crate::ctl::{Answer, Environment, Failure, local_path};
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey, View};
-use crate::raft::offline::StoredGroups;
+use crate::recovery::offline::StoredGroups;
 
 /// The minimum number of groups between two scrapes.
 const BLOCK_SIZE: usize = 1024;

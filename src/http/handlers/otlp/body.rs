@@ -7,9 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+use crate::auth::{Caller, Verb};
 use crate::exposition::{ParseRules, ReserveMemory};
 use crate::group::BatchFormat;
-use crate::http::access::{Caller, Verb};
 use crate::http::handlers::parse_body::BodyParser;
 use crate::http::handlers::push_body::{RESERVED_FAMILIES, check_entry_size};
 use crate::http::request::request_id::ExportIds;

@@ -17,7 +17,6 @@ use self::tally::{Failure, Rejection, Tally};
 use super::parse_body::parse_body;
 use crate::group::change::{Change, Mutation};
 use crate::group::{BatchFormat, GroupingKey, INSTANCE, RemarkKind, Schedule, shorten};
-use crate::http::connection::client_log::warn_about_client;
 use crate::http::request::otlp::body_encoding;
 use crate::http::request::request_id::ExportIds;
 use crate::http::request::schedule;
@@ -28,8 +27,9 @@ use crate::http::spans;
 use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::otlp::{Encoding, Resource};
-use crate::raft::Unavailable;
+use crate::raft::error::Unavailable;
 use crate::telemetry::audit::{self, AuditOutcome, LineHandle};
+use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Loss, redact};
 

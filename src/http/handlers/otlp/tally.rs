@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use crate::group::{GroupingKey, Outcome, RemarkKind, shorten, without_other_job};
-use crate::http::connection::client_log::warn_about_client;
-use crate::http::connection::listener::Peer;
 use crate::http::response::error::{ApiError, ApiResult};
 use crate::http::state::LogPosition;
 use crate::limits::{FAILURE_REASON_BYTES_MAX, REFUSAL_BYTES_LOGGED};
 use crate::otlp::{Resource, reports_lost_total};
-use crate::raft::{Applied, Unavailable};
+use crate::raft::error::Unavailable;
+use crate::telemetry::client_log::Peer;
+use crate::telemetry::client_log::warn_about_client;
 use crate::telemetry::redact;
+use crate::write::attempt::Applied;
 
 /// Longer job names are truncated in a reason.
 const JOB_BYTES_SHOWN: usize = 64;

@@ -5,53 +5,52 @@ use std::io;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use openraft::vote::RaftLeaderId;
 use prost::Message;
 
 use crate::pb::v1;
-use crate::raft::types::{Command, Entry, LeaderId, LogId, Member, Membership, Vote};
+use crate::raft::types::{Command, Entry, LeaderId, LogId, Member, Membership, Vote, log_id};
 
 /// The error for data that cannot be decoded.
 pub(super) fn invalid_data(what: &str, err: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {err}"))
 }
 
-pub(in crate::raft) fn log_id_to_pb(id: &LogId) -> v1::LogId {
+pub(crate) fn log_id_to_pb(id: &LogId) -> v1::LogId {
     v1::LogId { term: id.leader_id.term, node_id: id.leader_id.node_id, index: id.index }
 }
 
-pub(in crate::raft) fn log_id_from_pb(id: &v1::LogId) -> LogId {
-    LogId::new(LeaderId::new(id.term, id.node_id).to_committed(), id.index)
+pub(crate) fn log_id_from_pb(id: &v1::LogId) -> LogId {
+    log_id(id.term, id.node_id, id.index)
 }
 
-pub(in crate::raft) fn encode_log_id(id: &LogId) -> Bytes {
+pub(crate) fn encode_log_id(id: &LogId) -> Bytes {
     log_id_to_pb(id).encode_to_vec().into()
 }
 
-pub(in crate::raft) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
+pub(crate) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
     let id = v1::LogId::decode(bytes).map_err(|err| invalid_data("log id", err))?;
     Ok(log_id_from_pb(&id))
 }
 
-pub(in crate::raft) fn vote_to_pb(vote: &Vote) -> v1::Vote {
+pub(crate) fn vote_to_pb(vote: &Vote) -> v1::Vote {
     let LeaderId { term, node_id } = vote.leader_id;
     v1::Vote { term, node_id, committed: vote.committed }
 }
 
-pub(in crate::raft) fn vote_from_pb(pb: &v1::Vote) -> Vote {
-    Vote { leader_id: LeaderId::new(pb.term, pb.node_id), committed: pb.committed }
+pub(crate) fn vote_from_pb(pb: &v1::Vote) -> Vote {
+    Vote { leader_id: LeaderId { term: pb.term, node_id: pb.node_id }, committed: pb.committed }
 }
 
-pub(in crate::raft) fn encode_vote(vote: &Vote) -> Bytes {
+pub(crate) fn encode_vote(vote: &Vote) -> Bytes {
     vote_to_pb(vote).encode_to_vec().into()
 }
 
-pub(in crate::raft) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
+pub(crate) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
     let pb = v1::Vote::decode(bytes).map_err(|err| invalid_data("vote", err))?;
     Ok(vote_from_pb(&pb))
 }
 
-pub(in crate::raft) fn membership_to_pb(membership: &Membership) -> v1::Membership {
+pub(crate) fn membership_to_pb(membership: &Membership) -> v1::Membership {
     let configs = membership.get_joint_config().iter();
     let members = membership.nodes().map(|(id, member)| v1::Member {
         node_id: *id,
@@ -66,7 +65,7 @@ pub(in crate::raft) fn membership_to_pb(membership: &Membership) -> v1::Membersh
     }
 }
 
-pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Membership> {
+pub(crate) fn membership_from_pb(pb: v1::Membership) -> io::Result<Membership> {
     let configs: Vec<BTreeSet<u64>> =
         pb.configs.into_iter().map(|set| set.node_ids.into_iter().collect()).collect();
     let member = |v1::Member { node_id, name, address, voters_wanted, kept_names }| {
@@ -79,7 +78,7 @@ pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Memb
     Membership::new(configs, members).map_err(|err| invalid_data("membership", err))
 }
 
-pub(in crate::raft) fn encode_entry(entry: &Entry) -> Bytes {
+pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     entry_to_pb(entry).encode_to_vec().into()
 }
 
@@ -94,7 +93,7 @@ pub(super) fn entry_to_pb(entry: &Entry) -> v1::Entry {
     pb
 }
 
-pub(in crate::raft) fn decode_entry(bytes: Bytes) -> io::Result<Entry> {
+pub(crate) fn decode_entry(bytes: Bytes) -> io::Result<Entry> {
     entry_from_pb(v1::Entry::decode(bytes).map_err(|err| invalid_data("log entry", err))?)
 }
 

@@ -8,20 +8,19 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 
-use crate::pb::v1;
-use crate::raft::types::{AppendRequest, AppendResult, TypeConfig, Vote, traces};
-use crate::telemetry::trace::Context;
-
 use super::disk::{
     entry_from_pb, entry_to_pb, invalid_data, log_id_from_pb, log_id_to_pb, vote_from_pb,
     vote_to_pb,
 };
+use crate::pb::v1;
+use crate::raft::types::{AppendRequest, AppendResult, TypeConfig, Vote, traces};
+use crate::telemetry::trace::Context;
 
 fn required_vote(pb: Option<&v1::Vote>) -> io::Result<Vote> {
     pb.map(vote_from_pb).ok_or_else(|| invalid_data("message", "it has no vote"))
 }
 
-pub(in crate::raft) fn vote_request_to_pb(
+pub(crate) fn vote_request_to_pb(
     request: &VoteRequest<TypeConfig>,
     pre_vote: bool,
 ) -> v1::VoteRequest {
@@ -34,14 +33,12 @@ pub(in crate::raft) fn vote_request_to_pb(
 }
 
 /// The message says only whether it is a pre-vote or follows a transfer; the caller reads those flags.
-pub(in crate::raft) fn vote_request_from_pb(
-    pb: &v1::VoteRequest,
-) -> io::Result<VoteRequest<TypeConfig>> {
+pub(crate) fn vote_request_from_pb(pb: &v1::VoteRequest) -> io::Result<VoteRequest<TypeConfig>> {
     let vote = required_vote(pb.vote.as_ref())?;
     Ok(VoteRequest::new(vote, pb.last_log_id.as_ref().map(log_id_from_pb)))
 }
 
-pub(in crate::raft) fn vote_reply_to_pb(reply: &VoteResponse<TypeConfig>) -> v1::VoteResponse {
+pub(crate) fn vote_reply_to_pb(reply: &VoteResponse<TypeConfig>) -> v1::VoteResponse {
     v1::VoteResponse {
         vote: Some(vote_to_pb(&reply.vote)),
         granted: reply.vote_granted,
@@ -49,9 +46,7 @@ pub(in crate::raft) fn vote_reply_to_pb(reply: &VoteResponse<TypeConfig>) -> v1:
     }
 }
 
-pub(in crate::raft) fn vote_reply_from_pb(
-    pb: &v1::VoteResponse,
-) -> io::Result<VoteResponse<TypeConfig>> {
+pub(crate) fn vote_reply_from_pb(pb: &v1::VoteResponse) -> io::Result<VoteResponse<TypeConfig>> {
     Ok(VoteResponse {
         vote: required_vote(pb.vote.as_ref())?,
         vote_granted: pb.granted,
@@ -59,7 +54,7 @@ pub(in crate::raft) fn vote_reply_from_pb(
     })
 }
 
-pub(in crate::raft) fn append_to_pb(request: &AppendRequest) -> v1::AppendRequest {
+pub(crate) fn append_to_pb(request: &AppendRequest) -> v1::AppendRequest {
     v1::AppendRequest {
         vote: Some(vote_to_pb(&request.vote)),
         prev_log_id: request.prev_log_id.as_ref().map(log_id_to_pb),
@@ -70,7 +65,7 @@ pub(in crate::raft) fn append_to_pb(request: &AppendRequest) -> v1::AppendReques
     }
 }
 
-pub(in crate::raft) fn append_from_pb(pb: v1::AppendRequest) -> io::Result<AppendRequest> {
+pub(crate) fn append_from_pb(pb: v1::AppendRequest) -> io::Result<AppendRequest> {
     let entries = pb.entries.into_iter().enumerate().map(|(position, entry)| {
         Ok(traces::with_context(entry_from_pb(entry)?, Context::from_pb(&pb.traces, position)))
     });
@@ -82,7 +77,7 @@ pub(in crate::raft) fn append_from_pb(pb: v1::AppendRequest) -> io::Result<Appen
     })
 }
 
-pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendResponse {
+pub(crate) fn append_result_to_pb(result: &AppendResult) -> v1::AppendResponse {
     use v1::append_response::Result as Pb;
     let mut conflict_hint = Vec::new();
     let result = match result {
@@ -96,7 +91,7 @@ pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendR
     v1::AppendResponse { result: Some(result), conflict_hint }
 }
 
-pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
+pub(crate) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
     use v1::append_response::Result as Pb;
     Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
         Pb::Matched(matched) => Ok(matched.log_id.as_ref().map(log_id_from_pb)),
@@ -109,7 +104,7 @@ pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Res
     })
 }
 
-pub(in crate::raft) fn transfer_to_pb(
+pub(crate) fn transfer_to_pb(
     request: &TransferLeaderRequest<TypeConfig>,
 ) -> v1::TransferLeaderRequest {
     v1::TransferLeaderRequest {
@@ -119,14 +114,14 @@ pub(in crate::raft) fn transfer_to_pb(
     }
 }
 
-pub(in crate::raft) fn transfer_from_pb(
+pub(crate) fn transfer_from_pb(
     pb: &v1::TransferLeaderRequest,
 ) -> io::Result<TransferLeaderRequest<TypeConfig>> {
     let vote = required_vote(pb.from_leader.as_ref())?;
     Ok(TransferLeaderRequest::new(vote, pb.to_node_id, pb.last_log_id.as_ref().map(log_id_from_pb)))
 }
 
-pub(in crate::raft) fn transfer_reply_to_pb(
+pub(crate) fn transfer_reply_to_pb(
     reply: &TransferLeaderResponse<TypeConfig>,
 ) -> v1::TransferLeaderResponse {
     let refused = reply.as_ref().err().map(ToString::to_string).unwrap_or_default();
@@ -140,7 +135,7 @@ pub(in crate::raft) fn transfer_reply_to_pb(
     v1::TransferLeaderResponse { refused, vote, last_log_id }
 }
 
-pub(in crate::raft) fn transfer_reply_from_pb(
+pub(crate) fn transfer_reply_from_pb(
     pb: &v1::TransferLeaderResponse,
     request: &TransferLeaderRequest<TypeConfig>,
 ) -> TransferLeaderResponse<TypeConfig> {
@@ -160,6 +155,6 @@ pub(in crate::raft) fn transfer_reply_from_pb(
 }
 
 /// A duration in whole milliseconds, at least 1.
-pub(in crate::raft) fn millis(duration: Duration) -> u32 {
+pub(crate) fn millis(duration: Duration) -> u32 {
     u32::try_from(duration.as_millis()).unwrap_or(u32::MAX).max(1)
 }

@@ -1,0 +1,268 @@
+//! Empty disks, old disks and copies of disks within one cluster.
+
+use std::time::Duration;
+
+use super::*;
+use crate::fencing::reason::{Distrust, Problem, Reason, Reset};
+
+fn seeing(node: u64, sees: &[u64]) -> PeerInfo {
+    PeerInfo { sees: sees.iter().copied().collect(), ..info(&empty(node)) }
+}
+
+#[test]
+fn the_lowest_name_forms_a_cluster_of_all_that_see_each_other() {
+    let [a, b, c] = [21, 12, 3].map(|node| seeing(node, &[21, 12, 3]));
+    let Action::Form(members) = action(&empty(21), &[b, c.clone()], &[], LATE) else { panic!() };
+    assert_eq!(members.keys().copied().collect::<Vec<_>>(), [3, 12, 21]);
+    assert_eq!(members[&12].name, "gate-2");
+    waits(&empty(12), action(&empty(12), &[a, c], &[], LATE), "waiting for gate-1");
+}
+
+#[test]
+fn empty_replicas_that_cannot_form_a_cluster_report_why() {
+    let (me, b, c) = (empty(1), seeing(2, THREE), seeing(3, THREE));
+    for (peers, absent, text) in [
+        (
+            vec![b.clone()],
+            &[3][..],
+            "2 of 3 replicas are here: gate-1, gate-2; no response from gate-3:1",
+        ),
+        (vec![b.clone(), c.clone()], &[4], "no response from gate-4:1"),
+        (vec![b.clone(), seeing(3, &[1, 3])], &[], "gate-3 does not see all"),
+        (vec![b.clone(), c.clone(), seeing(4, THREE)], &[], "4 replicas are here, not 3"),
+        (vec![b.clone(), PeerInfo { expect: 5, ..c.clone() }], &[], "gate-3 expects 5"),
+        (vec![seeing(11, THREE), c.clone()], &[], "the same name"),
+        (
+            vec![PeerInfo { has_cluster_id: true, ..b.clone() }, c.clone()],
+            &[],
+            "or to take a new node id",
+        ),
+        (vec![info(&stopped(2, OLD, &[11, 2, 3])), c.clone()], &[], "that has no leader"),
+    ] {
+        waits(&me, action(&me, &peers, absent, LATE), text);
+    }
+    let mut never = empty(1);
+    never.options.expect = 0;
+    waits(&never, action(&never, &[b, c], &[], LATE), "--cluster.bootstrap-expect");
+}
+
+/// Power was lost while the first cluster formed, and only the cluster id was stored.
+#[test]
+fn a_replica_that_had_found_a_cluster_takes_a_new_node_id_before_it_forms_one() {
+    let mut me = empty(2);
+    me.identity.cluster = OLD;
+    let others = [seeing(1, THREE), seeing(3, THREE)];
+    assert_eq!(action(&me, &others, &[], LATE), Action::Reset(Reset::KnownNodeId));
+    // The missing replica may hold part of that cluster's log.
+    waits(&me, action(&me, &others[..1], &[], LATE), "2 of 3 replicas");
+}
+
+fn peer_at(node: u64, last_index: u64, voters: &[u64]) -> PeerInfo {
+    PeerInfo { known_index: 50, last_index, ..info(&stopped(node, OLD, voters)) }
+}
+
+fn action_of_node_4(voters: &[u64], peers: &[PeerInfo]) -> Action {
+    action(&stopped(4, OLD, voters), peers, &[], LATE)
+}
+
+#[test]
+fn a_majority_has_to_confirm_a_disk() {
+    let all = &[1, 2, 3, 4, 5];
+    let (me, one) = (stopped(4, OLD, all), peer_at(1, 50, all));
+    assert_eq!(action_of_node_4(all, &[one.clone(), peer_at(2, 60, all)]), Action::Resume);
+    let foreign = PeerInfo { cluster: [8; 16], ..peer_at(2, 50, all) };
+    waits(
+        &me,
+        action_of_node_4(all, &[one.clone(), foreign]),
+        "1 of 2 other voters have confirmed this disk (gate-2:",
+    );
+    // An incoming probe carries no information about this disk.
+    let caller = PeerInfo { contact: Contact::Called, ..peer_at(2, 50, all) };
+    waits(&me, action_of_node_4(all, &[one, caller]), "1 of 2 other voters");
+}
+
+/// For example, a copy from when the replica was the only voter.
+#[test]
+fn an_old_copy_is_noticed_by_any_peer() {
+    assert_eq!(action_of_node_4(&[4], &[]), Action::Resume);
+    let later = PeerInfo { known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) };
+    waits(&empty(4), action_of_node_4(&[4], &[later]), "gate-1 knows that entry 51");
+    // An only voter may have acknowledged pushes since.
+    let led = [PeerInfo { leader: SOME_LEADER, known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) }];
+    for (voters, redundant) in [(&[4][..], false), (&[1, 2, 4], true)] {
+        let Action::Reset(Reset::Untrusted { is_redundant, .. }) = action_of_node_4(voters, &led)
+        else {
+            panic!("{voters:?}")
+        };
+        assert_eq!(is_redundant, redundant, "{voters:?}");
+    }
+}
+
+/// While node 4 was down, 6 replaced 3, and then 1 and 2 failed.
+#[test]
+fn the_newest_membership_counts() {
+    let (then, now) = (&[1, 2, 3, 4, 5], &[1, 2, 6, 4, 5]);
+    assert_eq!(action_of_node_4(then, &[peer_at(5, 90, now), peer_at(6, 90, now)]), Action::Resume);
+    waits(&empty(4), action_of_node_4(&[1, 2, 4], &[peer_at(1, 90, now)]), "1 of 2 other voters");
+}
+
+#[test]
+fn only_a_peer_with_as_long_a_log_knows_of_a_removal() {
+    let removed = |last_index| [PeerInfo { leader: SOME_LEADER, ..peer_at(1, last_index, THREE) }];
+    assert_eq!(
+        action_of_node_4(&[1, 2, 4], &removed(50)),
+        Action::Reset(Reset::Removed("gate-1".into()))
+    );
+    assert_eq!(action_of_node_4(&[1, 2, 4], &removed(49)), Action::Resume);
+    let others = [1, 2, 3].map(|node| peer_at(node, 50, THREE));
+    assert_eq!(action_of_node_4(&[4], &others), Action::Wait(Reason::MembersChanged));
+}
+
+#[test]
+fn a_peer_with_a_different_state_is_no_evidence_of_a_removal() {
+    let me = running(stopped(4, OLD, &[1, 2, 4]));
+    let is_removed = |differs_from: &[u64]| {
+        let mut round = ProbeRound::new(info(&me), me.since + LATE);
+        round.me.differs_from.extend(differs_from);
+        round.add(PeerInfo { leader: SOME_LEADER, ..peer_at(1, 50, &[1]) });
+        let action = decide(&NodeState { disk: Disk::InUse, ..me.clone() }, &round);
+        let Action::Continue(watchdog) = action else { panic!("{action:?}") };
+        matches!(watchdog.problem, Some((Problem::Removed(_), _)))
+    };
+    assert!(is_removed(&[2]));
+    assert!(!is_removed(&[1]));
+}
+
+/// A disk that was copied while it was the only voter elects itself leader.
+#[test]
+fn most_members_decide_which_entries_stay() {
+    let all = &[1, 2, 4];
+    let other = |node, voters| PeerInfo {
+        leader: SOME_LEADER,
+        contradicts: true,
+        ..peer_at(node, 60, voters)
+    };
+    assert_eq!(action_of_node_4(all, &[other(1, &[1]), peer_at(2, 50, all)]), Action::Resume);
+    let (mut me, most) = (stopped(4, OLD, all), [other(1, all), other(2, all)]);
+    waits(&me, action(&me, &most, &[], Duration::ZERO), "leader with a conflicting log");
+    let why = Distrust::Contradicted("gate-1".into());
+    assert_eq!(
+        action_of_node_4(all, &most),
+        Action::Reset(Reset::Untrusted { why, is_redundant: false })
+    );
+    me.irreplaceable = 3;
+    waits(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
+}
+
+#[test]
+fn a_follower_is_on_the_side_of_its_leader() {
+    let all = &[1, 2, 4];
+    let with_leader = |leader| {
+        let peer = |node| PeerInfo { leader: Some(leader), ..peer_at(node, 60, all) };
+        action_of_node_4(all, &[PeerInfo { contradicts: true, ..peer(1) }, peer(2)])
+    };
+    assert_eq!(with_leader(2), Action::Resume);
+    assert_eq!(with_leader(4), Action::Resume);
+    let why = Distrust::Contradicted("gate-1".into());
+    assert_eq!(with_leader(1), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
+}
+
+/// Node 1 leads alone on an old copy of its disk, and was also the last leader of all three.
+#[test]
+fn a_leader_from_before_the_cluster_grew_does_not_displace_intact_disks() {
+    let all = &[1, 2, 4];
+    let leader = |voters| PeerInfo { leader: Some(1), contradicts: true, ..peer_at(1, 60, voters) };
+    let restarted = PeerInfo { leader: Some(1), quorum_age: LATE, ..peer_at(2, 50, all) };
+    assert_eq!(action_of_node_4(all, &[leader(&[1]), restarted]), Action::Resume);
+
+    let me = running(stopped(4, OLD, all));
+    let is_suspect = |voters| {
+        let action = action(&me, &[leader(voters)], &[2], LATE);
+        let Action::Continue(watchdog) = action else { panic!("{action:?}") };
+        watchdog.is_suspect
+    };
+    assert!(!is_suspect(&[1]));
+    assert!(is_suspect(all));
+}
+
+/// Nodes 5 and 6 were down when they were removed, and form a quorum with an old copy of node 1.
+#[test]
+fn a_replaced_membership_does_not_displace_intact_disks() {
+    let (old, new) = (&[1, 2, 4, 5, 6], &[1, 2, 4]);
+    let mut me = stopped(4, OLD, new);
+    change_log(&mut me, |log| {
+        log.history.add(0, 19, &membership(old));
+        log.history.add(20, 50, &membership(new));
+    });
+    let fork = [1, 5, 6].map(|node| {
+        let mut peer = PeerInfo { leader: Some(1), contradicts: true, ..peer_at(node, 60, old) };
+        peer.history.add(0, 60, &membership(old));
+        peer
+    });
+    let starting = action(&me, &fork, &[2], LATE);
+    assert!(matches!(starting, Action::Wait(Reason::Unconfirmed(_))), "{starting:?}");
+
+    let mut round = ProbeRound::new(info(&me), me.since + LATE);
+    for peer in fork {
+        let (agrees_with, differs_from) = ([1, 5, 6].into(), [4].into());
+        round.add(PeerInfo { agrees_with, differs_from, ..peer });
+    }
+    round.is_full = true;
+    let action = decide(&NodeState { disk: Disk::InUse, ..running(me) }, &round);
+    assert!(matches!(action, Action::Continue(Watchdog { is_suspect: false, .. })), "{action:?}");
+}
+
+/// Node 1 led alone on an old copy of its disk, so it has the longest log.
+#[test]
+fn the_membership_of_a_fenced_peer_does_not_count() {
+    let all = &[1, 2, 4];
+    let peers = [PeerInfo { is_fenced: true, ..peer_at(1, 90, &[1]) }, peer_at(2, 50, all)];
+    assert_eq!(action_of_node_4(all, &peers), Action::Resume);
+}
+
+#[test]
+fn of_two_copies_of_a_disk_exactly_one_continues() {
+    let one = stopped(4, OLD, &[4]);
+    let other = NodeState { process: one.process + 1, ..one.clone() };
+    waits(&one, action(&one, &[info(&other)], &[], LATE), "a copy of this disk is in use");
+    assert_eq!(action(&other, &[info(&one)], &[], LATE), Action::Resume);
+    // The running copy wins. If both run, the higher incarnation wins.
+    let (one, later) = (running(one), running(running(other.clone())));
+    waits(&other, action(&other, &[info(&one)], &[], LATE), "a copy of this disk is in use");
+    assert!(matches!(action(&one, &[info(&other)], &[], LATE), Action::Continue(_)));
+    waits(&one, action(&one, &[info(&later)], &[], LATE), "a copy of this disk is in use");
+    assert!(matches!(action(&later, &[info(&one)], &[], LATE), Action::Continue(_)));
+}
+
+#[test]
+fn a_source_outlasts_the_silence_of_its_copy_and_a_clone_stays_fenced() {
+    let (mut source, mut clone) = (stopped(4, OLD, &[4]), stopped(4, OLD, &[4]));
+    (clone.process, clone.options.address) = (7, "elsewhere:1".to_owned());
+    let Action::Fence(reason) = action(&source, &[led(clone.clone())], &[], LATE) else { panic!() };
+    source.phase = Phase::Fenced { reason, confirmed: source.since + LATE };
+    assert_eq!(action(&source, &[], &[], LATE + Duration::from_secs(9)), Action::Hold);
+    assert_eq!(action(&source, &[], &[], LATE * 2), Action::Resume);
+
+    let fenced = action(&clone, &[led(source)], &[], LATE);
+    let Action::Fence(Reason::Stored(fence)) = fenced else { panic!("{fenced:?}") };
+    clone.metadata.fence = Some(fence);
+    waits(&clone, action(&clone, &[], &[], LATE * 100), "ctl unfence");
+    clone.options.label = "preview".to_owned();
+    assert_eq!(action(&clone, &[], &[], LATE), Action::Resume);
+}
+
+#[test]
+fn old_data_is_not_migrated_while_a_peer_runs_an_older_version() {
+    let mut state = stopped(1, OLD, THREE);
+    let decide_beside_older = |state: &NodeState| {
+        let mut round = ProbeRound::new(info(state), state.since + LATE);
+        round.add(info(&stopped(2, OLD, THREE)));
+        round.silent =
+            vec![SilentAddress { cause: Cause::Call(CallError::OlderVersion), ..silent(3) }];
+        decide(state, &round)
+    };
+    waits(&state, decide_beside_older(&state), "gate-3:1 runs an older version");
+    assert_eq!(action(&state, &[info(&stopped(2, OLD, THREE))], &[3], LATE), Action::Resume);
+    change_log(&mut state, |log| log.is_migrated = true);
+    assert_eq!(decide_beside_older(&state), Action::Resume);
+}

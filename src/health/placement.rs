@@ -1,0 +1,41 @@
+//! Finds voters that would fail together, because they run on one node.
+
+use std::collections::BTreeMap;
+
+use super::Collector;
+use crate::api::cluster::Issue;
+use crate::fencing::state::NodeState;
+
+/// A notice for each node with several voters if the other voters are no majority.
+pub(crate) fn shared_nodes(sources: &Collector, state: &NodeState) -> Vec<Issue> {
+    let status = sources.raft.status();
+    let quorum = sources.observer.quorum(&status);
+    let mut nodes = BTreeMap::<String, Vec<u64>>::new();
+    for voter in quorum.voters() {
+        let node = if voter.id == sources.raft.me {
+            state.options.node_name.clone()
+        } else {
+            sources.table.node_name(voter.id).unwrap_or_default()
+        };
+        nodes.entry(node).or_default().push(voter.id);
+    }
+    nodes.retain(|node, ids| {
+        !node.is_empty() && ids.len() > 1 && !quorum.is_majority(|it| !ids.contains(&it.id))
+    });
+    let notice = |(node, ids): (String, Vec<u64>)| {
+        let mut names: Vec<_> = ids.into_iter().map(|id| status.name_of(id)).collect();
+        names.sort();
+        Issue {
+            reason: "shared_node".to_owned(),
+            severity: "notice".to_owned(),
+            text: format!(
+                "losing the node {node} would lose the quorum: it runs {}",
+                names.join(", ")
+            ),
+            remedy:
+                "move a replica to another node; in the Helm chart, set `podAntiAffinity: hard`"
+                    .to_owned(),
+        }
+    };
+    nodes.into_iter().map(notice).collect()
+}

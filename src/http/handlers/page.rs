@@ -1,0 +1,117 @@
+//! Reads what a page of the web UI shows, and sends the page that `ui` renders from it.
+
+use axum::extract::State;
+use bytes::Bytes;
+use http::StatusCode;
+use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
+use tokio::time::Instant;
+
+use super::groups::run_in_parser_slot;
+use crate::group::View;
+use crate::http::capacity::budget::Exhausted;
+use crate::http::options::Options;
+use crate::http::request::parameters::Parameters;
+use crate::http::response::error::{ApiError, ApiResult};
+use crate::http::response::reply::{self, HTML, Reply};
+use crate::http::state::{RequestContext, SharedState, offload, restrict};
+use crate::limits::PAGE_QUORUM_WAIT;
+use crate::replica::read::Consistency;
+use crate::replica::status::ClusterStatus;
+use crate::time::clock::{Clock, UnixNanos};
+
+/// Renders a page, and returns it with its status.
+pub(crate) type RenderPage = fn(&PageContext<'_>) -> ApiResult<(StatusCode, String)>;
+
+/// Everything that a page is rendered from.
+pub(crate) struct PageContext<'a> {
+    pub(crate) view: &'a View,
+    /// False if the client may read only some groups, and nothing about the whole gateway.
+    pub(crate) shows_all: bool,
+    pub(crate) options: &'a Options,
+    pub(crate) parameters: Parameters,
+    /// The gateway's base URL, for the example commands.
+    pub(crate) base: String,
+    /// The CSP nonce of the inline style and script.
+    pub(crate) nonce: String,
+    /// Whether a quorum confirmed that the state is current.
+    pub(crate) confirmed: bool,
+    pub(crate) status: ClusterStatus,
+    /// The cluster's agreed time, or the local time if `clock_error` is set.
+    pub(crate) now: UnixNanos,
+    pub(crate) clock_error: Option<ApiError>,
+}
+
+/// Renders a page. Without a quorum, it shows this replica's local state with a warning.
+pub(in crate::http) async fn status_page(
+    State(state): SharedState,
+    parameters: Parameters,
+    ctx: RequestContext,
+) -> ApiResult<Reply> {
+    let nonce = format!("{:032x}", rand::random::<u128>());
+    let policy = policy(&nonce);
+    let deadline = state.read_deadline(&ctx).min(Instant::now() + PAGE_QUORUM_WAIT);
+    let (view, confirmed) = match state.replica.read(Consistency::Linearizable, deadline).await {
+        Ok(reading) => (reading.view, true),
+        Err(_) => (state.replica.view(), false),
+    };
+    let (now, clock_error) = match state.replica.agreed_time(deadline).await {
+        Ok(now) => (now, None),
+        Err(error) => (Clock::System.now(), Some(error.into())),
+    };
+    let view = restrict(&ctx, view).await?;
+    let shows_all = ctx.caller.may_read_all();
+    let status = state.replica.status();
+    let options = state.options.clone();
+    let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
+    let base = base_url(&options, host);
+    let has_selector = parameters.text("match").is_some();
+    let render = move || {
+        let (view, options) = (&view, &options);
+        (options.render_page)(&PageContext {
+            view,
+            shows_all,
+            options,
+            parameters,
+            base,
+            nonce,
+            confirmed,
+            status,
+            now,
+            clock_error,
+        })
+    };
+    let (status, html) = if has_selector {
+        run_in_parser_slot(&state, &ctx, render).await?
+    } else {
+        offload(true, render).await??
+    };
+    let mut lease = state.response_lease();
+    lease.grow_to(html.len()).map_err(|Exhausted| ApiError::OutOfResponseMemory)?;
+    let mut reply = reply::with_frames(status, Some(HTML), vec![Bytes::from(html)]);
+    let headers = reply.headers_mut();
+    reply::set_text(headers, CONTENT_SECURITY_POLICY, &policy);
+    reply::set_text(headers, REFERRER_POLICY, "same-origin");
+    Ok(reply::hold(reply, lease))
+}
+
+/// Responds with 404 for the Pushgateway's `/static/` files, because each page embeds its assets.
+pub(in crate::http) async fn static_file() -> Reply {
+    reply::not_found()
+}
+
+/// The Content-Security-Policy: even injected markup could not run, load or send anything.
+fn policy(nonce: &str) -> String {
+    format!(
+        "default-src 'none'; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; img-src data:; \
+         connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; \
+         require-trusted-types-for 'script'"
+    )
+}
+
+/// The gateway's base URL with a trailing slash, safe to use inside single quotes in a shell.
+pub(crate) fn base_url(options: &Options, host: Option<&str>) -> String {
+    let host = host.unwrap_or("localhost:9091");
+    let from_request = || format!("{}://{host}{}", options.scheme(), options.settings.route_prefix);
+    let url = options.settings.external_url.clone().unwrap_or_else(from_request);
+    format!("{}/", url.trim_end_matches('/').replace('\'', "%27"))
+}

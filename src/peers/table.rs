@@ -1,0 +1,250 @@
+//! The last report of each member of the running Raft.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::links::Links;
+use super::member::{MemberHealth, ProbeTime, Report};
+use super::timings::REACHABLE_FOR;
+use super::transport::CallError;
+use super::uptime::{PeerUptime, Uptime};
+use crate::pb::v1;
+use crate::quorum::{Evidence, Fault};
+use crate::storage::PeerDurableIndexes;
+use crate::time::clock::UnixNanos;
+
+/// Clocks that differ by at most this much agree, and a smaller clock step is ignored.
+pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
+
+/// The absolute difference between two times.
+pub(crate) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
+    a.since(b).max(b.since(a))
+}
+
+/// Why there is no recent probe response from a member.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NoReport {
+    #[error("not probed yet")]
+    NotProbed,
+    #[error(transparent)]
+    Failed(CallError),
+}
+
+/// What this replica knows of the other members.
+#[derive(Default)]
+pub(crate) struct PeerTable {
+    /// By node id.
+    members: Mutex<BTreeMap<u64, MemberHealth>>,
+    probe_request: Notify,
+    pub(crate) links: Links,
+    pub(crate) uptime: Uptime,
+}
+
+impl PeerTable {
+    /// Records the uptime in a member's response, which must have just arrived.
+    pub(crate) fn record_uptime(&self, node: u64, response: &v1::IdentifyResponse) {
+        let (process, at) = (response.process, Instant::now());
+        let uptime = response.uptime_ms.map(|ms| PeerUptime { process, ms, at });
+        self.members.lock().entry(node).or_default().uptime = uptime;
+    }
+
+    /// The deadlines on a member's clock; `None` if it has not reported its uptime.
+    pub(crate) fn deadlines_for(
+        &self,
+        node: u64,
+        deadlines: impl Iterator<Item = Instant>,
+    ) -> Option<v1::ProposeDeadlines> {
+        let uptime = self.members.lock().get(&node)?.uptime?;
+        let uptime_ms = deadlines.map(|deadline| uptime.ms_at(deadline)).collect();
+        Some(v1::ProposeDeadlines { process: uptime.process, uptime_ms })
+    }
+
+    /// Requests that the next round of probes starts early.
+    pub(crate) fn request_probe(&self) {
+        self.probe_request.notify_one();
+    }
+
+    pub(crate) async fn probe_requested(&self) {
+        self.probe_request.notified().await;
+    }
+
+    /// Resets the member records to their persisted durable indexes and memory limits.
+    /// Called before Raft starts.
+    pub(crate) fn reset_members(&self, known: &PeerDurableIndexes, limits: &[(u64, u64)]) {
+        let health = |index| MemberHealth { known_index: index, ..MemberHealth::default() };
+        let mut members = self.members.lock();
+        *members = known.iter().map(|(id, index)| (*id, health(*index))).collect();
+        for (id, limit) in limits {
+            members.entry(*id).or_default().memory_limit = Some(*limit);
+        }
+    }
+
+    /// The node id and the last reported memory limit of each member that has one.
+    pub(crate) fn memory_limits(&self) -> Vec<(u64, u64)> {
+        self.members.lock().iter().filter_map(|(id, it)| Some((*id, it.memory_limit?))).collect()
+    }
+
+    /// A member's last reported memory limit, and its measured capacity if that is recent.
+    pub(crate) fn memory_of(&self, node: u64) -> (Option<u64>, Option<u64>) {
+        let members = self.members.lock();
+        let Some(member) = members.get(&node) else { return (None, None) };
+        (member.memory_limit, member.recent().and_then(|it| it.measured_capacity))
+    }
+
+    /// Drops the records of removed members.
+    pub(crate) fn retain_members(&self, is_member: impl Fn(u64) -> bool) {
+        self.members.lock().retain(|id, _| is_member(*id));
+    }
+
+    /// Records the result of probing a member, and logs changes of its reachability.
+    pub(crate) fn record_member(
+        &self,
+        id: u64,
+        name: &str,
+        sent: ProbeTime,
+        response: Result<v1::IdentifyResponse, CallError>,
+        committed: u64,
+    ) {
+        let mut members = self.members.lock();
+        let health = members.entry(id).or_default();
+        let was_reachable = health.last.is_some() && health.failure.is_none();
+        health.record(sent, response, committed);
+        match &health.failure {
+            Some(err) if was_reachable => {
+                tracing::warn!(replica = name, %err, "replica is unreachable");
+            }
+            None if !was_reachable => tracing::info!(replica = name, "replica is reachable"),
+            _ => {}
+        }
+    }
+
+    /// A member's last probe response if it is recent, or else the reason why there is none.
+    pub(crate) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, NoReport> {
+        let members = self.members.lock();
+        let health = members.get(&node);
+        let failure = health.and_then(|health| health.failure.clone());
+        let recent = health.and_then(MemberHealth::recent).cloned();
+        recent.ok_or_else(|| failure.map_or(NoReport::NotProbed, NoReport::Failed))
+    }
+
+    /// What a member has reported. It has acknowledged the heartbeat that was sent at `acked_at`.
+    pub(crate) fn evidence(&self, node: u64, acked_at: Option<Instant>) -> Option<Evidence> {
+        let members = self.members.lock();
+        let member = members.get(&node)?;
+        let Report { sent, response, .. } = member.last.as_ref()?;
+        // Only a running Raft reports a clock. One that is starting has its incarnation already.
+        let has_started_since = response.clock_nanos.is_none() && acked_at > Some(sent.at);
+        let fault = Fault::from_report(response).filter(|_| !has_started_since);
+        Some(Evidence {
+            fault: member.recent().map_or(Some(Fault::Unreachable), |_| fault),
+            is_full: response.disk_full,
+            is_stopping: response.stopping_since_nanos.is_some(),
+            ..Evidence::default()
+        })
+    }
+
+    pub(crate) fn has_full_disk(&self) -> bool {
+        self.members
+            .lock()
+            .values()
+            .filter_map(MemberHealth::recent)
+            .any(|it| Fault::from_report(it) == Some(Fault::Space))
+    }
+
+    /// Whether a member has responded to a probe that was sent at `since` or later.
+    pub(crate) fn has_responded_since(&self, node: u64, since: Instant) -> bool {
+        let members = self.members.lock();
+        let last = members.get(&node).and_then(|health| health.last.as_ref());
+        last.is_some_and(|report| report.sent.at >= since)
+    }
+
+    /// Since when a member has been unreachable or unable to accept the leader's entries.
+    pub(crate) fn failing_since(&self, node: u64) -> Option<Instant> {
+        self.members.lock().get(&node)?.failing_since
+    }
+
+    /// The members whose state recently matched this replica's at the same log index.
+    pub(crate) fn agreeing(&self) -> BTreeSet<u64> {
+        self.members_by_agreement(true)
+    }
+
+    /// The members whose state recently differed from this replica's at the same log index.
+    pub(crate) fn differing(&self) -> BTreeSet<u64> {
+        self.members_by_agreement(false)
+    }
+
+    fn members_by_agreement(&self, agrees: bool) -> BTreeSet<u64> {
+        let is_match = |report: &Report| {
+            report.response.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
+        };
+        let members = self.members.lock();
+        let found = members.iter().filter(|(_, m)| m.last.as_ref().is_some_and(is_match));
+        found.map(|(node, _)| *node).collect()
+    }
+
+    /// The newest log format that a member supports, by its last response of any age.
+    pub(crate) fn batch_format_max(&self, node: u64) -> Option<u32> {
+        Some(self.members.lock().get(&node)?.last.as_ref()?.response.batch_format_max)
+    }
+
+    /// The machine of a member, by its last response of any age.
+    pub(crate) fn node_name(&self, node: u64) -> Option<String> {
+        Some(self.members.lock().get(&node)?.last.as_ref()?.response.node_name.clone())
+    }
+
+    /// Whether some member has reported that it does not support this format.
+    pub(crate) fn knows_of_format_below(&self, format: u32) -> bool {
+        let members = self.members.lock();
+        let mut reports = members.values().flat_map(|member| &member.last);
+        reports.any(|last| last.response.batch_format_max < format)
+    }
+
+    /// When a member was upgraded to its current version, according to its last response.
+    pub(crate) fn upgraded_at(&self, node: u64) -> Option<UnixNanos> {
+        self.members.lock().get(&node)?.last.as_ref()?.response.upgraded_at_nanos.map(UnixNanos)
+    }
+
+    /// The latest upgrade time that any member has reported.
+    pub(crate) fn latest_upgrade(&self) -> Option<UnixNanos> {
+        let members = self.members.lock();
+        let reports = members.values().flat_map(|member| &member.last);
+        reports.filter_map(|last| last.response.upgraded_at_nanos).max().map(UnixNanos)
+    }
+
+    /// Lower and upper bounds on a member's clock, extrapolated from its last response, when this
+    /// replica's shows `now`. `None` if the local clock has stepped since: the member's may have, too.
+    pub(crate) fn clock_bounds(&self, node: u64, now: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
+        let members = self.members.lock();
+        let Report { sent, at, response } = members.get(&node)?.last.as_ref()?;
+        let reported = UnixNanos(response.clock_nanos?);
+        let elapsed = sent.at.elapsed();
+        let is_steady = distance(sent.wall_clock.plus(elapsed), now) <= CLOCK_TOLERANCE;
+        is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
+    }
+
+    /// Why a member rejects pushes from clients, if it does.
+    pub(crate) fn push_reject_reason(&self, node: u64) -> Option<&'static str> {
+        let report = self.report(node).ok()?;
+        let full = report.disk_full.then_some("its disk is nearly full");
+        full.or_else(|| report.unaudited.then_some("it cannot write its audit log"))
+    }
+
+    /// Whether a member is ready, has enough free disk space, and can write its audit log.
+    pub(crate) fn can_accept_pushes(&self, node: u64) -> bool {
+        self.report(node).is_ok_and(|it| it.ready && !it.disk_short && !it.unaudited)
+    }
+
+    /// The highest index that is known to be durable on `node` and committed.
+    pub(crate) fn known_index(&self, node: u64) -> u64 {
+        self.members.lock().get(&node).map_or(0, |member| member.known_index)
+    }
+
+    /// The durable and committed index of each member.
+    pub(crate) fn known_indexes(&self) -> PeerDurableIndexes {
+        self.members.lock().iter().map(|(id, member)| (*id, member.known_index)).collect()
+    }
+}

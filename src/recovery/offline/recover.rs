@@ -1,0 +1,152 @@
+//! Disaster recovery: reads one surviving disk, and forces a new cluster from it.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::error::Error;
+use super::owner::ChownGuard;
+use super::rebuild::{ExistingData, InitialState, new_identity, rebuild, write};
+use super::snapshot::clusters_of;
+use super::summary::{NewReplica, StateSummary};
+use crate::group::{Restore, View};
+use crate::raft::error::Error as ReplicaError;
+use crate::raft::log::store::known_committed;
+use crate::raft::state::export::SnapshotExport;
+use crate::raft::state::machine::Machine;
+use crate::raft::types::{LogId, convert, entry_id};
+use crate::recovery::content::{Checkpoint, DiskContent};
+use crate::recovery::recovered::for_each_record;
+use crate::storage::{DataDir, Identity, Lineage, NO_CLUSTER, Options as LogOptions, RaftLog};
+use crate::telemetry::Metrics;
+
+/// A stopped replica's verified data, with its entire log applied.
+pub(crate) struct OfflineReplica {
+    data_dir: Arc<DataDir>,
+    pub(crate) identity: Identity,
+    pub(crate) summary: StateSummary,
+    /// The highest index known to be committed. Later entries may or may not have been committed.
+    pub(crate) committed: u64,
+    /// The highest term that this replica has seen.
+    pub(crate) term: u64,
+    machine: Machine,
+    applied: LogId,
+}
+
+impl OfflineReplica {
+    /// Reads and verifies the data directory, and applies the rest of the log, committed or not.
+    /// Modifies only what a normal start would. Blocks.
+    pub(crate) fn read(path: &Path) -> Result<OfflineReplica, Error> {
+        check_is_dir(path)?;
+        let _owner = ChownGuard::new(path);
+        OfflineReplica::read_locked(Arc::new(DataDir::lock(path)?))
+    }
+
+    /// Like [`OfflineReplica::read`], for a directory that this process has locked and is not using.
+    pub(crate) fn read_locked(data_dir: Arc<DataDir>) -> Result<OfflineReplica, Error> {
+        let path = data_dir.path().to_path_buf();
+        let nothing = |why| Error::NothingToRecover { path: path.clone(), why };
+        let identity = data_dir.identity()?.ok_or_else(|| nothing("holds no replica data"))?;
+        if identity.cluster == NO_CLUSTER {
+            return Err(nothing("belongs to a replica that never had a cluster: just start it"));
+        }
+        let content = DiskContent::read(&data_dir, &identity, LogOptions::default())?;
+        match content.loss().filter(|_| content.may_be_copy()) {
+            Some(detail) => tracing::warn!(
+                detail,
+                "the newest pushes are missing, as in a copy of a running replica; using the rest"
+            ),
+            None => content.check_complete(&path)?,
+        }
+        let log_continues = content.log_continues();
+        let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
+        let machine = Machine::new(store, last_applied, Metrics::new());
+        let term = vote_term(&log)?;
+        // If the entry is corrupt, the commit index is unknown.
+        let hint = known_committed(&log).ok().flatten().map_or(0, |id| id.index);
+        let certain = machine.last_applied().index().unwrap_or(0).max(hint);
+        if log_continues {
+            let next = machine.last_applied().index().map_or(0, |index| index + 1);
+            for_each_record(&log, next, |record| {
+                let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
+                // The log may be older than the state, and end with entries of a deposed leader.
+                if Some(entry.log_id) < machine.last_applied().log_id {
+                    return Ok(());
+                }
+                machine.apply(&entry).map(drop).map_err(unreadable)
+            })?;
+        }
+        let last_applied = machine.last_applied();
+        let applied =
+            last_applied.log_id.ok_or_else(|| nothing("has an empty log: just start it"))?;
+        let summary = StateSummary::new(&machine.view(), &last_applied, Some(identity.cluster));
+        let committed = certain.min(applied.index);
+        Ok(OfflineReplica { data_dir, identity, summary, committed, term, machine, applied })
+    }
+
+    /// The node id of the leader that wrote the last entry.
+    pub(crate) fn last_leader(&self) -> u64 {
+        self.applied.leader_id.node_id
+    }
+
+    pub(super) fn view(&self) -> View {
+        self.machine.view()
+    }
+
+    /// The state as a snapshot file of the old cluster. Needs a Tokio runtime.
+    pub(crate) fn export(&self) -> SnapshotExport {
+        let state = (self.machine.view(), self.machine.last_applied());
+        SnapshotExport::start(state, self.identity.cluster)
+    }
+
+    /// Makes this replica the only voter of a new cluster, with a new node id and its full state.
+    pub(crate) fn force_new_cluster(self) -> Result<NewReplica, Error> {
+        let data_dir = Arc::clone(&self.data_dir);
+        let _owner = ChownGuard::new(data_dir.path());
+        let (identity, start) = self.into_successor(false)?;
+        rebuild(&data_dir, ExistingData::SetAside, identity, start)
+    }
+
+    /// Writes the same new cluster to the staging directory, and leaves the old data in place.
+    pub(crate) fn stage_new_cluster(self) -> Result<(DataDir, Identity), Error> {
+        let staged = self.data_dir.create_staging()?;
+        let (identity, start) = self.into_successor(true)?;
+        write(&staged, &identity, start)?;
+        Ok((staged, identity))
+    }
+
+    fn into_successor(self, is_compared: bool) -> Result<(Identity, InitialState), Error> {
+        let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
+        let mut lineage =
+            Lineage { is_compared, replaces_sources: true, settled: true, ..Lineage::default() };
+        lineage.sources = clusters_of(&data_dir, &identity)?;
+        let stored = data_dir.metadata(&identity)?;
+        let leader_marks =
+            machine.leader_marks().merge(&stored.leader_marks).up_to(entry_id(applied));
+        lineage.recovered_at = stored.lineage.recovered_at;
+        lineage.recovered_at.insert(0, entry_id(applied));
+        let identity = new_identity(&identity.name);
+        let mut items = Restore::under_new_key(identity.cluster);
+        let inconsistent = |err: crate::group::RestoreError| {
+            ReplicaError::Untrusted(format!("the state is inconsistent: {err}; this is a bug"))
+        };
+        let view = machine.view();
+        drop(machine);
+        view.drain_items(|item| items.push(&item.key, &item.value)).map_err(inconsistent)?;
+        let store = items.finish_under_new_key().map_err(inconsistent)?;
+        Ok((identity, InitialState { store, applied, term, lineage, leader_marks }))
+    }
+}
+
+pub(super) fn check_is_dir(path: &Path) -> Result<(), Error> {
+    let why = "is not a data directory: no such directory";
+    path.is_dir().then_some(()).ok_or_else(|| Error::NothingToRecover { path: path.into(), why })
+}
+
+fn unreadable(source: std::io::Error) -> ReplicaError {
+    ReplicaError::Decode { what: "the log", source }
+}
+
+fn vote_term(log: &RaftLog) -> Result<u64, Error> {
+    let vote = log.vote().map(|bytes| convert::decode_vote(&bytes)).transpose();
+    Ok(vote.map_err(unreadable)?.map_or(0, |vote| vote.leader_id.term))
+}

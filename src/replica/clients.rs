@@ -1,0 +1,181 @@
+//! What clients and operators request of a replica: changes, reads and membership changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Replica;
+use super::read::{self, Consistency, ReadResult};
+use super::running::Running;
+use super::timeouts::diagnose;
+use crate::group::change::Mutation;
+use crate::group::{BatchFormat, Footprint, View};
+use crate::members::changes::MembershipRequest;
+use crate::members::error::MembershipError;
+use crate::pb::v1::Fault;
+use crate::pb::v1::change_members_request::Change as PbChange;
+use crate::raft::error::Unavailable;
+use crate::raft::state::export::SnapshotExport;
+use crate::write::admission::check_size;
+use crate::write::attempt::Applied;
+
+/// How long a request waits for a replica that is starting.
+const START_WAIT: Duration = Duration::from_secs(5);
+
+/// A membership or leadership change that an operator requests.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MemberChange {
+    /// Add the replica that is waiting at this peer address.
+    Add { address: String },
+    /// Remove a member.
+    Remove(u64),
+    /// Like `Remove`, even if pushes may stop.
+    ForceRemove(u64),
+    /// Make a learner a voter.
+    Promote(u64),
+    /// Transfer leadership to this voter; `None`: to any other.
+    TransferLeader(Option<u64>),
+    /// End the time in which a downgrade is possible (`ctl upgrade finish`).
+    FinishUpgrade,
+    /// Lift the fence that keeps this replica from running Raft (`ctl unfence`).
+    Unfence,
+    /// Make a member silent for this time, or else make it exit.
+    Fault(u64, Option<Duration>),
+}
+
+impl Replica {
+    /// Commits one change and returns its outcome.
+    pub(crate) async fn propose(
+        &self,
+        mutation: Mutation,
+        deadline: Instant,
+    ) -> Result<Applied, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        check_size(&running.members.capacities, &mutation.change)?;
+        self.local().mark_served([&mutation.change]);
+        let started = Instant::now();
+        let proposed = running.proposer.propose(mutation, deadline).await;
+        proposed.map_err(|err| diagnose(&running, &self.state(), started, err))
+    }
+
+    /// Commits several changes in their order, and returns the result of each.
+    pub(crate) async fn propose_in_order(
+        &self,
+        mutations: Vec<Mutation>,
+        deadline: Instant,
+    ) -> Result<Vec<Result<Applied, Unavailable>>, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        mutations.iter().try_for_each(|it| check_size(&running.members.capacities, &it.change))?;
+        self.local().mark_served(mutations.iter().map(|it| &it.change));
+        let started = Instant::now();
+        let results = running.proposer.propose_in_order(mutations, deadline).await.into_iter();
+        Ok(results
+            .map(|it| it.map_err(|err| diagnose(&running, &self.state(), started, err)))
+            .collect())
+    }
+
+    /// The log format of the cluster. A change that is proposed now gets this one, or a newer one.
+    pub(crate) async fn log_format(&self, deadline: Instant) -> Result<BatchFormat, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        if running.raft.machine.newest_format() != Some(BatchFormat::NEWEST) {
+            self.read(Consistency::Linearizable, deadline).await?;
+        }
+        Ok(running.raft.machine.newest_format().unwrap_or_else(|| running.formats.status().format))
+    }
+
+    /// Reads the state with the requested consistency.
+    pub(crate) async fn read(
+        &self,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> Result<ReadResult, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
+        let started = Instant::now();
+        let result = read::read(&running, consistency, deadline).await;
+        result.map_err(|err| diagnose(&running, &self.state(), started, err))
+    }
+
+    /// Replaces a stale read with a current one, if the leader confirms that soon.
+    pub(crate) async fn refresh(&self, deadline: Instant) -> Option<ReadResult> {
+        read::refresh(&*self.maybe_running()?, deadline).await
+    }
+
+    /// The latest local state, without any guarantee of freshness.
+    pub(crate) fn view(&self) -> View {
+        match self.maybe_running() {
+            Some(running) => running.raft.machine.view(),
+            None => crate::group::GroupStore::new([0; 16]).view(),
+        }
+    }
+
+    /// The estimated memory of the local state.
+    pub(crate) fn footprint(&self) -> Footprint {
+        self.maybe_running().map(|running| running.raft.machine.footprint()).unwrap_or_default()
+    }
+
+    /// Frees the lists of the groups that earlier requests have deleted. Blocks.
+    pub(crate) fn forget_deletions(&self) {
+        if let Some(running) = self.maybe_running() {
+            running.raft.machine.forget_deletions();
+        }
+    }
+
+    /// Asks the leader to change the membership. Unfencing is local.
+    pub(crate) async fn change_members(
+        &self,
+        change: MemberChange,
+        deadline: Instant,
+    ) -> Result<(), MembershipError> {
+        let running = || {
+            self.maybe_running().ok_or_else(|| MembershipError::Retryable(self.why_not_running()))
+        };
+        let force = matches!(change, MemberChange::ForceRemove(_));
+        let change = match change {
+            MemberChange::Unfence => return self.local().unfence(),
+            MemberChange::Remove(id) | MemberChange::ForceRemove(id) => PbChange::Remove(id),
+            MemberChange::Promote(id) => PbChange::Promote(id),
+            MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
+            MemberChange::Fault(node_id, silence) => {
+                let silence_ms = silence.map(|it| it.as_millis().try_into().unwrap_or(u64::MAX));
+                PbChange::Fault(Fault { node_id, silence_ms })
+            }
+            MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
+            MemberChange::Add { address } => {
+                PbChange::Join(running()?.members.invite(&address).await?)
+            }
+        };
+        let request = MembershipRequest { by_operator: true, force, ..change.into() };
+        running()?.members.change(request, deadline).await
+    }
+
+    /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.
+    async fn wait_until_running(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
+        if let Some(running) = self.maybe_running() {
+            return Ok(running);
+        }
+        let mut is_running = self.inner.is_running.subscribe();
+        let limit = deadline.min(Instant::now() + START_WAIT);
+        // `running` reports the outcome, also after a timeout.
+        let _elapsed =
+            tokio::time::timeout_at(limit, is_running.wait_for(|is_running| *is_running)).await;
+        self.running()
+    }
+}
+
+impl Replica {
+    /// Exports a state that includes every change acknowledged before the call.
+    pub(crate) async fn export(&self, deadline: Instant) -> Result<SnapshotExport, Unavailable> {
+        self.read(Consistency::Linearizable, deadline).await?;
+        Ok(SnapshotExport { age: None, ..self.export_stale()? })
+    }
+
+    /// Exports the state that this replica has applied, however old. Needs no quorum.
+    pub(crate) fn export_stale(&self) -> Result<SnapshotExport, Unavailable> {
+        let running = self.running()?;
+        let age = running.raft.staleness();
+        let state = running.raft.machine.view_at().ok_or_else(Unavailable::installing)?;
+        let export = SnapshotExport::start(state, running.identity.cluster);
+        Ok(SnapshotExport { age, ..export })
+    }
+}

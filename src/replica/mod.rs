@@ -1,0 +1,161 @@
+//! This process's replica: the handle that the servers use, the peer service, and the wiring of the modules below.
+//!
+//! Promises: a change is acknowledged only when a quorum has it on disk; a read reflects every change
+//! acknowledged before it began; a change takes effect at most once, however often it is proposed; a
+//! replica that cannot trust its disk does not participate.
+//!
+//! The handle's methods are grouped by caller: `clients` for requests, `signals` for probes, status and
+//! self-metrics, and `lifecycle` for starting and stopping. `Running` never leaves this module.
+
+pub(crate) mod clients;
+mod lifecycle;
+mod quorum_wait;
+pub(crate) mod read;
+pub(crate) mod running;
+mod selected;
+pub(crate) mod service;
+mod signals;
+pub(crate) mod start;
+pub(crate) mod status;
+#[cfg(test)]
+pub(crate) mod tests;
+mod timeouts;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::{Mutex, RwLock};
+use tokio::task::AbortHandle;
+use tokio::time::Instant;
+
+use self::running::Running;
+use crate::fencing::local::LocalState;
+use crate::fencing::processes::ProcessTable;
+use crate::fencing::state::NodeState;
+use crate::peers::table::PeerTable;
+use crate::raft::error::Unavailable;
+use crate::runtime::watch;
+use crate::storage::{DataDir, NO_CLUSTER};
+use crate::time::clock::UnixNanos;
+
+/// This process's replica. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Replica {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    local: LocalState,
+    peer_table: Arc<PeerTable>,
+    processes: Arc<ProcessTable>,
+    /// `None` until Raft has started, and while the replica is fenced or rejoining.
+    running: RwLock<Option<Arc<Running>>>,
+    /// Set while `stop_raft` shuts Raft down.
+    is_stopping_raft: AtomicBool,
+    /// Held while Raft is being started.
+    start_lock: tokio::sync::Mutex<()>,
+    /// The supervisor task.
+    supervisor: Mutex<Option<AbortHandle>>,
+    /// Wakes the requests that wait for Raft to start.
+    is_running: watch::Sender<bool>,
+    stopping: AtomicBool,
+    /// When a graceful shutdown began, if Raft was running then.
+    stopping_since: OnceLock<UnixNanos>,
+    /// Until when the replica reports not ready because it is about to be removed.
+    leaving_until: Mutex<Option<Instant>>,
+    /// The fatal error, if the replica has failed.
+    failure: watch::Sender<Option<String>>,
+}
+
+impl Replica {
+    fn new(state: NodeState, data_dir: Arc<DataDir>) -> Replica {
+        let inner = Inner {
+            local: LocalState::new(state, data_dir),
+            peer_table: Arc::default(),
+            processes: Arc::default(),
+            running: RwLock::default(),
+            is_stopping_raft: AtomicBool::new(false),
+            start_lock: tokio::sync::Mutex::default(),
+            supervisor: Mutex::default(),
+            is_running: watch::Sender::new(false),
+            stopping: AtomicBool::new(false),
+            stopping_since: OnceLock::new(),
+            leaving_until: Mutex::default(),
+            failure: watch::Sender::new(None),
+        };
+        Replica { inner: Arc::new(inner) }
+    }
+
+    fn local(&self) -> &LocalState {
+        &self.inner.local
+    }
+
+    fn state(&self) -> Arc<NodeState> {
+        self.local().state()
+    }
+
+    fn peer_table(&self) -> &Arc<PeerTable> {
+        &self.inner.peer_table
+    }
+
+    fn processes(&self) -> &Arc<ProcessTable> {
+        &self.inner.processes
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.inner.stopping.load(Ordering::Relaxed)
+    }
+
+    fn stopping_since(&self) -> Option<UnixNanos> {
+        self.inner.stopping_since.get().copied()
+    }
+
+    /// The Raft instance, even while `stop_raft` shuts it down.
+    fn running_or_stopping(&self) -> Option<Arc<Running>> {
+        self.inner.running.read().clone()
+    }
+
+    fn maybe_running(&self) -> Option<Arc<Running>> {
+        self.running_or_stopping().filter(|_| !self.inner.is_stopping_raft.load(Ordering::Relaxed))
+    }
+
+    /// The Raft instance, or the error that a client gets while there is none.
+    fn running(&self) -> Result<Arc<Running>, Unavailable> {
+        self.maybe_running().ok_or_else(|| Unavailable::Starting(self.state().startup_summary()))
+    }
+
+    /// The full reason why Raft is not running, with the remedy, for operators.
+    fn why_not_running(&self) -> String {
+        Unavailable::Starting(self.state().wait_reason()).to_string()
+    }
+
+    /// The name of this replica in its cluster.
+    pub(crate) fn name(&self) -> String {
+        self.state().identity.name.clone()
+    }
+
+    /// The cluster that its data directory belongs to; empty before it has joined one.
+    pub(crate) fn cluster_id(&self) -> Vec<u8> {
+        Some(self.state().identity.cluster)
+            .filter(|it| *it != NO_CLUSTER)
+            .map(Vec::from)
+            .unwrap_or_default()
+    }
+
+    /// Whether there are other members.
+    pub(crate) fn has_peers(&self) -> bool {
+        let members = |running: &Running| running.raft.membership().nodes().count();
+        self.maybe_running().is_some_and(|running| members(&running) > 1)
+    }
+
+    /// Whether clients should switch to another replica, because this one will stop or be removed.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_stopping() || self.is_leaving()
+    }
+
+    /// Whether a removal announced with `announce_removal` is still pending.
+    fn is_leaving(&self) -> bool {
+        let until = *self.inner.leaving_until.lock();
+        until.is_some_and(|until| Instant::now() < until)
+    }
+}

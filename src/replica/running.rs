@@ -1,0 +1,261 @@
+//! Wires the components of a running replica together.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::JoinHandle;
+
+use crate::api::cluster::Failover;
+use crate::fencing::processes::ProcessTable;
+use crate::fencing::state::NodeState;
+use crate::health::Collector;
+use crate::health::stall::StallMonitor;
+use crate::limits::Limits;
+use crate::members::autopilot::{self, CleanUp};
+use crate::members::changes::{FaultHook, Members};
+use crate::members::step_down;
+use crate::members::transfer::LeaderTransfer;
+use crate::memory;
+use crate::pb::v1;
+use crate::peers::connections::PeerPool;
+use crate::peers::table::PeerTable;
+use crate::peers::timings::Timing;
+use crate::peers::transport::{Route, Transport};
+use crate::quorum::slots;
+use crate::raft::error::Error;
+use crate::raft::log::disk_monitor::DiskMonitor;
+use crate::raft::log::disk_space::DiskSpace;
+use crate::raft::state::snapshots::Snapshots;
+use crate::raft::types::convert;
+use crate::raft::{Engine, QUORUM_AGE_UNKNOWN, Raft, housekeeping};
+use crate::recovery::recovered::Recovered;
+use crate::runtime::blocking;
+use crate::runtime::task::spawn;
+use crate::storage::{Identity, RaftLog};
+use crate::telemetry;
+use crate::telemetry::audit;
+use crate::time::clock::Clock;
+use crate::write::admission::Admission;
+use crate::write::capacity::Capacities;
+use crate::write::committer::{Committer, QuotaLookup};
+use crate::write::format::FormatSelector;
+use crate::write::proposer::Proposer;
+use crate::write::time::AgreedTime;
+use crate::write::window::DowngradeWindow;
+use crate::write::{expiry, upkeep};
+
+/// The configuration of a running replica.
+#[derive(Clone)]
+pub(crate) struct Options {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) timing: Timing,
+    pub(crate) voters: slots::Policy,
+    pub(crate) clean_up: Option<CleanUp>,
+    pub(crate) snapshots: housekeeping::Policy,
+    /// How long a rollback to the previous version stays possible after all members are upgraded.
+    pub(crate) downgrade_window: Duration,
+    pub(crate) limits: Limits,
+    /// The limits per job, if any are configured.
+    pub(crate) job_limits: Option<QuotaLookup>,
+    /// Set by `--cluster.enable-faults`.
+    pub(crate) fault_hook: Option<FaultHook>,
+    pub(crate) clock: Clock,
+    pub(crate) metrics: telemetry::Metrics,
+}
+
+/// Owns one run of Raft, and the components and tasks built on it. Recreated when Raft restarts.
+pub(super) struct Running {
+    pub(super) identity: Identity,
+    pub(super) engine: Engine,
+    pub(super) raft: Arc<Raft>,
+    pub(super) log: Arc<RaftLog>,
+    pub(super) snapshots: Arc<Snapshots>,
+    pub(super) disk: DiskMonitor,
+    pub(super) proposer: Proposer,
+    pub(super) formats: Arc<FormatSelector>,
+    pub(super) time: AgreedTime,
+    pub(super) members: Arc<Members>,
+    pub(super) health: Collector,
+    /// The number of leader changes observed.
+    pub(super) leader_changes: AtomicU64,
+    pub(super) last_failover: Mutex<Option<Failover>>,
+    tasks: [JoinHandle<()>; 5],
+}
+
+impl Running {
+    pub(super) async fn start(
+        recovered: Recovered,
+        options: Options,
+        route: Route,
+        (table, processes): (Arc<PeerTable>, Arc<ProcessTable>),
+    ) -> Result<Running, Error> {
+        let window =
+            blocking::in_place(|| DowngradeWindow::read(&recovered, options.downgrade_window))?;
+        let state = recovered.state_store(recovered.log_store());
+        let Recovered { identity, log, logged, snapshots, .. } = recovered;
+        let peers = Arc::new(PeerPool::new(options.transport, route));
+        let (disk, space) =
+            (DiskMonitor::default(), Arc::new(DiskSpace::new(options.limits.disk_free_bytes)));
+        let (local, remote) = ((disk.clone(), space.clone()), (peers.clone(), table.clone()));
+        let engine =
+            Engine::start(state, (options.snapshots, logged), local, remote, options.timing)
+                .await?;
+        let (raft, observer) = (engine.raft.clone(), engine.observer.clone());
+        let time = AgreedTime { raft: raft.clone(), table: table.clone(), clock: options.clock };
+        let capacities = Capacities { raft: raft.clone(), table: table.clone() };
+        let formats = Arc::new(FormatSelector::new(time.clone(), window, identity.cluster));
+        let proposer = Proposer::start(Arc::new(Committer {
+            raft: raft.clone(),
+            table: table.clone(),
+            observer: observer.clone(),
+            space: space.clone(),
+            time: time.clone(),
+            capacities: capacities.clone(),
+            formats: formats.clone(),
+            limits: options.limits,
+            quotas: options.job_limits,
+            admission: Admission::new(),
+            log: Arc::downgrade(&log),
+            metrics: options.metrics,
+            lacks_time_since: Mutex::default(),
+        }));
+        let transfer = Arc::new(LeaderTransfer {
+            raft: raft.clone(),
+            observer: observer.clone(),
+            table: table.clone(),
+            disk: disk.clone(),
+            last: Mutex::default(),
+        });
+        let members = Arc::new(Members {
+            raft: raft.clone(),
+            observer: observer.clone(),
+            peers,
+            table: table.clone(),
+            capacities: capacities.clone(),
+            transfer: transfer.clone(),
+            proposer: proposer.clone(),
+            policy: options.voters,
+            fault_hook: options.fault_hook,
+            invited: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+        });
+        let stall = StallMonitor::default();
+        let tasks = [
+            spawn(autopilot::run(members.clone(), options.clean_up)),
+            spawn(step_down::run(transfer, space.clone())),
+            spawn(stall.clone().run(raft.clone())),
+            spawn(expiry::run(time.clone(), capacities.clone(), proposer.clone())),
+            spawn(upkeep::run(formats.clone(), capacities.clone(), proposer.clone())),
+        ];
+        let health = Collector {
+            raft: raft.clone(),
+            observer,
+            table,
+            processes,
+            space,
+            capacities,
+            voters: options.voters,
+            clock: time.clock.clone(),
+            stall,
+            join_error: Mutex::default(),
+        };
+        Ok(Running {
+            identity,
+            engine,
+            raft,
+            log,
+            snapshots,
+            disk,
+            proposer,
+            formats,
+            time,
+            members,
+            health,
+            leader_changes: AtomicU64::new(0),
+            last_failover: Mutex::default(),
+            tasks,
+        })
+    }
+
+    /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
+    /// power failure, peers would have joined a cluster that no replica holds.
+    pub(super) fn is_initialized(&self) -> bool {
+        self.log.durable_index().is_some() || self.raft.machine.last_applied().log_id.is_some()
+    }
+
+    /// The index of the last entry in the log or the applied state.
+    pub(super) fn last_index(&self) -> u64 {
+        let applied = self.raft.machine.last_applied().index();
+        self.log.last_index().max(applied).unwrap_or(0)
+    }
+
+    /// The highest index that is both durable here and known to be committed. Later entries may still
+    /// be lost or overwritten, so peers must not take their absence for an outdated disk.
+    pub(super) fn durable_index(&self) -> u64 {
+        let committed = self.raft.status().commit_index();
+        self.log.durable_index().unwrap_or(0).min(committed)
+    }
+
+    /// The highest index known to be committed and durable on a peer.
+    pub(super) fn known_index(&self, node: u64) -> u64 {
+        let status = self.raft.status();
+        let committed = status.commit_index();
+        let matched = status.matched(node).map_or(0, |id| id.index.min(committed));
+        matched.max(self.health.table.known_index(node))
+    }
+
+    /// Adds what Raft knows to `stored`, the description of this replica from its `state`.
+    pub(super) fn describe(
+        &self,
+        state: &NodeState,
+        stored: v1::IdentifyResponse,
+    ) -> v1::IdentifyResponse {
+        let Collector { observer, table, space, stall, .. } = &self.health;
+        let status = self.raft.status();
+
+        let membership = status.members();
+        let (applied_index, digest) = self.raft.machine.digest();
+        let last_leader = self.raft.last_log().map(|id| id.leader_id);
+        let history = self.raft.machine.history().merge(&state.metadata.memberships);
+        v1::IdentifyResponse {
+            cluster_id: self.identity.cluster.to_vec().into(),
+            initialized: self.is_initialized(),
+            members: Some(convert::membership_to_pb(membership)),
+            history: history.to_pb(),
+            provisional: state.is_provisional(membership),
+            leader_id: status.leader.unwrap_or(0),
+            // Round up, so that the acknowledgement never looks newer than it is.
+            quorum_age_ms: self
+                .raft
+                .leaderless_for()
+                .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
+            term: status.term,
+            unaudited: audit::forbids_changes(),
+            clock_nanos: Some(self.time.clock.now().0),
+            upgraded_at_nanos: self.formats.window.upgraded_at().map(|at| at.0),
+            last_log_index: self.last_index(),
+            last_log_term: last_leader.map(|it| it.term),
+            last_log_leader: last_leader.map(|it| it.node_id),
+            durable_index: self.durable_index(),
+            applied_index,
+            digest: digest.to_be_bytes().to_vec().into(),
+            agrees_with: table.agreeing().into_iter().collect(),
+            differs_from: table.differing().into_iter().collect(),
+            disk_short: !space.has_headroom(),
+            cannot_follow: observer.follow_error(&status),
+            fault: observer.own_faults(&status).next().map(i32::from),
+            disk_full: space.check().is_err(),
+            uncommitted_ms: convert::millis(stall.duration()),
+            commits_slowly: stall.is_slow(),
+            measured_capacity: memory::measured_capacity(),
+            ..stored
+        }
+    }
+
+    pub(super) async fn shutdown(&self) -> Result<(), Error> {
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.engine.shutdown().await
+    }
+}

@@ -1,0 +1,158 @@
+//! What a replica reports about itself: to peers, probes, the status, self-metrics and the log.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Replica;
+use super::running::Running;
+use super::status::{self, ClusterStatus};
+use crate::api::cluster::{Heartbeats, Issue};
+use crate::health::diagnosis::Finding;
+use crate::health::logger::HealthLogger;
+use crate::health::placement::shared_nodes;
+use crate::health::ready::{self, Health};
+use crate::health::{current_issues, log_issues, stale};
+use crate::pb::v1;
+use crate::runtime::blocking;
+use crate::runtime::task::spawn;
+use crate::telemetry::StateGauges;
+use crate::write::upgrade::UpgradeStatus;
+
+/// How often health issues are evaluated for the log.
+const HEALTH_LOG_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Replica {
+    /// What this replica reports about itself to peers.
+    pub(super) fn describe(&self) -> v1::IdentifyResponse {
+        let (state, uptime_ms) = (self.state(), Some(self.peer_table().uptime.now_ms()));
+        let stored = v1::IdentifyResponse { uptime_ms, ..state.describe(self.processes()) };
+        let Some(running) = self.maybe_running() else { return stored };
+        let ready = self.health().ready.iter().all(|check| check.ok);
+        let stopping_since_nanos = self.stopping_since().map(|at| at.0);
+        v1::IdentifyResponse { ready, stopping_since_nanos, ..running.describe(&state, stored) }
+    }
+
+    /// The results for `/-/healthy` and `/-/ready`.
+    pub(crate) fn health(&self) -> Health {
+        let failure = self.inner.failure.borrow().clone();
+        let drain_reason = match (self.is_stopping(), self.is_leaving()) {
+            (true, _) => Some("this replica is shutting down"),
+            (false, true) => Some("this replica is about to be removed"),
+            (false, false) => None,
+        };
+        match self.maybe_running() {
+            Some(running) => {
+                ready::from_running(&running.health, failure, drain_reason, &self.state())
+            }
+            None => ready::starting(&self.why_not_running(), failure),
+        }
+    }
+
+    /// Like [`Replica::health`], but stays ready without a quorum while the state is at most `max` old.
+    pub(crate) fn health_for_stale_reads(&self, max: Duration) -> Health {
+        let health = self.health();
+        let Some(running) = self.maybe_running() else { return health };
+        stale::relax(health, &running.health, &self.state(), max)
+    }
+
+    /// The progress of the log format upgrade; `None`: Raft is not running.
+    pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
+        Some(self.maybe_running()?.formats.status())
+    }
+
+    /// The cluster as this replica sees it, also without a leader.
+    pub(crate) fn status(&self) -> ClusterStatus {
+        let mut status = match self.maybe_running() {
+            Some(running) => {
+                let notices = shared_nodes(&running.health, &self.state());
+                let mut status = status::from_running(&running, self.health_issues(&running));
+                for me in status.members.iter_mut().filter(|it| it.id == running.identity.node) {
+                    self.state().options.tls_mode().clone_into(&mut me.tls_mode);
+                }
+                ClusterStatus { notices, ..status }
+            }
+            None => status::without_cluster(&self.state(), self.processes()),
+        };
+        let notice = |reason: &str, text, remedy: &str| Issue {
+            reason: reason.to_owned(),
+            severity: "notice".to_owned(),
+            text,
+            remedy: remedy.to_owned(),
+        };
+        status.notices.extend(self.kubernetes_error().map(|text| {
+            let remedy = "check the release's Role, and the pod's network path to the API server";
+            notice("kubernetes_api", text, remedy)
+        }));
+        if self.state().options.host.as_ref().is_some_and(|it| it.falls_back()) {
+            let text = "the peer port lets anyone in, because a replica has no TLS".to_owned();
+            let remedy =
+                "give the peer secret to each member whose TLS is off or unknown, or remove it";
+            status.notices.push(notice("plaintext_peer", text, remedy));
+        }
+        status
+    }
+
+    fn kubernetes_error(&self) -> Option<String> {
+        self.state().options.host.as_ref()?.kubernetes_error()
+    }
+
+    pub(crate) fn heartbeats(&self) -> Heartbeats {
+        self.maybe_running().and_then(|running| status::heartbeats(&running)).unwrap_or_default()
+    }
+
+    /// The current health issues, worst first.
+    fn health_issues(&self, running: &Running) -> Vec<Finding> {
+        let failure = self.inner.failure.borrow().clone();
+        current_issues(&running.health, failure.as_deref(), &self.state())
+    }
+
+    /// The Raft and storage gauges of the self-metrics.
+    pub(crate) fn gauges(&self) -> StateGauges {
+        // Measuring sizes on disk blocks.
+        blocking::in_place(|| {
+            let gauges = if let Some(running) = self.maybe_running() {
+                let has_shared_node = !shared_nodes(&running.health, &self.state()).is_empty();
+                StateGauges {
+                    has_shared_node,
+                    ..status::gauges(&running, &self.health_issues(&running))
+                }
+            } else {
+                let health_issues = self.status().troubles.iter().map(|it| it.issue).collect();
+                StateGauges { health_issues, ..StateGauges::default() }
+            };
+            let gauges =
+                StateGauges { has_kubernetes_error: self.kubernetes_error().is_some(), ..gauges };
+            if self.maybe_running().is_some_and(|running| !running.disk.is_readable()) {
+                return gauges;
+            }
+            let usage = self.local().data_dir.set_aside_usage();
+            StateGauges {
+                set_aside_directories: usage.directories,
+                set_aside_bytes: usage.bytes,
+                set_aside_diverged: usage.diverged,
+                ..gauges
+            }
+        })
+    }
+
+    /// Whether `running` is still the current Raft instance.
+    pub(super) fn is_current(&self, running: &Arc<Running>) -> bool {
+        self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
+    }
+
+    /// Spawns a task that logs health issues for as long as the current Raft instance runs.
+    pub(super) fn spawn_health_logger(&self) {
+        let replica = self.clone();
+        spawn(async move {
+            let Ok(running) = replica.running() else { return };
+            let mut logger = HealthLogger::default();
+            let mut ticks = running.raft.ticks.every(HEALTH_LOG_INTERVAL);
+            // A failure is logged once, when the process exits.
+            let has_failed = || replica.inner.failure.borrow().is_some();
+            while replica.is_current(&running) && !replica.is_stopping() && !has_failed() {
+                log_issues(&mut logger, &running.health, &replica.state());
+                ticks.tick().await;
+            }
+        });
+    }
+}

@@ -1,0 +1,147 @@
+//! The entry point of start-up, and the start of a standalone replica.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::monitor::Monitor;
+use super::options::Options;
+use super::starting::{FirstAction, Starting, blocking};
+use super::supervisor::Supervisor;
+use crate::fencing::state::{ClusterOptions, Disk, NodeState, Phase};
+use crate::raft::error::{Error, Unavailable, raft_error};
+use crate::raft::types::Member;
+use crate::recovery::data_dir;
+use crate::recovery::member_state::PersistedMemberState;
+use crate::replica::Replica;
+use crate::replica::read::Consistency;
+use crate::runtime::random::random;
+use crate::storage::{NO_CLUSTER, PeerDurableIndexes};
+use crate::write::format::new_cluster_id;
+
+/// How often a slow start logs its progress.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+impl Replica {
+    /// Locks the data directory. Returns the replica, which can already serve peers, and a future
+    /// that recovers the state and starts Raft. A standalone replica is ready when that future
+    /// completes, unless it must wait for disk space; a cluster member starts in the background and
+    /// may have to wait for peers.
+    pub(crate) async fn prepare(
+        options: Options,
+    ) -> Result<(Replica, impl Future<Output = Result<(), Error>>), Error> {
+        let Options { storage, cluster, run } = options;
+        let to_lock = storage.clone();
+        let (data_dir, identity) = blocking(move || data_dir::lock(&to_lock)).await?;
+        let has_cluster = identity.cluster != NO_CLUSTER;
+        let standalone = || ClusterOptions { expect: 1, ..Default::default() };
+        let state = NodeState {
+            options: cluster.clone().unwrap_or_else(standalone),
+            path: storage.path.clone(),
+            process: random::<u64>().max(1),
+            metadata: data_dir.metadata(&identity)?,
+            identity,
+            disk: Disk::Unread(if has_cluster {
+                data_dir.peer_durable_indexes()?
+            } else {
+                PeerDurableIndexes::new()
+            }),
+            irreplaceable: 0,
+            phase: Phase::Loading,
+            since: Instant::now(),
+        };
+        let replica = Replica::new(state, Arc::clone(&data_dir));
+        let starting = Starting { replica: replica.clone(), data_dir, storage, run };
+        let start = async move {
+            if cluster.is_none() {
+                return start_standalone(starting).await;
+            }
+            // A separate task, because probes must be served while a large state loads.
+            let replica = starting.replica.clone();
+            replica.supervise(Supervisor::new(starting).run());
+            Ok(())
+        };
+        Ok((replica, start))
+    }
+}
+
+async fn start_standalone(starting: Starting) -> Result<(), Error> {
+    let replica = starting.replica.clone();
+    match start_only_voter(&starting).await {
+        Ok(false) => wait_until_ready(&replica).await,
+        Err(err) if !err.is_disk_full() => Err(err),
+        started => {
+            let is_running = started.is_ok();
+            replica.supervise(supervise_standalone(starting, started));
+            if is_running { wait_until_ready(&replica).await } else { Ok(()) }
+        }
+    }
+}
+
+/// Repeats a start until the disk has space, then probes the learners, if there are any.
+async fn supervise_standalone(starting: Starting, mut started: Result<bool, Error>) -> Error {
+    loop {
+        match started {
+            Ok(true) => return Monitor::new(&starting).run().await,
+            Ok(false) => return std::future::pending().await,
+            Err(err) if err.is_disk_full() => starting.wait_for_space(&err).await,
+            Err(err) => return err,
+        }
+        started = start_only_voter(&starting).await;
+    }
+}
+
+/// Starts Raft without a peer port. Returns whether the cluster has learners.
+async fn start_only_voter(starting: &Starting) -> Result<bool, Error> {
+    let mut identity = starting.stored_identity()?;
+    if identity.cluster == NO_CLUSTER {
+        identity = starting.store_cluster_id(new_cluster_id())?;
+    }
+    let recovered = starting.recover(&identity).await?;
+    let persisted = PersistedMemberState::read(&recovered)?;
+    let initialized = recovered.is_initialized();
+    if !persisted.is_only_voter(identity.node) && initialized {
+        return Err(Error::StandaloneMember(describe_voters(&persisted)));
+    }
+    let me = Member { name: identity.name, ..Member::default() };
+    let form = || FirstAction::Form([(identity.node, me)].into());
+    let first = if initialized { FirstAction::LeadAlone } else { form() };
+    starting.start_raft(recovered, first, true).await?;
+    Ok(persisted.membership.nodes().count() > 1)
+}
+
+/// Formats the count and the names of the voters.
+fn describe_voters(persisted: &PersistedMemberState) -> String {
+    let membership = &persisted.membership;
+    let voters = membership.voter_ids().filter_map(|id| membership.get_node(&id));
+    let names: Vec<&str> = voters.map(|member| member.name.as_str()).collect();
+    format!("{} ({})", names.len(), names.join(", "))
+}
+
+/// Waits until the standalone replica leads and has applied its entire log.
+async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
+    // No overall timeout: replaying a long log can be slow. A signal interrupts the wait.
+    loop {
+        match replica.read(Consistency::Linearizable, Instant::now() + REPORT_INTERVAL).await {
+            // The status that the health endpoints use is updated slightly later.
+            Ok(_) => return wait_for_status(replica).await,
+            Err(Unavailable::Fatal(detail)) => return Err(Error::Raft(detail)),
+            Err(err) => {
+                let running = replica.running().map_err(raft_error)?;
+                let index = running.raft.machine.last_applied().index().unwrap_or(0);
+                tracing::info!(index, detail = %err, "still applying the log");
+            }
+        }
+    }
+}
+
+/// Waits until Raft's status shows this replica as the leader and a member.
+async fn wait_for_status(replica: &Replica) -> Result<(), Error> {
+    let running = replica.running().map_err(raft_error)?;
+    let me = running.identity.node;
+    running
+        .raft
+        .wait_until(|leader, members| leader == Some(me) && members.get_node(&me).is_some())
+        .await
+}

@@ -1,0 +1,327 @@
+//! The loop that owns a replica's phase: probe the peers, decide, act.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::join;
+use super::monitor::Monitor;
+use super::starting::{DISK_FULL, FirstAction, Starting, close};
+use crate::fencing::local::RecoveryRequest;
+use crate::fencing::reason::{Reason, Reset};
+use crate::fencing::round::ProbeRound;
+use crate::fencing::rules::{Action, check_recovery, decide, has_newer_candidate};
+use crate::fencing::state::{Disk, Phase};
+use crate::members::error::MembershipError;
+use crate::peers::incarnations;
+use crate::raft::error::{Error, raft_error};
+use crate::raft::types::NodeId;
+use crate::recovery::data_dir;
+use crate::recovery::offline::OfflineReplica;
+use crate::recovery::recovered::Recovered;
+use crate::runtime::blocking;
+use crate::runtime::random::random;
+use crate::runtime::task::spawn;
+use crate::storage::{DataDir, Lineage, NO_CLUSTER, PeerDurableIndexes};
+use crate::write::format::new_cluster_id;
+
+/// Starts, fences and restarts Raft on a replica that has a peer port.
+pub(super) struct Supervisor {
+    starting: Starting,
+    monitor: Monitor,
+    /// The intact disk, while Raft is not running on it.
+    recovered: Option<Recovered>,
+    /// The task that keeps this replica in the membership while Raft runs.
+    announcing: Option<AbortOnDropHandle<()>>,
+}
+
+impl Supervisor {
+    pub(super) fn new(starting: Starting) -> Supervisor {
+        Supervisor { monitor: Monitor::new(&starting), starting, recovered: None, announcing: None }
+    }
+
+    /// Runs until a fatal error, and returns it.
+    pub(super) async fn run(mut self) -> Error {
+        loop {
+            let result = match self.step().await {
+                Err(err) if err.is_disk_full() => self.wait_for_space(&err).await,
+                result => result,
+            };
+            if let Err(err) = result {
+                return err;
+            }
+        }
+    }
+
+    /// Closes the disk and waits. The next step reads it again, as after a restart.
+    async fn wait_for_space(&mut self, err: &Error) -> Result<(), Error> {
+        let known = blocking::in_place(|| self.starting.data_dir.peer_durable_indexes())?;
+        if self.starting.replica.running().is_ok() {
+            self.stop().await?;
+        }
+        self.starting
+            .replica
+            .local()
+            .change_state(|state| (state.disk, state.phase) = (Disk::Unread(known), DISK_FULL));
+        close(self.recovered.take()).await?;
+        self.starting.wait_for_space(err).await;
+        Ok(())
+    }
+
+    async fn step(&mut self) -> Result<(), Error> {
+        if matches!(self.starting.replica.state().disk, Disk::Unread(_)) {
+            self.load().await?;
+        }
+        // Taken first, so that the request is judged by probes that are newer than it.
+        let recovery = self.starting.replica.local().next_recovery();
+        let round = self.monitor.probe(self.recovered.as_ref()).await?;
+        let state = self.starting.replica.state();
+        let action = decide(&state, &round);
+        if let Some(RecoveryRequest { dry_run, reply }) = recovery {
+            let allowed = check_recovery(&state, &round, &action);
+            if allowed.is_ok() && !dry_run {
+                drop(reply.send(self.force_new_cluster().await?));
+                return Ok(());
+            }
+            drop(reply.send(allowed));
+        }
+        // After any other action, the next round starts at once.
+        let pause = matches!(
+            action,
+            Action::Hold | Action::Wait(_) | Action::Fence(_) | Action::Continue(_)
+        );
+        self.act(action, &round).await?;
+        if pause {
+            self.monitor.wait_for_next_round(&round).await;
+        }
+        Ok(())
+    }
+
+    async fn act(&mut self, action: Action, round: &ProbeRound) -> Result<(), Error> {
+        let replica = &self.starting.replica;
+        match action {
+            Action::Hold => Ok(()),
+            Action::Continue(watchdog) => {
+                replica.local().change_state(|state| state.phase = Phase::Running(watchdog));
+                Ok(())
+            }
+            Action::Wait(reason) => self.wait_in(Phase::Discovering(reason)).await,
+            Action::Fence(reason) => {
+                if let Reason::Stored(fence) = &reason {
+                    // An operator may have lifted the fence since the decision.
+                    replica.local().update_metadata(|meta| {
+                        if !meta.lineage.overridden.contains(&fence.by.cluster) {
+                            meta.fence = Some(fence.clone());
+                        }
+                    })?;
+                }
+                if let Reason::Untrusted(why, _) = &reason {
+                    replica.local().update_metadata(|meta| why.store(meta))?;
+                }
+                self.wait_in(Phase::Fenced { reason, confirmed: round.started_at }).await
+            }
+            Action::Distrust(why) => {
+                replica.local().update_metadata(|meta| why.store(meta))?;
+                tracing::warn!(reason = %why, "stopping Raft");
+                self.stop().await
+            }
+            Action::Reset(why) => self.reset(&why).await,
+            Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
+            Action::Resume => self.resume(round).await,
+            Action::Join(cluster) => {
+                let lineages = round.in_cluster(cluster).filter(|peer| peer.initialized);
+                let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
+                self.start_empty(cluster, lineage.unwrap_or_default(), FirstAction::Follow, round)
+                    .await
+            }
+            Action::Form(members) => {
+                tracing::info!(voters = members.len(), "forming a cluster");
+                let overridden = round.me.lineage.overridden.clone();
+                let unserved = members.len() == 1;
+                let lineage = Lineage { unserved, overridden, ..Lineage::default() };
+                self.start_empty(new_cluster_id(), lineage, FirstAction::Form(members), round).await
+            }
+        }
+    }
+
+    /// Enters a waiting or fenced phase. Stops Raft if it runs, and logs the reason if it changed.
+    async fn wait_in(&mut self, phase: Phase) -> Result<(), Error> {
+        let replica = &self.starting.replica;
+        let before = replica.state();
+        let is_fenced = matches!(phase, Phase::Fenced { .. });
+        replica.local().change_state(|state| state.phase = phase);
+        let detail = replica.state().wait_reason();
+        if before.watchdog().is_some() {
+            tracing::warn!(reason = detail, "stopping Raft");
+            return self.stop().await;
+        }
+        match (detail != before.wait_reason(), is_fenced) {
+            (true, true) => tracing::warn!(detail, "fenced"),
+            (true, false) => tracing::info!(detail, "waiting"),
+            (false, _) => {}
+        }
+        Ok(())
+    }
+
+    /// Stops Raft. The next step reads the disk again.
+    async fn stop(&mut self) -> Result<(), Error> {
+        self.announcing = None;
+        let replica = &self.starting.replica;
+        let disk = Disk::Unread(replica.peer_table().known_indexes());
+        replica.local().change_state(|state| (state.disk, state.phase) = (disk, Phase::Loading));
+        replica.stop_raft().await
+    }
+
+    /// Reads the disk, and records whether it is empty, intact or corrupt.
+    async fn load(&mut self) -> Result<(), Error> {
+        let starting = &self.starting;
+        let identity = starting.stored_identity()?;
+        let disk = match identity.cluster {
+            NO_CLUSTER => Disk::Empty,
+            _ => match starting.recover(&identity).await {
+                Err(err) if err.is_untrusted_disk() => {
+                    tracing::error!(err = %err, "this replica's disk cannot be trusted; it rejoins empty if that is safe, or else logs what to do");
+                    let known = blocking::in_place(|| starting.data_dir.peer_durable_indexes())?;
+                    Disk::Corrupt(err.to_string(), known)
+                }
+                Err(err) => return Err(err),
+                // The replica had found a cluster, but has none of its log yet.
+                Ok(empty) if !empty.is_initialized() => {
+                    close(Some(empty)).await.map(|()| Disk::Empty)?
+                }
+                Ok(recovered) => {
+                    let recovered = self.recovered.insert(recovered);
+                    let persisted = blocking::in_place(|| starting.read_member_state(recovered))?;
+                    Disk::Intact(Arc::new(persisted))
+                }
+            },
+        };
+        starting.replica.local().change_state(|state| {
+            (state.disk, state.phase, state.since) = (disk, Phase::Loading, Instant::now());
+        });
+        Ok(())
+    }
+
+    /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
+    async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
+        let Starting { replica, data_dir, storage, .. } = &self.starting;
+        close(self.recovered.take()).await?;
+        // An empty disk takes the configured name: the stored one may be that of the copied node.
+        let state = replica.state();
+        let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
+        let identity = data_dir::new_identity(name);
+        let moved_to = replica.local().replace_identity(identity.clone(), || {
+            let moved_to = data_dir.set_aside()?;
+            data_dir.initialise(&identity)?;
+            Ok(moved_to)
+        })?;
+        replica.local().change_state(|state| {
+            (state.disk, state.phase, state.since) = (Disk::Empty, Phase::Loading, Instant::now());
+        });
+        let node = NodeId(identity.node);
+        let path = moved_to.display();
+        tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
+        blocking::in_place(|| match why {
+            Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
+            Reset::Untrusted { is_redundant: false, .. }
+            | Reset::Recovered { is_redundant: false, .. } => DataDir::keep_as_diverged(&moved_to),
+            Reset::Untrusted { .. }
+            | Reset::Recovered { .. }
+            | Reset::KnownNodeId
+            | Reset::Unused => data_dir.keep_as_redundant(&moved_to),
+        })?;
+        Ok(())
+    }
+
+    /// Does what `quorumgate recover` does to a stopped replica. The next step starts from the disk.
+    /// The inner error leaves the old data in place.
+    async fn force_new_cluster(&mut self) -> Result<Result<(), MembershipError>, Error> {
+        self.stop().await?;
+        close(self.recovered.take()).await?;
+        let Starting { replica, data_dir, .. } = &self.starting;
+        let locked = Arc::clone(data_dir);
+        let stage = move || OfflineReplica::read_locked(locked)?.stage_new_cluster();
+        let (staged, identity) = match blocking::spawn_blocking(stage).await.map_err(raft_error)? {
+            Ok(staged) => staged,
+            Err(err) => {
+                tracing::error!(err = %err, "cannot create a new cluster; keeping the old one");
+                blocking::in_place(|| data_dir.remove_staging())?;
+                return Ok(Err(MembershipError::Permanent(err.to_string())));
+            }
+        };
+        let moved_to = replica.local().replace_identity(identity, || {
+            let moved_to = data_dir.set_aside()?;
+            data_dir.commit_staging(staged)?;
+            Ok(moved_to)
+        })?;
+        replica.local().change_state(|state| state.disk = Disk::Unread(PeerDurableIndexes::new()));
+        tracing::warn!(aside = %moved_to.display(), "an operator has forced a new cluster");
+        Ok(Ok(()))
+    }
+
+    async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {
+        let state = self.starting.replica.state();
+        self.record_start(state.lineage(), round)?;
+        let Some((recovered, persisted)) = self.recovered.take().zip(state.persisted()) else {
+            let why = "cannot start Raft: the log is not loaded; restart the replica";
+            return Err(Error::Untrusted(why.to_owned()));
+        };
+        let is_alone = persisted.is_only_voter(state.identity.node);
+        let first = match (is_alone, has_newer_candidate(round)) {
+            (true, _) => FirstAction::LeadAlone,
+            (false, true) => FirstAction::AwaitCandidate,
+            (false, false) => FirstAction::Follow,
+        };
+        self.start(recovered, first, persisted.was_member).await
+    }
+
+    /// Starts Raft with an empty disk.
+    async fn start_empty(
+        &mut self,
+        cluster: [u8; 16],
+        lineage: Lineage,
+        first: FirstAction,
+        round: &ProbeRound,
+    ) -> Result<(), Error> {
+        let identity = self.starting.store_cluster_id(cluster)?;
+        self.monitor.prober.learn_addresses(round, cluster);
+        self.record_start(lineage, round)?;
+        let recovered = self.starting.recover(&identity).await?;
+        self.start(recovered, first, false).await
+    }
+
+    /// Persists the metadata for a start of Raft, with a higher incarnation than any peer has seen.
+    fn record_start(&self, lineage: Lineage, round: &ProbeRound) -> Result<(), Error> {
+        let replica = &self.starting.replica;
+        let state = replica.state();
+        let peers = round.in_cluster(state.identity.cluster);
+        let known = peers.map(|peer| peer.known_incarnation).max().unwrap_or(0);
+        let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
+        let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
+        let incarnation = incarnations::next(state.metadata.incarnation.max(known), random());
+        replica.local().update_metadata(|meta| {
+            (meta.incarnation, meta.fence) = (incarnation, None);
+            (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
+            (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
+            // Before the replica serves: after a crash, a changed flag must not count as the first one.
+            if meta.bootstrap_expect == 0 {
+                meta.bootstrap_expect = self.starting.run.voters.expect as u64;
+            }
+        })?;
+        replica.local().change_state(|state| state.phase = Phase::Joining);
+        Ok(())
+    }
+
+    async fn start(
+        &mut self,
+        recovered: Recovered,
+        first: FirstAction,
+        was_member: bool,
+    ) -> Result<(), Error> {
+        self.starting.start_raft(recovered, first, was_member).await?;
+        let announce = join::announce(self.starting.replica.clone(), was_member);
+        self.announcing = Some(AbortOnDropHandle::new(spawn(announce)));
+        Ok(())
+    }
+}

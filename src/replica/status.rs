@@ -1,0 +1,252 @@
+//! The cluster as one replica sees it.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::running::Running;
+use crate::api::cluster::{Failover, Heartbeats, Issue};
+use crate::fencing::processes::ProcessTable;
+use crate::fencing::state::{NodeState, Phase};
+use crate::health::diagnosis::Finding;
+use crate::health::members::{MemberStatus, Role, members, target_voters};
+use crate::quorum::{ALIVE_FOR, Ability, Fault};
+use crate::telemetry::{HealthIssue, StateGauges};
+use crate::write::capacity::Capacity;
+use crate::write::upgrade::UpgradePhase;
+
+/// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
+/// leader, all committed entries were in its log; a follower may have them from a snapshot.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct LogStatus {
+    /// Entries up to this index were removed by log compaction.
+    pub(crate) purged: u64,
+    /// The last index in the newest intact snapshot on this disk.
+    pub(crate) snapshot: u64,
+    pub(crate) committed: u64,
+    /// The index of the newest entry, or of the snapshot if that is newer.
+    pub(crate) last: u64,
+    /// The term of the newest vote that is on disk.
+    pub(crate) vote_term: u64,
+}
+
+/// The cluster status, as served by the API and shown by `ctl` and the web UI.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ClusterStatus {
+    /// The name of the reporting replica.
+    pub(crate) replica: String,
+    /// `None`: this replica has no cluster yet.
+    pub(crate) cluster_id: Option<[u8; 16]>,
+    pub(crate) leader: Option<String>,
+    pub(crate) term: u64,
+    pub(crate) incarnation: u64,
+    pub(crate) failover: Option<Failover>,
+    pub(crate) applied_index: u64,
+    pub(crate) digest: u128,
+    /// A recent index and the digest at that index. All replicas use the same indexes.
+    pub(crate) checkpoint: Option<(u64, u128)>,
+    /// `None`: Raft is not running.
+    pub(crate) log: Option<LogStatus>,
+    /// Whether a quorum follows a leader, and no health issue is critical.
+    pub(crate) healthy: bool,
+    /// How many voters the cluster aims for; 0: unlimited, or Raft is not running.
+    pub(crate) voters_wanted: u64,
+    /// How many more voters can fail before the quorum is lost.
+    pub(crate) failure_tolerance: u64,
+    /// `None` without a memory limit, or if Raft is not running.
+    pub(crate) memory: Option<Capacity>,
+    /// What this replica waits for, if Raft is not running.
+    pub(crate) waits_for: Option<String>,
+    /// Its node id and peer address, if Raft is not running.
+    pub(crate) waits_at: Option<(u64, String)>,
+    /// Whether it has a fence that `ctl unfence` can lift.
+    pub(crate) fenced: bool,
+    /// The current health issues, worst first.
+    pub(crate) troubles: Vec<Finding>,
+    pub(crate) notices: Vec<Issue>,
+    /// Empty if Raft is not running.
+    pub(crate) members: Vec<MemberStatus>,
+    /// The members according to the disk, while a restarted replica waits for them.
+    pub(crate) stored_members: Vec<MemberStatus>,
+}
+
+/// The health issues that mean that this replica has no usable leader.
+const LEADERLESS: &[HealthIssue] =
+    &[HealthIssue::NoLeader, HealthIssue::NoQuorum, HealthIssue::Removed];
+
+fn has(troubles: &[Finding], issues: &[HealthIssue]) -> bool {
+    troubles.iter().any(|finding| issues.contains(&finding.issue))
+}
+
+/// The status of a replica that runs Raft.
+pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
+    // Read the lowest index first, so that they stay ordered while all of them advance.
+    let purged = running.log.purged_index();
+    let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
+    let (applied_index, digest) = running.raft.machine.digest();
+    let status = running.raft.status();
+    let committed = status.commit_index();
+    let last = running.log.last_index().unwrap_or(0).max(snapshot);
+    let vote_term = status.vote.leader_id.term;
+    let log = LogStatus { purged, snapshot, committed, last, vote_term };
+    let is_removed = has(&troubles, &[HealthIssue::Removed]);
+    let mut members = members(&running.health, &status);
+    members.retain(|member| !is_removed || member.id != running.identity.node);
+    let quorum = running.engine.observer.quorum(&status);
+    let is_lost = |member: &MemberStatus| !member.reachable && Some(member.id) == status.leader;
+    let is_led = !members.iter().any(is_lost)
+        && running.raft.leaderless_for().is_some_and(|silence| silence < ALIVE_FOR);
+    // Health issues allow time for an election, which only a quorum can hold.
+    let has_quorum = (is_led || quorum.ability() >= Ability::Elect) && !has(&troubles, LEADERLESS);
+    for member in members.iter_mut().filter(|it| !has_quorum && it.voter && is_lost(it)) {
+        member.role = Role::Follower;
+    }
+    let leader = status.leader.filter(|_| has_quorum);
+    let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.issue.is_critical());
+    // A joining replica hears from the leader before it knows the members.
+    let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
+    ClusterStatus {
+        replica: running.identity.name.clone(),
+        cluster_id: Some(running.identity.cluster),
+        leader: leader.map(|member| member.name.clone()),
+        term: status.term,
+        incarnation: running.members.peers.route.incarnation,
+        failover: *running.last_failover.lock(),
+        applied_index,
+        digest,
+        checkpoint: running.raft.machine.checkpoint(),
+        log: Some(log),
+        memory: running.health.capacities.smallest().if_limited(),
+        healthy,
+        voters_wanted: target_voters(&running.health, &status) as u64,
+        failure_tolerance: if healthy { quorum.failure_tolerance() as u64 } else { 0 },
+        troubles,
+        members,
+        ..ClusterStatus::default()
+    }
+}
+
+/// Which members respond to heartbeats; `None` unless this replica is a leader with a quorum.
+pub(super) fn heartbeats(running: &Running) -> Option<Heartbeats> {
+    let status = running.raft.status();
+    if !running.raft.has_quorum() {
+        return None;
+    }
+    let silent =
+        running.engine.observer.quorum(&status).silent_members(running.raft.timing.silence());
+    let mut names = Heartbeats::default();
+    for (id, member) in status.membership.nodes() {
+        let set = if silent.contains(id) { &mut names.silent } else { &mut names.responding };
+        set.insert(member.name.clone());
+    }
+    // A replica with a new disk has the name of the member that it replaces.
+    names.silent.retain(|name| !names.responding.contains(name));
+    Some(names)
+}
+
+/// The status of a replica that is starting or fenced.
+pub(super) fn without_cluster(state: &NodeState, peers: &ProcessTable) -> ClusterStatus {
+    let mut troubles = vec![Finding::without_cluster(&state.wait_reason())];
+    troubles.extend(Finding::from_foreign(&peers.foreign()));
+    ClusterStatus {
+        replica: state.identity.name.clone(),
+        cluster_id: state.persisted().map(|_| state.identity.cluster),
+        waits_for: Some(state.wait_reason()),
+        waits_at: Some((state.identity.node, state.options.address.clone()))
+            .filter(|at| !at.1.is_empty()),
+        fenced: state.fenced_by().is_some(),
+        troubles,
+        stored_members: stored_members(state, peers),
+        ..ClusterStatus::default()
+    }
+}
+
+/// Sorted by name. Empty for a fenced replica, whose disk may not describe any current cluster.
+fn stored_members(state: &NodeState, peers: &ProcessTable) -> Vec<MemberStatus> {
+    let persisted = state.persisted().filter(|_| !matches!(state.phase, Phase::Fenced { .. }));
+    let Some(membership) = persisted.map(|it| &it.membership) else { return Vec::new() };
+    let peers = peers.cluster_peers();
+    let members = membership.nodes().map(|(&id, member)| {
+        let voter = membership.voter_ids().any(|voter| voter == id);
+        let processes = || peers.iter().filter(|peer| peer.node == id);
+        let is_me = id == state.identity.node;
+        let own_fault = is_me.then(|| state.fault());
+        let reachable = is_me || processes().next().is_some();
+        let fault = if reachable { Fault::Stopped } else { Fault::Unreachable };
+        MemberStatus {
+            name: member.name.clone(),
+            id,
+            address: member.address.clone(),
+            role: if voter { Role::Follower } else { Role::Learner },
+            voter,
+            reachable,
+            fault: own_fault
+                .or_else(|| processes().all(|peer| peer.incarnation == 0).then_some(fault)),
+            evidence: None,
+            since: None,
+            detail: String::new(),
+            match_index: None,
+            lag: None,
+            applied: None,
+            version: String::new(),
+            tls_mode: String::new(),
+        }
+    });
+    let mut members: Vec<_> = members.collect();
+    members.sort_by(|a, b| a.name.cmp(&b.name));
+    members
+}
+
+/// The Raft and storage gauges of the self-metrics.
+pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
+    let view = running.raft.machine.view();
+    let status = running.raft.status();
+    let log = running.disk.is_readable().then(|| running.log.stats().ok()).flatten();
+    let snapshot = running.snapshots.newest();
+    let upgrade = running.formats.status();
+    let members = members(&running.health, &status);
+    let count = |matches: fn(&MemberStatus) -> bool| {
+        members.iter().filter(|member| matches(member)).count() as u64
+    };
+    let faults = members.iter().filter_map(|it| Some((it.fault?.name(), it.name.clone())));
+    StateGauges {
+        applied_index: status.applied.map_or(0, |id| id.index),
+        term: status.term,
+        leader_changes: running.leader_changes.load(Ordering::Relaxed),
+        is_leader: status.is_leader(),
+        has_leader: status.leader.is_some()
+            && !has(troubles, LEADERLESS)
+            && !has(troubles, &[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]),
+        members: count(|_| true),
+        member_faults: faults.collect(),
+        voters: count(|member| member.voter),
+        voters_reachable: count(|member| member.voter && member.follows()),
+        voters_wanted: target_voters(&running.health, &status) as u64,
+        uncommitted: running.health.stall.duration(),
+        health_issues: troubles.iter().map(|finding| finding.issue).collect(),
+        staleness: running.raft.staleness(),
+        oldest_request_age: view.oldest_request_at().map(|at| running.time.clock.now().since(at)),
+        groups: view.group_count(),
+        series: view.series_count(),
+        // The HTTP layer fills these in, up to its configured limit.
+        jobs: [].into(),
+        families: view.family_count(),
+        state_bytes: view.state_bytes(),
+        cache_bytes: view.cache_bytes(),
+        log_bytes: log.as_ref().map_or(0, |log| log.bytes_on_disk),
+        log_entries: log.as_ref().map_or(0, |log| log.entries),
+        snapshot_age: snapshot.as_ref().map(|file| running.time.clock.now().since(file.created)),
+        snapshot_last_bytes: snapshot.map(|file| file.bytes),
+        disk_free_bytes: running.health.space.free(),
+        disk_reserve_bytes: running.health.space.reserve(),
+        memory_used: Some(running.health.capacities.smallest().used()),
+        memory_capacity: running.health.capacities.smallest().if_limited().map(|it| it.total()),
+        log_format: Some(upgrade.format.number()),
+        downgrade_window_left: match upgrade.phase {
+            UpgradePhase::Finished => Some(Duration::ZERO),
+            UpgradePhase::Window(known) => known.map(|(_, left)| left),
+            UpgradePhase::OlderMember(_) | UpgradePhase::SilentMember(_) => None,
+        },
+        state_db_up: running.engine.writer.is_up(),
+        ..StateGauges::default()
+    }
+}

@@ -1,0 +1,227 @@
+//! Keeps changes out of the log for which a voter would have no memory.
+//!
+//! Only the leader decides, and the log does not record why: applying never depends on memory.
+//!
+//! Near the limit, the leader plans the change on its own state to find out whether it fits.
+
+use std::iter::zip;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+
+use super::capacity::{Capacities, Capacity};
+use super::growth::{Overdraft, admit, margin, room_for_copies};
+use super::pending::PendingChange;
+use super::verdict::Verdict;
+use crate::group::change::{Change, Mutation};
+use crate::group::{BatchHeader, Footprint, Forecast, Outcome, RequestId, Size, StateLimits};
+use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
+use crate::raft::Raft;
+use crate::raft::error::Unavailable;
+use crate::runtime::blocking;
+use crate::runtime::random::random;
+use crate::runtime::task::spawn;
+
+/// The parts into which the memory for entries in flight is divided. A smaller entry never waits.
+const SHARES: u32 = 32;
+const SHARE_BYTES_MIN: u64 = 64 << 10;
+/// The reasons that a group shows for a withheld push. The deduplication window keeps them, so they are short.
+const FULL: &str = "no memory left (--limits.memory)";
+const INVALID: &str = "invalid; the log has the reason";
+
+/// Fails for a change that even an empty cluster could not store.
+pub(crate) fn check_size(capacities: &Capacities, change: &Change) -> Result<(), Unavailable> {
+    let Some(size) = change.size().filter(|it| it.work() > 1 << 20) else { return Ok(()) };
+    let state = Footprint {
+        groups: size.growth_alone(),
+        largest_write: size.work(),
+        ..Footprint::default()
+    };
+    let capacity = Capacity { measured: None, state, ..capacities.smallest() };
+    let fits = capacity.free() > 2 * margin(&capacity);
+    // The limit may have been lowered since the group was stored.
+    let is_stored = || {
+        let view = capacities.raft.machine.view();
+        change
+            .key()
+            .and_then(|key| view.group(key))
+            .is_some_and(|it| it.series() >= size.series && 2 * it.bytes() >= size.unpacked)
+    };
+    if fits || is_stored() { Ok(()) } else { Err(Unavailable::TooLarge(capacity.limit)) }
+}
+
+/// How many of these changes may share an entry, and how much stored data they would copy.
+pub(super) fn first_entry(capacities: &Capacities, waiting: &[PendingChange]) -> (usize, u64) {
+    let capacity = capacities.smallest();
+    let copies =
+        capacities.raft.machine.copies(waiting.iter().map(|it| &it.mutation), capacity.limit);
+    let Some(first) = copies.first() else { return (waiting.len(), 0) };
+    let count = copies.partition_point(|it| *it <= capacity.for_entries().max(*first));
+    (count, copies.get(count - 1).copied().unwrap_or(0))
+}
+
+/// Counts admitted growth until it is dropped, by when the state must include it.
+pub(super) struct Reservation {
+    unapplied: Arc<AtomicU64>,
+    bytes: u64,
+}
+
+impl Reservation {
+    /// Keeps the reservation of an entry without a result, which may still be committed.
+    pub(super) fn hold_until_applied(self, raft: &Raft) {
+        let (mut applied, last) = (raft.machine.applied(), raft.last_log().map(|id| id.index));
+        spawn(async move {
+            drop(applied.wait_for(|applied| *applied >= last).await);
+            drop(self);
+        });
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.unapplied.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+pub(crate) struct Admission {
+    in_flight: Semaphore,
+    /// Held while a batch is judged.
+    overdraft: Mutex<Overdraft>,
+    unapplied: Arc<AtomicU64>,
+}
+
+impl Admission {
+    pub(crate) fn new() -> Admission {
+        Admission {
+            in_flight: Semaphore::new(SHARES as usize),
+            overdraft: Mutex::default(),
+            unapplied: Arc::default(),
+        }
+    }
+
+    /// Waits until the voters have memory for the copies of this batch, beside those of earlier ones.
+    pub(super) async fn enter(
+        &self,
+        capacities: &Capacities,
+        waiting: &[PendingChange],
+        copies: u64,
+    ) -> Option<SemaphorePermit<'_>> {
+        let work: u64 =
+            waiting.iter().filter_map(|it| it.mutation.change.size()).map(Size::work).sum();
+        let work = work.max(copies);
+        let capacity = (work > SHARE_BYTES_MIN).then(|| capacities.smallest())?;
+        let shares = work * u64::from(SHARES) / capacity.for_entries().max(1);
+        let shares = u32::try_from(shares).unwrap_or(SHARES).min(SHARES);
+        self.in_flight.acquire_many(Some(shares).filter(|it| *it > 0)?).await.ok()
+    }
+
+    /// Of the changes that are to be appended, withholds those that do not fit, and reserves the growth of
+    /// the others.
+    pub(super) async fn judge(
+        &self,
+        capacities: &Capacities,
+        header: BatchHeader,
+        waiting: &[PendingChange],
+        verdicts: &mut [Verdict],
+    ) -> Reservation {
+        let machine = &capacities.raft.machine;
+        let mut overdraft = self.overdraft.lock().await;
+        let open = zip(waiting, verdicts).filter(|(_, it)| matches!(it, Verdict::Append));
+        let open: Vec<_> = open.map(|(it, verdict)| (&it.mutation, verdict)).collect();
+        let mutations = || open.iter().map(|it| it.0);
+        let reserve = |bytes| {
+            self.unapplied.fetch_add(bytes, Relaxed);
+            Reservation { unapplied: Arc::clone(&self.unapplied), bytes }
+        };
+        let (unapplied, capacity) = (self.unapplied.load(Relaxed), capacities.smallest());
+        overdraft.settle(&capacity);
+        let worst = mutations().map(|it| Forecast::worst(&it.change, &capacity.state));
+        let copies = machine.copies(mutations(), capacity.limit).pop().unwrap_or(0);
+        let most: u64 = worst.map(|it| it.growth + it.work).sum();
+        let most = if most == 0 { 0 } else { most + copies };
+        let is_plentiful = 2 * (unapplied + most) + margin(&capacity) <= capacity.free();
+        let is_small = most <= capacity.limit.work().max(capacity.free() / 8);
+        if most == 0 || is_plentiful && is_small && keeps_reasons(&capacity) {
+            return reserve(most);
+        }
+        // A new leader may not have applied the entries of its predecessor.
+        let (mut applied, term) = (machine.applied(), capacities.raft.status().term);
+        while let (index, applied_term) = machine.last_applied().index_and_term()
+            && applied_term < term
+        {
+            drop(applied.wait_for(|applied| *applied > Some(index)).await);
+        }
+        if capacity.free() == 0 && capacity.state.requests > RECENT_REQUESTS_MIN {
+            tokio::time::sleep(pace(open.len())).await;
+        }
+        let header = BatchHeader { limits: StateLimits::default(), ..header };
+        let room = room_for_copies(&capacity);
+        let forecasts = blocking::in_place(|| {
+            let is_large = (margin(&capacity)..=room).contains(&copies);
+            let _lease = is_large.then(|| machine.lease(copies));
+            machine.forecast(header, mutations(), room)
+        });
+        let (unapplied, mut capacity) = (self.unapplied.load(Relaxed), capacities.smallest());
+        capacity.state.groups += unapplied;
+        let before = capacity.used();
+        for ((mutation, verdict), forecast) in zip(open, forecasts) {
+            if let Some(forecast) = forecast {
+                *verdict = judge(&mut capacity, &mut overdraft, mutation, forecast);
+            }
+        }
+        reserve(capacity.used() - before)
+    }
+}
+
+/// How long these many requests must take, so that the deduplication window stays at its minimum size.
+fn pace(requests: usize) -> Duration {
+    let count = |number| u32::try_from(number).unwrap_or(u32::MAX);
+    RECENT_SPAN / count(RECENT_REQUESTS_MIN) * count(requests)
+}
+
+/// Whether the deduplication window has memory for the reasons of more rejections.
+fn keeps_reasons(capacity: &Capacity) -> bool {
+    capacity.state.window_results < capacity.limit.0 / 64
+}
+
+/// Decides on one mutation, and adds what it admits to `capacity`.
+fn judge(
+    capacity: &mut Capacity,
+    overdraft: &mut Overdraft,
+    Mutation { id, change, body }: &Mutation,
+    forecast: Forecast,
+) -> Verdict {
+    let is_invalid = forecast.rejection.is_some();
+    // A change ahead of an invalid push may remove what the push conflicts with.
+    let worst = (is_invalid && !matches!(change, Change::FailedPush { .. })).then(|| Forecast {
+        job_bytes: forecast.job_bytes,
+        ..Forecast::worst(change, &capacity.state)
+    });
+    if (!is_invalid || keeps_reasons(capacity))
+        && admit(capacity, overdraft, worst.as_ref().unwrap_or(&forecast))
+    {
+        return Verdict::Append;
+    }
+    let is_import = change.as_import().is_some();
+    let is_push = !matches!(change, Change::Push(it) if !it.kind.records_failure());
+    let record_fits = is_push && is_invalid && admit(capacity, overdraft, &forecast);
+    let has_record = record_fits || is_push && forecast.has_group;
+    let (outcome, (id, body), reason) = match forecast.rejection {
+        // The rejection of a push is final only if the log has its id.
+        Some(why) if has_record || is_import => (Outcome::Rejected(why), (*id, *body), INVALID),
+        // With another id, because a retry must be judged again.
+        _ => {
+            (Outcome::OverLimit(capacity.limit.describe_full()), (RequestId(random()), None), FULL)
+        }
+    };
+    let record = change.key().filter(|_| has_record).map(|key| {
+        let schedule = change.schedule().filter(|_| record_fits || !forecast.adds_deadlines);
+        let schedule = schedule.copied().map(Box::new);
+        let change = Change::FailedPush { key: key.clone(), reason: reason.to_owned(), schedule };
+        Mutation { id, change, body }
+    });
+    Verdict::NoMemory { outcome, record }
+}

@@ -1,0 +1,131 @@
+//! How much state the members have memory for. All store the same state, so the smallest voter decides.
+
+use std::sync::Arc;
+
+use crate::group::Footprint;
+use crate::instrument::fault_injection::{Bug, bug};
+use crate::memory;
+use crate::memory::Limit;
+use crate::peers::table::PeerTable;
+use crate::raft::Raft;
+
+/// The memory of the deduplication window once it is full.
+const WINDOW_BYTES: u64 = 13 << 20;
+
+/// The state in the memory of one member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Capacity {
+    pub(crate) limit: Limit,
+    /// See [`memory::measured_capacity`].
+    pub(crate) measured: Option<u64>,
+    pub(crate) state: Footprint,
+    /// The size of the cluster. The leader copies an entry for each member.
+    pub(crate) members: u64,
+}
+
+impl Capacity {
+    /// What is kept for the deduplication window, which grows with any request. Half is part of the reserve.
+    fn window(&self) -> u64 {
+        WINDOW_BYTES.min(self.limit.0 / 8)
+    }
+
+    /// The memory of the groups, and whatever else exceeds what is kept for it.
+    pub(crate) fn used(&self) -> u64 {
+        let Footprint { groups, window, largest_write, deletion, .. } = self.state;
+        // It was measured with three members. A single one sends and receives no copies.
+        let largest_write =
+            largest_write / 12 * if self.members > 1 { 9 + self.members } else { 8 };
+        groups
+            + window.saturating_sub(self.window())
+            + (largest_write + self.state.further_copy() + deletion)
+                .saturating_sub(self.limit.work())
+    }
+
+    /// How large [`Capacity::used`] may get.
+    pub(crate) fn total(&self) -> u64 {
+        let estimated = self.limit.for_state() - self.window() / 2;
+        let measured =
+            self.measured.map(|it| it.saturating_sub(self.state.window.min(self.window())));
+        measured.map_or(estimated, |it| estimated.min(it.max(self.used()))).max(1)
+    }
+
+    pub(crate) fn free(&self) -> u64 {
+        self.total().saturating_sub(self.used())
+    }
+
+    /// The memory for the log entries in flight.
+    pub(crate) fn for_entries(&self) -> u64 {
+        self.limit.work() / 2 + self.free() / 8
+    }
+
+    pub(crate) fn percent(&self) -> u64 {
+        self.used() * 100 / self.total()
+    }
+
+    /// Whether the operator should act before growth is rejected.
+    pub(crate) fn is_low(&self) -> bool {
+        self.percent() >= 80
+    }
+
+    /// Whether a second copy of the state fits, which rehashing needs.
+    pub(crate) fn can_rehash(&self) -> bool {
+        self.free() >= self.state.groups + self.state.window
+    }
+
+    /// `None` without a limit.
+    pub(crate) fn if_limited(self) -> Option<Capacity> {
+        Some(self).filter(|it| it.limit != Limit::NONE)
+    }
+}
+
+/// Computes the capacities of the members from their reports.
+#[derive(Clone)]
+pub(crate) struct Capacities {
+    pub(crate) raft: Arc<Raft>,
+    pub(crate) table: Arc<PeerTable>,
+}
+
+impl Capacities {
+    /// The capacity of the smallest voter, by its last report of any age.
+    pub(crate) fn smallest(&self) -> Capacity {
+        let members = self.raft.membership();
+        let own = Capacity {
+            limit: memory::limit(),
+            measured: memory::measured_capacity(),
+            state: self.raft.machine.footprint(),
+            members: members.membership().nodes().count() as u64,
+        };
+        // Unlike `voter_ids`, this does not allocate.
+        let voters = members.membership().get_joint_config().iter().flatten().copied();
+        let voters = voters.filter(|id| *id == self.raft.me || !bug(Bug::LeaderMemoryOnly));
+        voters
+            .map(|id| if id == self.raft.me { own } else { self.reported(id, own) })
+            .min_by_key(Capacity::total)
+            .unwrap_or(own)
+    }
+
+    /// The capacity of another member for the same state.
+    fn reported(&self, node: u64, other: Capacity) -> Capacity {
+        let (limit, measured) = self.table.memory_of(node);
+        Capacity { limit: limit.map_or(Limit::NONE, Limit), measured, ..other }
+    }
+
+    /// Why a learner has too little memory to vote. One that is no smaller than the voters always may.
+    pub(crate) fn too_small(&self, learner: u64) -> Option<String> {
+        /// Any replica has memory for a state of this size.
+        const SMALL_STATE_BYTES: u64 = 4 << 20;
+        let voters = self.smallest();
+        let is_known = learner == self.raft.me || self.table.batch_format_max(learner).is_some();
+        if !is_known && voters.used() > SMALL_STATE_BYTES {
+            return Some("it has not reported its memory limit".to_owned());
+        }
+        let limit = if learner == self.raft.me {
+            memory::limit()
+        } else {
+            self.reported(learner, voters).limit
+        };
+        let own = Capacity { limit, measured: None, ..voters };
+        (own.limit < voters.limit && own.free() == 0)
+            .then(|| format!("the stored groups need more memory than its limit of {}", own.limit))
+    }
+}
